@@ -25,6 +25,7 @@ use crate::membership::state::MembershipState;
 use crate::node::lifecycle::{Lifecycle, LifecycleHub};
 use crate::node::storage::NodeStorage;
 use crate::node::wiring::Wiring;
+use crate::remote::state::RemoteState;
 use crate::transport::{Listener, PeerIdentity, TransportConfig};
 
 /// A node's lasting parts; the replica is replaced by each reboot cycle.
@@ -48,11 +49,12 @@ pub(crate) struct NodeShared {
     /// The tasks that outlive the incarnations.
     pub(crate) tasks: Tasks,
     pub(crate) wiring: &'static Wiring,
-    // The state of each higher layer. These four are the only imports that point upwards.
+    // The state of each higher layer. These five are the only imports that point upwards.
     pub(crate) record_types: Arc<RecordTypes>,
     pub(crate) membership: MembershipState,
     pub(crate) coordination: Coordination,
     pub(crate) admin: crate::admin::AdminState,
+    pub(crate) remote: RemoteState,
     pub(crate) replica: ArcSwapOption<Replica>,
     /// The store of the former replica, which answers reads until the next replica has loaded the same data.
     pub(crate) former_store: ArcSwapOption<Store>,
@@ -91,6 +93,7 @@ impl NodeShared {
             membership: parts.membership,
             coordination: parts.coordination,
             hint: None,
+            remote: RemoteState::default(),
             lifecycle: LifecycleHub::new(),
             cycle: Arc::default(),
             stopping: watch::Sender::new(false),

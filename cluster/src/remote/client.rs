@@ -4,41 +4,59 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft_schema::{Record, TableName};
-use tabularaft_store::Position;
 
+use super::carrier::Tunnel;
 use super::failure::Failure;
-use super::link::{Link, Way};
+use super::link::{Link, Route};
 use super::message::{Ask, Outcome};
 use super::shape::Shape;
 use super::source::Source;
 use super::table::RemoteTable;
 use super::transaction::{RemoteTx, Run};
-use crate::admin::client::link::hello;
 use crate::base::debug::impl_debug;
+use crate::base::example::example;
 use crate::base::runtime;
 use crate::data::ddl::wanted::skipped_migration;
 use crate::data::table::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::{ReadError, RemoteError, TableError, WriteError};
 use crate::node::handle::Node;
-use crate::transport::{Pool, Secret, SharedSecret, TransportConfig, check_address};
+use crate::transport::{Secret, SharedSecret, TransportConfig, check_address};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Typed access to the tables of a cluster for a program that is no member. It follows the voters, and moves on when its node
-/// fails. Clones share their connections, and read each other's writes.
+/// Typed access to the tables of a cluster for a program that is no member.
+///
+/// A client with the cluster's secret follows the voters, and watches its nodes in a background task, so requests go only to nodes
+/// that answer. The task ends with the last clone and handle. For a client with a URL and a token, see `tabularaft_http::connect`.
+///
+/// Clones share their connections, and read each other's writes.
+///
+#[doc = example!(
+    "let client = tabularaft::remote::Client::connect([node.listen_address()], None).await?;"
+    "client.create_table::<User>().await?;"
+    "let users = client.table::<User>().await?;"
+    "users.insert(&User { id: 2, name: \"bob\".into(), visits: 0 }).await?;"
+    "assert_eq!(users.get(2).await?.unwrap().name, \"bob\");"
+)]
 #[derive(Clone)]
 pub struct Client {
     pub(super) link: Arc<Link>,
     pub(super) timeout: Duration,
+    /// `None` if it has a token, or uses the secret of a node or of another client.
+    own_secret: Option<SharedSecret>,
 }
 impl_debug!(Client, timeout);
 
 impl Client {
-    /// Connects through any of the seeds, which are `HOST:PORT` of members. Without a secret only loopback is dialed.
+    /// Connects to the cluster of the seeds, which are `HOST:PORT` of members. Without a secret only loopback is dialed.
+    ///
+    /// All seeds are greeted together. The client ignores a silent seed, a seed that has left another seed's cluster, and a seed
+    /// whose cluster another seed has recovered from.
     ///
     /// # Errors
-    /// [`RemoteError::Refused`] at once for a wrong secret, and [`RemoteError::Unavailable`] if no seed answers for 10 s.
+    /// [`RemoteError::Refused`] for a wrong secret, or with a list if the remaining seeds are in different clusters.
+    /// [`RemoteError::Unavailable`] if for 10 s no seed answers, or only a node that has left its cluster.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -46,11 +64,49 @@ impl Client {
         seeds: impl IntoIterator<Item = impl ToString>,
         secret: Option<Secret>,
     ) -> Result<Self, RemoteError> {
-        let config = TransportConfig { secret: SharedSecret::new(secret), ..TransportConfig::default() };
-        let client =
-            Self::new(seeds.into_iter().map(|seed| seed.to_string().trim().into()).collect(), config)?;
-        match client.link.ask(&Ask::Greet, runtime::after(TIMEOUT)).await {
-            Ok(_) => Ok(client),
+        Self::with_secret(addresses(seeds)?, secret).greet(None).await
+    }
+
+    /// Connects as [`Client::connect`] does, but ignores the seeds of all other clusters.
+    ///
+    /// `cluster` is the name that `store-admin cluster status` prints, or the cluster's id: the 32 hexadecimal digits at the end of
+    /// `position` in `store-admin cluster status --json`. An id stays valid after a recovery.
+    ///
+    /// # Errors
+    /// As [`Client::connect`], and [`RemoteError::Refused`] with a list of the seeds if none is in that cluster.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn connect_to_cluster(
+        cluster: &str,
+        seeds: impl IntoIterator<Item = impl ToString>,
+        secret: Option<Secret>,
+    ) -> Result<Self, RemoteError> {
+        Self::with_secret(addresses(seeds)?, secret).greet(Some(cluster)).await
+    }
+
+    /// A client whose requests all go to one URL.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    #[doc(hidden)]
+    pub async fn over(
+        tunnel: Box<dyn Tunnel>,
+        url: &str,
+        cluster: Option<&str>,
+    ) -> Result<Self, RemoteError> {
+        Self { link: Link::to_url(url, tunnel), timeout: TIMEOUT, own_secret: None }.greet(cluster).await
+    }
+
+    fn with_secret(seeds: Vec<Arc<str>>, secret: Option<Secret>) -> Self {
+        let secret = SharedSecret::new(secret);
+        let config = TransportConfig { secret: secret.clone(), ..TransportConfig::default() };
+        Self { link: Link::to_seeds(seeds, config, None), timeout: TIMEOUT, own_secret: Some(secret) }
+    }
+
+    async fn greet(self, cluster: Option<&str>) -> Result<Self, RemoteError> {
+        match self.link.choose_cluster(cluster.map(str::trim), runtime::after(TIMEOUT)).await {
+            Ok(()) => Ok(self),
             Err(Failure::Remote(error)) => Err(error),
             Err(other) => Err(RemoteError::Unavailable(ReadError::from(other).to_string())),
         }
@@ -60,28 +116,57 @@ impl Client {
     /// speaks to no other.
     #[doc(hidden)]
     pub fn beside(&self, seeds: &[String], cluster: Option<u128>) -> Result<Self, RemoteError> {
-        let config = match &self.link.way {
-            Way::Member(node) => &node.transport,
-            Way::Client { config, .. } => config,
-        };
-        let client = Self::new(seeds.iter().map(|seed| seed.as_str().into()).collect(), config.clone())?;
-        if let Some(cluster) = cluster {
-            client.link.require((0, Position::default(), cluster));
-        }
-        Ok(client.with_timeout(self.timeout))
+        let config = self.transport()?.clone();
+        let link = Link::to_seeds(addresses(seeds)?, config, cluster);
+        Ok(Self { link, timeout: self.timeout, own_secret: None })
     }
 
-    fn new(seeds: Vec<Arc<str>>, config: TransportConfig) -> Result<Self, RemoteError> {
-        if seeds.is_empty() {
-            return Err(RemoteError::Invalid("a client needs the address of at least one member".to_owned()));
-        }
-        for seed in &seeds {
-            check_address(seed).map_err(|why| RemoteError::Invalid(format!("seed {seed:?}: {why}")))?;
-        }
+    /// Fails for a client with a URL, which cannot reach shards.
+    #[doc(hidden)]
+    pub fn check_secret(&self) -> Result<(), RemoteError> {
+        self.transport().map(drop)
+    }
 
-        let level = config.feature_level;
-        let pool = Pool::new(config.clone(), Arc::new(move |_, _| hello(level)), Arc::new(|_, _| ()));
-        Ok(Self { link: Link::new(Way::Client { pool, config: Box::new(config), seeds }), timeout: TIMEOUT })
+    fn transport(&self) -> Result<&TransportConfig, RemoteError> {
+        match &self.link.route {
+            Route::Member(node) => Ok(&node.transport),
+            Route::Watched(watcher) => Ok(&watcher.config),
+            Route::Url { .. } => Err(invalid(
+                "sharded tables need the cluster's secret, not a token; connect with `Client::connect`",
+            )),
+        }
+    }
+
+    /// Gives a new secret to this client, with all its clones, tables, subscriptions and shards. New connections use the secret.
+    ///
+    /// During a rotation, load the same file as the nodes: `client.set_secret(Secret::load(path)?)?`.
+    ///
+    /// # Errors
+    /// [`RemoteError::Invalid`] for a client with a URL, and for [`Node::client`], which uses the secret of its node.
+    pub fn set_secret(&self, secret: Secret) -> Result<(), RemoteError> {
+        match (&self.own_secret, &self.link.route) {
+            (Some(own), Route::Watched(watcher)) => {
+                own.set(secret);
+                watcher.end_backoffs();
+                Ok(())
+            }
+            (_, Route::Url { .. }) => Err(invalid("a client with a URL has no secret; use `set_token`")),
+            _ => Err(invalid("this client uses the secret of its node; use `Node::set_secret`")),
+        }
+    }
+
+    /// Gives a new token to this client, with all its clones, tables and subscriptions. The next request carries the token, and
+    /// fails if the token is not valid.
+    ///
+    /// # Errors
+    /// [`RemoteError::Invalid`] if the client has no URL, or the text cannot be a token.
+    pub fn set_token(&self, token: &str) -> Result<(), RemoteError> {
+        let Route::Url { tunnel, .. } = &self.link.route else {
+            return Err(invalid(
+                "only a client with a URL takes a token; this client uses the cluster's secret",
+            ));
+        };
+        tunnel.set_token(token).map_err(|error| RemoteError::Invalid(error.message))
     }
 
     /// The same client with another time limit for its transactions, and for the tables that it opens. The default is 10 s.
@@ -98,7 +183,7 @@ impl Client {
         self.table_named(&R::declaration().def.name).await
     }
 
-    /// As [`Node::table_named`].
+    /// The table of this name, for a record type that serves several tables. See [`Node::table_named`].
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -108,7 +193,8 @@ impl Client {
         ))
     }
 
-    /// Creates the table of a record type, or expands the existing one for it, as [`Node::create_table`] does.
+    /// Creates the table of a record type, or expands the existing one for it, as [`Node::create_table`] does. A new table can
+    /// then be used at once through every member that answers.
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
@@ -116,7 +202,7 @@ impl Client {
         self.create_table_named::<R>(&R::declaration().def.name).await
     }
 
-    /// As [`Node::create_table_named`].
+    /// Creates or expands a table with another name than its record type declares. See [`Node::create_table_named`].
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
@@ -124,7 +210,8 @@ impl Client {
         Ok(self.declare(table, Shape::of(R::declaration())).await?)
     }
 
-    /// As [`Node::contract`]. It first reads all records. Stop the clients of former record versions before, since no node knows them.
+    /// Removes what only former versions of the record type use, as [`Node::contract`] does. It first reads all records.
+    /// Stop the clients of former record versions before, since no node knows them.
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
@@ -167,6 +254,16 @@ impl Client {
     /// Its reads may come from several moments. So it must bear values that contradict each other; what it then returns, also an
     /// error, is dropped.
     ///
+    #[doc = example!(
+        "let client = node.client();"
+        "let users = client.table::<User>().await?;"
+        "client.transaction(async |tx| {"
+        "    let users = tx.open(&users)?;"
+        "    let Some(ann) = users.get(1).await? else { return Ok(()) };"
+        "    users.insert(&User { visits: ann.visits + 1, ..ann }).await"
+        "}).await?;"
+    )]
+    ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn transaction<T, F>(&self, body: impl FnMut(RemoteTx) -> F) -> Result<T, TransactionError>
@@ -175,6 +272,26 @@ impl Client {
     {
         Run::new(Arc::clone(&self.link), self.timeout).repeat(body).await
     }
+}
+
+fn invalid(why: &str) -> RemoteError {
+    RemoteError::Invalid(why.to_owned())
+}
+
+fn addresses(seeds: impl IntoIterator<Item = impl ToString>) -> Result<Vec<Arc<str>>, RemoteError> {
+    let mut addresses = Vec::new();
+    for seed in seeds {
+        let seed = Arc::<str>::from(seed.to_string().trim());
+        check_address(&seed).map_err(|why| {
+            let hint = if seed.contains("://") { "; `tabularaft_http::connect` takes a URL" } else { "" };
+            RemoteError::Invalid(format!("seed {seed:?}: {why}{hint}"))
+        })?;
+        addresses.push(seed);
+    }
+    if addresses.is_empty() {
+        return Err(invalid("a client needs the address of at least one member"));
+    }
+    Ok(addresses)
 }
 
 /// # Remote tables
@@ -189,10 +306,12 @@ impl Node {
     }
 
     /// This member as a [`Client`], for transactions over remote tables, and for code that serves both. It writes through this node.
+    /// No read through any of a node's clients is older than a read before.
     pub fn client(&self) -> Client {
         Client {
-            link: Link::new(Way::Member(Arc::clone(&self.inner))),
+            link: Link::of_member(&self.inner),
             timeout: self.inner.config.write_timeout(),
+            own_secret: None,
         }
     }
 }

@@ -1,267 +1,316 @@
-//! Brings a request to a node that serves it. A write is sent to another node only if it has certainly not happened.
+//! Brings a request to a node that serves it. A write is sent again only if it has certainly not happened.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::future::pending;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_store::Position;
 
+use super::carrier::{ATTEMPT, Carrier, Tunnel, most_telling, silent};
 use super::failure::Failure;
 use super::message::{Ask, Head, Outcome, Reply, Seen};
-use super::server::{self, Origin, WATCH_WAIT};
-use crate::admin::handlers::response::with_sources;
+use super::seeds::choose_cluster;
+use super::server;
+use super::state::SharedSeen;
+use super::watcher::Watcher;
 use crate::base::backoff::Backoff;
+use crate::base::host::Host;
 use crate::base::runtime;
-use crate::engine::error::RemoteError;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::node::shared::NodeShared;
-use crate::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
-use crate::transport::{ConnectError, Connection, Lane, Pool, TransportConfig};
+use crate::transport::TransportConfig;
 
-/// How long a node may take to accept a connection, or at first to answer a read.
-const ATTEMPT: Duration = WATCH_WAIT.saturating_mul(2);
-/// How old the list of the voters may be.
-const VOTERS_FOR: Duration = Duration::from_secs(2);
-/// How long a node that has failed is the last one to be asked.
-const AVOIDED_FOR: Duration = Duration::from_secs(10);
+/// How often a URL is tried before a node's refusal counts: a load balancer may lead to a node that serves.
+const URL_TRIES: u32 = 3;
+/// How often a member's waiting poll checks what the failure detector says of its voter.
+const DETECTOR_LOOK: Duration = Duration::from_secs(1);
 
-pub(super) enum Way {
-    Member(Arc<NodeShared>),
-    Client { pool: Pool, config: Box<TransportConfig>, seeds: Vec<Arc<str>> },
-}
-
+/// What all clones and handles of one client share.
 pub(super) struct Link {
-    pub(super) way: Way,
-    /// Which of the voters serves the reads of this link.
-    home: usize,
-    state: Mutex<State>,
+    pub(super) route: Route,
+    /// The newest state that an answer has shown. Each request carries it, so no node of another cluster serves the link, and no
+    /// read goes back in time. Outside of a member, `None` until the cluster is chosen.
+    seen: SharedSeen,
+    /// Held while the cluster is chosen.
+    choosing: tokio::sync::Mutex<()>,
 }
 
-#[derive(Default)]
-struct State {
-    /// The newest state that an answer has shown.
-    seen: Option<Seen>,
-    voters: Vec<Arc<str>>,
-    voters_until: Option<Instant>,
-    failed_at: BTreeMap<Arc<str>, Instant>,
+/// How a link finds its nodes.
+pub(super) enum Route {
+    /// The node itself, and for reads also the voters that its failure detector reaches.
+    Member(Arc<NodeShared>),
+    /// The seeds and voters that answer the watcher, at their own ports.
+    Watched(Box<Watcher>),
+    /// Whichever node the URL leads to.
+    Url {
+        url: Arc<str>,
+        tunnel: Box<dyn Tunnel>,
+        /// Keeps the runtime of the idle connections.
+        _host: Host,
+    },
 }
 
 /// An outcome, and the state that it is of.
 pub(super) type Answered = Result<(Outcome, Seen), Failure>;
 
 impl Link {
-    pub(super) fn new(way: Way) -> Arc<Self> {
-        Arc::new(Self { way, home: runtime::random_u64() as usize, state: Mutex::default() })
+    fn new(route: Route, seen: SharedSeen) -> Arc<Self> {
+        Arc::new(Self { route, seen, choosing: tokio::sync::Mutex::default() })
     }
 
-    /// Only nodes that have reached this state serve the link from now on.
-    pub(super) fn require(&self, seen: Seen) {
-        let mut state = self.state.lock();
-        state.seen = state.seen.max(Some(seen));
-    }
-
-    pub(super) fn is_same_as(&self, other: &Self) -> bool {
-        match (&self.way, &other.way) {
-            (Way::Member(one), Way::Member(other)) => Arc::ptr_eq(one, other),
-            _ => std::ptr::eq(self, other),
+    /// The one link of this node.
+    pub(super) fn of_member(node: &Arc<NodeShared>) -> Arc<Self> {
+        let mut known = node.remote.link.lock();
+        if let Some(link) = known.as_ref().and_then(Weak::upgrade).and_then(|link| link.downcast().ok()) {
+            return link;
         }
+
+        let link = Self::new(Route::Member(Arc::clone(node)), Arc::clone(&node.remote.seen));
+        *known = Some(Arc::<Self>::downgrade(&link));
+        link
+    }
+
+    /// Without the id of a cluster, the seeds decide before the first request.
+    pub(super) fn to_seeds(
+        seeds: Vec<Arc<str>>,
+        config: TransportConfig,
+        cluster: Option<u128>,
+    ) -> Arc<Self> {
+        let seen = Arc::new(Mutex::new(cluster.map(|cluster| (0, Position::default(), cluster))));
+        Self::new(Route::Watched(Box::new(Watcher::new(seeds, config, Arc::clone(&seen)))), seen)
+    }
+
+    pub(super) fn to_url(url: &str, tunnel: Box<dyn Tunnel>) -> Arc<Self> {
+        Self::new(Route::Url { url: url.into(), tunnel, _host: Host::for_timers() }, Arc::default())
+    }
+
+    /// The node, if this is the link of a member.
+    pub(super) fn member(&self) -> Option<&Arc<NodeShared>> {
+        if let Route::Member(node) = &self.route { Some(node) } else { None }
+    }
+
+    /// Binds the link to the cluster of its seeds, unless it has a cluster.
+    pub(super) fn choose_cluster<'a>(
+        &'a self,
+        expected: Option<&'a str>,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<(), Failure>> {
+        Box::pin(async move {
+            let seeds = match &self.route {
+                Route::Member(_) => return Ok(()),
+                Route::Watched(watcher) => watcher.seeds.as_slice(),
+                Route::Url { url, .. } => std::slice::from_ref(url),
+            };
+            let choosing = runtime::until(deadline, self.choosing.lock()).await;
+            let _choosing = choosing.ok_or_else(|| silent(&seeds.join(", ")))?;
+            if self.seen.lock().is_some() {
+                return Ok(());
+            }
+
+            let began = runtime::now();
+            let chosen = choose_cluster(self.carrier(), seeds, expected, deadline).await?;
+            *self.seen.lock() = chosen.iter().filter_map(|seed| seed.reply.at).max();
+
+            // Only now, so that each greeting of the watcher names the cluster.
+            if let Route::Watched(watcher) = &self.route {
+                chosen.iter().for_each(|seed| watcher.note_end(&seed.address, began, Ok(&seed.reply)));
+                watcher.keep_running();
+            }
+            Ok(())
+        })
     }
 
     /// Asks one node after the other, until one serves the request, none ever will, or the time is over.
     pub(super) fn ask<'a>(&'a self, ask: &'a Ask, deadline: Instant) -> BoxFuture<'a, Answered> {
+        self.poll(ask, Duration::ZERO, deadline)
+    }
+
+    /// As [`Link::ask`], for a request that a node may hold for `wait`.
+    pub(super) fn poll<'a>(
+        &'a self,
+        ask: &'a Ask,
+        wait: Duration,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Answered> {
         Box::pin(async move {
+            if self.member().is_none() && self.seen.lock().is_none() {
+                self.choose_cluster(None, deadline).await?;
+            }
+
+            let began = runtime::now();
             let mut backoff = Backoff::new(runtime::ms(10), runtime::ms(200));
-            let mut patience = ATTEMPT;
+            let mut patience = wait + ATTEMPT;
             let mut failures = Vec::new();
+            let mut rounds = 0;
             loop {
-                let round = failures.len();
-                if let Way::Member(node) = &self.way {
-                    let reply = server::answer(node, self.head(deadline), ask, Origin::ThisNode).await;
-                    match self.take(reply, None) {
-                        Err(failure) if failure.is_of_node() && !node.is_stopping() => failures.push(failure),
-                        answered => return answered,
-                    }
+                let earlier = failures.len();
+                if let Some(answered) = self.ask_each(ask, deadline, &mut patience, &mut failures).await {
+                    return answered;
                 }
-                for address in self.addresses(ask) {
-                    let began = runtime::now();
-                    if began >= deadline {
-                        break;
+                rounds += 1;
+                let has_untried_node = match &self.route {
+                    Route::Member(_) => false,
+                    Route::Watched(watcher) => {
+                        failures.extend(watcher.want_silent(began));
+                        watcher.health().has_new_node()
                     }
-                    let until = if changes(ask) { deadline } else { deadline.min(began + patience) };
-                    match self.attempt(&address, ask, until).await {
-                        Err(failure) if failure.is_of_node() => failures.push(failure),
-                        answered => return answered,
-                    }
-                    // The read may be a long one.
-                    if runtime::now() >= until {
-                        patience *= 2;
-                    }
-                }
-                // A dead seed does not hide that the others refuse the secret.
-                let is_refused = |failure: &Failure| {
-                    matches!(failure, Failure::Compacted { .. })
-                        || (matches!(ask, Ask::Greet) && !failure.may_pass())
+                    Route::Url { .. } => rounds < URL_TRIES,
                 };
-                let latest = failures.get(round..).unwrap_or_default();
+
+                let latest = failures.get(earlier..).unwrap_or_default();
                 let pause = backoff.pause();
-                if latest.iter().any(is_refused)
-                    || !latest.iter().any(Failure::may_pass)
-                    || runtime::after(pause) >= deadline
-                {
+                if (is_hopeless(latest) && !has_untried_node) || runtime::after(pause) >= deadline {
                     return Err(most_telling(failures));
                 }
-                failures.drain(..round);
+                failures.drain(..earlier);
                 runtime::sleep(pause).await;
             }
         })
     }
 
-    /// Writes go to the leader, and reads to the home of this link. A member writes only through its own proposer.
+    /// One round over the nodes. `None` if each has failed in a way that lets another node try; nothing has happened then.
+    async fn ask_each(
+        &self,
+        ask: &Ask,
+        deadline: Instant,
+        patience: &mut Duration,
+        failures: &mut Vec<Failure>,
+    ) -> Option<Answered> {
+        if let Route::Member(node) = &self.route {
+            let until = if ask.is_poll() { deadline.min(runtime::after(*patience)) } else { deadline };
+            match self.take(server::answer_own(node, self.head(until), ask).await) {
+                Err(failure) if failure.is_of_node() && !node.is_stopping() => failures.push(failure),
+                answered => return Some(answered),
+            }
+        }
+
+        let mut tried = Vec::new();
+        // The watcher may learn more during an attempt, so the next node is chosen only after it.
+        while let Some(address) = self.addresses(ask).into_iter().find(|address| !tried.contains(address)) {
+            let now = runtime::now();
+            if now >= deadline {
+                break;
+            }
+            let until = if ask.changes() { deadline } else { deadline.min(now + *patience) };
+            match self.attempt(&address, ask, until).await {
+                Err(failure) if failure.is_of_node() => failures.push(failure),
+                answered => return Some(answered),
+            }
+            // The read may be a long one. A node would only hold a poll for longer.
+            if runtime::now() >= until && !ask.is_poll() {
+                *patience *= 2;
+            }
+            tried.push(address);
+        }
+        None
+    }
+
+    /// The nodes to try, the best first. A member writes only through its own proposer.
     fn addresses(&self, ask: &Ask) -> Vec<Arc<str>> {
         let reads = matches!(ask, Ask::Read(_) | Ask::Watch { .. });
-        let (mut addresses, seeds) = match &self.way {
-            Way::Client { seeds, .. } => (self.state.lock().voters.clone(), seeds.as_slice()),
-            Way::Member(node) => {
-                let Some(replica) = node.replica().filter(|_| reads) else { return Vec::new() };
-                let others = server::voters(node, &replica)
-                    .into_iter()
-                    .filter(|address| *address != replica.advertise);
-                (others.map(Arc::from).collect(), [].as_slice())
+        match &self.route {
+            Route::Member(node) if reads => {
+                let mut voters = other_voters(node);
+                let home = node.remote.home.lock().clone();
+                let place = voters.iter().position(|voter| Some(voter) == home.as_ref());
+                let first = place.or_else(|| (runtime::random_u64() as usize).checked_rem(voters.len()));
+                voters.rotate_left(first.unwrap_or(0));
+                voters
             }
-        };
-        if let Some(home) = self.home.checked_rem(addresses.len()).filter(|_| reads) {
-            addresses.rotate_left(home);
-        }
-        for seed in seeds {
-            if !addresses.contains(seed) {
-                addresses.push(Arc::clone(seed));
+            Route::Member(_) => Vec::new(),
+            Route::Watched(watcher) => {
+                watcher.keep_running();
+                watcher.health().answering(reads)
             }
+            Route::Url { url, .. } => vec![Arc::clone(url)],
         }
-        let failed_at = &mut self.state.lock().failed_at;
-        failed_at.retain(|_, at| runtime::now() < *at + AVOIDED_FOR);
-        addresses.sort_by_key(|address| failed_at.get(address));
-        addresses
-    }
-
-    fn head(&self, until: Instant) -> Head {
-        let now = runtime::now();
-        let mut state = self.state.lock();
-        // The node's own error should arrive in time.
-        let wait_ms =
-            u32::try_from(until.saturating_duration_since(now).as_millis() * 9 / 10).unwrap_or(u32::MAX);
-        if let Way::Member(node) = &self.way {
-            // A member has seen all that it has applied, and may have joined another cluster.
-            let own = node.replica_guard().as_ref().map(|replica| server::seen(&replica.store.read()));
-            state.seen.take_if(|seen| own.is_some_and(|own| own.2 != seen.2));
-            return Head { after: state.seen.max(own), wait_ms, wants_voters: false };
-        }
-        Head { after: state.seen, wait_ms, wants_voters: state.voters_until.is_none_or(|until| now >= until) }
-    }
-
-    /// Notes what a reply says about the cluster.
-    fn take(&self, reply: Reply, from: Option<&Arc<str>>) -> Answered {
-        let Reply { at, is_fit, voters, outcome } = reply;
-        let mut state = self.state.lock();
-        state.seen = state.seen.max(at);
-        if !voters.is_empty() && (is_fit || state.voters.is_empty()) {
-            state.voters = voters.into_iter().map(Arc::from).collect();
-            state.voters_until = Some(runtime::after(VOTERS_FOR));
-        }
-        match from {
-            Some(address) if !is_fit => state.avoid(address),
-            Some(address) => drop(state.failed_at.remove(address)),
-            None => {}
-        }
-        Ok((outcome?, at.unwrap_or_default()))
     }
 
     async fn attempt(&self, address: &Arc<str>, ask: &Ask, until: Instant) -> Answered {
-        let reply =
-            self.exchange(address, ask, until).await.inspect_err(|_| self.state.lock().avoid(address))?;
-        self.take(reply, Some(address))
-    }
-
-    async fn exchange(&self, address: &str, ask: &Ask, until: Instant) -> Result<Reply, Failure> {
-        let connected = runtime::until(until.min(runtime::after(ATTEMPT)), self.connect(address)).await;
-        let connection =
-            connected.ok_or_else(|| Failure::unavailable(format!("{address} does not answer")))??;
-        let request = postcard::to_stdvec(&(self.head(until), ask)).map_err(Failure::invalid)?;
-        let call = Call::Remote(request.into()).encode().map_err(Failure::invalid)?;
-        if call.len() > ADMIN_REQUEST_BYTES_MAX {
-            return Err(Failure::invalid(format!(
-                "the request has more than {ADMIN_REQUEST_BYTES_MAX} bytes; split it into smaller ones"
-            )));
-        }
-        let lost = |why: String| if changes(ask) { Failure::Unknown(why) } else { Failure::unavailable(why) };
-        let answer = connection.call(call, until).await.map_err(|error| match error.may_have_arrived() {
-            true => lost(error.to_string()),
-            false => Failure::unavailable(error),
-        })?;
-        let reply = match postcard::from_bytes(&answer) {
-            Ok(Answer::Remote(reply)) => postcard::from_bytes(&reply).ok(),
-            Ok(Answer::Failed(_)) => {
-                return Err(Failure::Remote(RemoteError::OlderRelease(address.to_owned())));
-            }
-            _ => None,
-        };
-        reply.ok_or_else(|| lost(format!("the answer of {address} cannot be read; upgrade this program")))
-    }
-
-    async fn connect(&self, address: &str) -> Result<Connection, Failure> {
-        let connected = match &self.way {
-            Way::Client { pool, .. } => pool.get(address, Lane::Calls, None).await,
-            Way::Member(node) => {
-                let replica = node.replica().ok_or_else(|| Failure::unavailable(node.why_no_replica()))?;
-                replica.peers.connect(address, Lane::Calls, None).await
-            }
-        };
-        connected.map_err(|error| {
-            let error = if let ConnectError::BackingOff { last, .. } = error { *last } else { error };
-            let why = with_sources(&error);
-            Failure::Remote(if error.is_retryable() {
-                RemoteError::Unavailable(why)
-            } else {
-                RemoteError::Refused(why)
-            })
-        })
-    }
-}
-
-impl State {
-    fn avoid(&mut self, address: &Arc<str>) {
-        self.failed_at.insert(Arc::clone(address), runtime::now());
-        self.voters_until = None;
-    }
-}
-
-/// Whether the request must not be sent twice.
-fn changes(ask: &Ask) -> bool {
-    match ask {
-        Ask::Write { request, .. } => !request.ops.is_empty(),
-        other => matches!(other, Ask::Declare { .. } | Ask::Contract { .. } | Ask::Drop(_)),
-    }
-}
-
-/// What a node has answered says more than that another one is away.
-fn most_telling(failures: Vec<Failure>) -> Failure {
-    let mut reasons = Vec::new();
-    let mut answers = Vec::new();
-    for failure in failures {
-        match failure {
-            Failure::Remote(RemoteError::Unavailable(why)) if reasons.contains(&why) => {}
-            Failure::Remote(RemoteError::Unavailable(why)) => reasons.push(why),
-            other => answers.push(other),
-        }
-    }
-    let best = answers
-        .into_iter()
-        .max_by_key(|failure| (matches!(failure, Failure::Compacted { .. }), failure.may_pass()));
-    best.unwrap_or_else(|| {
-        Failure::unavailable(if reasons.is_empty() {
-            "the timeout has passed".to_owned()
+        let sent_at = runtime::now();
+        let exchange = self.carrier().exchange(address, self.head(until), ask, until);
+        let end = if ask.is_poll() {
+            runtime::unless(self.until_silent(address), exchange).await.ok_or_else(|| silent(address))?
         } else {
-            reasons.join("; ")
-        })
-    })
+            if let Route::Watched(watcher) = &self.route {
+                watcher.note_request(address);
+            }
+            exchange.await
+        };
+
+        self.note_end(address, sent_at, end.as_ref());
+        self.take(end?)
+    }
+
+    /// A poll is rightly unanswered for long, so it relies on others to notice a hung node.
+    async fn until_silent(&self, address: &Arc<str>) {
+        match &self.route {
+            Route::Member(node) => {
+                runtime::sleep(DETECTOR_LOOK).await;
+                while other_voters(node).contains(address) {
+                    runtime::sleep(DETECTOR_LOOK).await;
+                }
+            }
+            Route::Watched(watcher) => watcher.until_silent(address).await,
+            Route::Url { .. } => pending().await,
+        }
+    }
+
+    /// Lets the end of an attempt steer the next ones.
+    fn note_end(&self, address: &Arc<str>, sent_at: Instant, end: Result<&Reply, &Failure>) {
+        let has_served_well =
+            end.is_ok_and(|reply| reply.is_fit && !reply.outcome.as_ref().is_err_and(Failure::is_of_node));
+        // A request that is too large, for example, says nothing about the node.
+        let is_callers_fault = end.is_err_and(|it| !it.is_of_node() && !matches!(it, Failure::Unknown(_)));
+        match &self.route {
+            Route::Member(node) if has_served_well => *node.remote.home.lock() = Some(Arc::clone(address)),
+            Route::Watched(watcher) if !is_callers_fault => watcher.note_end(address, sent_at, end),
+            Route::Url { tunnel, .. } if !has_served_well => tunnel.disconnect(),
+            _ => {}
+        }
+    }
+
+    fn carrier(&self) -> Carrier<'_> {
+        match &self.route {
+            Route::Member(node) => Carrier::Member(node),
+            Route::Watched(watcher) => watcher.carrier(),
+            Route::Url { tunnel, .. } => Carrier::Tunnel(&**tunnel),
+        }
+    }
+
+    fn head(&self, until: Instant) -> Head {
+        match &self.route {
+            Route::Member(node) => {
+                // A member has seen all that it has applied, and may have joined another cluster.
+                let own = node.replica_guard().as_ref().map(|replica| server::seen(&replica.store.read()));
+                let mut seen = self.seen.lock();
+                seen.take_if(|seen| own.is_some_and(|own| own.2 != seen.2));
+                Head::new(own.max(*seen), false, until)
+            }
+            Route::Watched(watcher) => {
+                let wants_voters = watcher.health().wants_voters(runtime::now());
+                Head::new(*self.seen.lock(), wants_voters, until)
+            }
+            Route::Url { .. } => Head::new(*self.seen.lock(), false, until),
+        }
+    }
+
+    fn take(&self, Reply { at, outcome, .. }: Reply) -> Answered {
+        let mut seen = self.seen.lock();
+        *seen = at.max(*seen);
+        Ok((outcome?, at.unwrap_or_default()))
+    }
+}
+
+/// Whether another round over the same nodes would end as this one has. A round may have found no node to try.
+fn is_hopeless(round: &[Failure]) -> bool {
+    round.iter().any(|failure| matches!(failure, Failure::Compacted { .. }))
+        || (!round.is_empty() && !round.iter().any(Failure::may_pass))
+}
+
+fn other_voters(node: &NodeShared) -> Vec<Arc<str>> {
+    let Some(replica) = node.replica() else { return Vec::new() };
+    let others = server::voters(node, &replica).into_iter().filter(|address| *address != replica.advertise);
+    others.map(Arc::from).collect()
 }

@@ -64,6 +64,21 @@ pub(super) enum Ask {
     Drop(TableName),
 }
 
+impl Ask {
+    /// Whether the request must not be sent twice.
+    pub(super) fn changes(&self) -> bool {
+        match self {
+            Self::Write { request, .. } => !request.ops.is_empty(),
+            other => matches!(other, Self::Declare { .. } | Self::Contract { .. } | Self::Drop(_)),
+        }
+    }
+
+    /// Whether the node holds the request until there is a change.
+    pub(super) fn is_poll(&self) -> bool {
+        matches!(self, Self::Watch { waits: true, .. })
+    }
+}
+
 /// A record that must have this version in the state that a request reads or writes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Fence {

@@ -5,28 +5,37 @@
 mod table;
 
 mod attempt;
+mod carrier;
 mod client;
 mod failure;
+mod health;
 mod link;
-mod merged;
 pub(crate) mod message;
 mod query;
 #[doc(hidden)]
 pub mod raw;
 mod reader;
+mod seeds;
 mod selection;
 mod server;
 mod shape;
 mod slots;
 mod source;
+pub(crate) mod state;
 mod subscription;
 mod transaction;
+#[doc(hidden)]
+pub mod tunnel;
 mod tx_table;
+mod watcher;
+mod untyped;
 
+#[doc(hidden)]
+pub use carrier::Tunnel;
 pub use client::Client;
 pub use query::{RemoteIndex, RemoteQuery, RemoteScan};
 pub use reader::RemoteReader;
-pub(crate) use server::serve;
+pub(crate) use server::{seat_client, serve};
 pub use subscription::RemoteSubscription;
 pub use table::RemoteTable;
 pub use transaction::RemoteTx;

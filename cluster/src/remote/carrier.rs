@@ -1,0 +1,213 @@
+//! Sends one request to one node, and says of each failure whether the request may have arrived.
+
+use std::future::poll_fn;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+
+use super::failure::Failure;
+use super::message::{Ask, Head, Reply, Seen};
+use super::tunnel;
+use crate::admin::handlers::response::with_sources;
+use crate::admin::protocol::{ADMIN_VERSION, AdminReply, AdminRequest};
+use crate::admin::{AdminError, AdminErrorKind, ClusterStatus};
+use crate::base::host::Host;
+use crate::base::runtime;
+use crate::engine::error::RemoteError;
+use crate::engine::rpc::message::{Answer, Call};
+use crate::node::shared::NodeShared;
+use crate::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
+use crate::transport::{ConnectError, Lane, Pool};
+
+/// How long a node may take to accept a connection, or at first to answer a read or a greeting.
+pub(super) const ATTEMPT: Duration = Duration::from_secs(2);
+
+/// The route `POST /api/v1/admin` at one URL, behind which there may be several nodes.
+pub trait Tunnel: Send + Sync + 'static {
+    /// The body of the answer. It is polled within a tokio runtime that has timers and sockets.
+    ///
+    /// The request MUST be sent at most once. If it `changes` something and may have been run, the error MUST be of the kind
+    /// `Unknown`. `NotReady` and `Unreachable` say that a later attempt may succeed.
+    fn post(&self, body: Bytes, changes: bool, timeout: Duration)
+    -> BoxFuture<'_, Result<Bytes, AdminError>>;
+
+    /// Closes the idle connections, so that a load balancer may choose another node.
+    fn disconnect(&self);
+
+    /// Later requests carry this token.
+    fn set_token(&self, token: &str) -> Result<(), AdminError>;
+}
+
+/// The connections over which a request travels.
+#[derive(Clone, Copy)]
+pub(super) enum Carrier<'a> {
+    Member(&'a NodeShared),
+    Pool(&'a Pool),
+    Tunnel(&'a dyn Tunnel),
+}
+
+impl Head {
+    /// For a sender that waits `until` then.
+    pub(super) fn new(after: Option<Seen>, wants_voters: bool, until: Instant) -> Self {
+        // The node's own error should arrive in time.
+        let wait_ms = until.saturating_duration_since(runtime::now()).as_millis() * 9 / 10;
+        Self { after, wait_ms: u32::try_from(wait_ms).unwrap_or(u32::MAX), wants_voters }
+    }
+}
+
+impl Carrier<'_> {
+    /// The node's reply. Only after [`Failure::Unknown`] may a change have happened.
+    pub(super) async fn exchange(
+        self,
+        address: &str,
+        head: Head,
+        ask: &Ask,
+        until: Instant,
+    ) -> Result<Reply, Failure> {
+        let changes = ask.changes();
+        let request = Bytes::from(postcard::to_stdvec(&(head, ask)).map_err(Failure::invalid)?);
+        let answer = if let Self::Tunnel(route) = self {
+            let body = post(route, tunnel::encode_request(request), changes, until).await?;
+            match tunnel::answer_in(&body) {
+                Some(answer) => body.slice_ref(answer),
+                None if body.first() == Some(&ADMIN_VERSION) => return Err(older_release(address)),
+                // A proxy may have put a page of its own in place of the node's answer.
+                None => return Err(lost(changes, format!("{address} does not answer as a node does"))),
+            }
+        } else {
+            self.call(address, Call::Remote(request), Some(ask), until).await?
+        };
+
+        let reply = match postcard::from_bytes(&answer) {
+            Ok(Answer::Remote(reply)) => postcard::from_bytes(&reply).ok(),
+            Ok(Answer::Failed(_)) => return Err(older_release(address)),
+            _ => None,
+        };
+        reply.ok_or_else(|| {
+            lost(changes, format!("the answer of {address} cannot be read; upgrade this program"))
+        })
+    }
+
+    /// What `store-admin cluster status` shows. Nodes of every release answer this.
+    pub(super) async fn status(self, address: &str, until: Instant) -> Result<ClusterStatus, Failure> {
+        let request = AdminRequest::Status.encode();
+        let reply = if let Self::Tunnel(route) = self {
+            post(route, request, false, until).await?
+        } else {
+            match postcard::from_bytes(&self.call(address, Call::Admin(request), None, until).await?) {
+                Ok(Answer::Admin(reply)) => reply,
+                _ => return Err(Failure::unexpected()),
+            }
+        };
+
+        match AdminReply::decode(&reply).map_err(|error| failure_of(error, false))? {
+            AdminReply::Status(status) => Ok(status),
+            _ => Err(Failure::unexpected()),
+        }
+    }
+
+    /// A call on the node's own port. Without `ask` it is an administrative read.
+    async fn call(
+        self,
+        address: &str,
+        call: Call,
+        ask: Option<&Ask>,
+        until: Instant,
+    ) -> Result<Bytes, Failure> {
+        let call = call.encode().map_err(Failure::invalid)?;
+        check_size(&call)?;
+
+        let connecting = async {
+            match self {
+                Self::Pool(pool) => pool.get(address, Lane::Calls, None).await.map_err(not_connected),
+                Self::Member(node) => {
+                    let replica =
+                        node.replica().ok_or_else(|| Failure::unavailable(node.why_no_replica()))?;
+                    replica.peers.connect(address, Lane::Calls, None).await.map_err(not_connected)
+                }
+                Self::Tunnel(_) => Err(Failure::unexpected()),
+            }
+        };
+        let connected = runtime::until(until.min(runtime::after(ATTEMPT)), connecting).await;
+        let connection = connected.ok_or_else(|| silent(address))??;
+
+        let answer = if ask.is_some_and(Ask::is_poll) {
+            connection.poll(call, until).await
+        } else {
+            connection.call(call, until).await
+        };
+        let changes = ask.is_some_and(Ask::changes);
+        answer.map_err(|error| lost(changes && error.may_have_arrived(), error.to_string()))
+    }
+}
+
+async fn post(route: &dyn Tunnel, body: Bytes, changes: bool, until: Instant) -> Result<Bytes, Failure> {
+    check_size(&body)?;
+
+    // The caller's executor may have neither timers nor sockets.
+    let host = Host::for_timers();
+    let mut posting = route.post(body, changes, until.saturating_duration_since(runtime::now()));
+    let answer = poll_fn(|context| host.enter(|| posting.as_mut().poll(context))).await;
+    answer.map_err(|error| failure_of(error, changes))
+}
+
+fn check_size(request: &[u8]) -> Result<(), Failure> {
+    if request.len() > ADMIN_REQUEST_BYTES_MAX {
+        return Err(Failure::invalid(format!(
+            "the request has more than {ADMIN_REQUEST_BYTES_MAX} bytes; split it into smaller ones"
+        )));
+    }
+    Ok(())
+}
+
+pub(super) fn silent(address: &str) -> Failure {
+    Failure::unavailable(format!("{address} does not answer"))
+}
+
+fn older_release(address: &str) -> Failure {
+    Failure::Remote(RemoteError::OlderRelease(address.to_owned()))
+}
+
+fn lost(may_have_happened: bool, why: String) -> Failure {
+    if may_have_happened { Failure::Unknown(why) } else { Failure::unavailable(why) }
+}
+
+fn not_connected(error: ConnectError) -> Failure {
+    let error = if let ConnectError::BackingOff { last, .. } = error { *last } else { error };
+    let why = with_sources(&error);
+    if error.is_retryable() { Failure::unavailable(why) } else { Failure::Remote(RemoteError::Refused(why)) }
+}
+
+fn failure_of(AdminError { kind, message }: AdminError, changes: bool) -> Failure {
+    match kind {
+        AdminErrorKind::NotReady | AdminErrorKind::Unreachable => Failure::unavailable(message),
+        AdminErrorKind::Forbidden => Failure::Remote(RemoteError::Forbidden(message)),
+        AdminErrorKind::Refused | AdminErrorKind::NotFound => Failure::Remote(RemoteError::Refused(message)),
+        AdminErrorKind::Invalid => Failure::invalid(message),
+        AdminErrorKind::Unknown | AdminErrorKind::Internal => lost(changes, message),
+    }
+}
+
+/// What a node has answered says more than that another one is away.
+pub(super) fn most_telling(failures: Vec<Failure>) -> Failure {
+    let mut reasons = Vec::new();
+    let mut answers = Vec::new();
+    for failure in failures {
+        match failure {
+            Failure::Remote(RemoteError::Unavailable(why)) if reasons.contains(&why) => {}
+            Failure::Remote(RemoteError::Unavailable(why)) => reasons.push(why),
+            other => answers.push(other),
+        }
+    }
+    let best = answers
+        .into_iter()
+        .max_by_key(|failure| (matches!(failure, Failure::Compacted { .. }), failure.may_pass()));
+    best.unwrap_or_else(|| {
+        Failure::unavailable(if reasons.is_empty() {
+            "the timeout has passed".to_owned()
+        } else {
+            reasons.join("; ")
+        })
+    })
+}

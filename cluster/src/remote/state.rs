@@ -1,0 +1,20 @@
+//! What a node keeps for its own remote tables.
+
+use std::any::Any;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use tabularaft_store::Position;
+
+/// The newest state that an answer has shown, as the parts of a [`ClusterPosition`](crate::ClusterPosition).
+pub(super) type SharedSeen = Arc<Mutex<Option<(u16, Position, u128)>>>;
+
+/// It outlives the handles, so that a read through a new handle is no older than the reads before.
+#[derive(Default)]
+pub(crate) struct RemoteState {
+    /// The node's `Link`. It is weak, because the link keeps the node alive, and untyped, because the link's file imports the node.
+    pub(super) link: Mutex<Option<Weak<dyn Any + Send + Sync>>>,
+    pub(super) seen: SharedSeen,
+    /// The voter that has served the last read.
+    pub(super) home: Mutex<Option<Arc<str>>>,
+}
