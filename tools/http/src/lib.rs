@@ -18,8 +18,14 @@
 //! ```
 //!
 //! [`Server`] serves the same routes on a port of their own, with TLS and with limits on connections.
+//! [`connect`] gives a program typed tables through these routes, with a token in place of the cluster's secret.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
+
+/// The programs of the guide's chapter on clients run.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/guide/learners-and-clients.md")]
+struct Guide;
 
 mod access;
 mod api;
@@ -36,6 +42,7 @@ mod system;
 pub use monitoring::scrape::prometheus_text;
 pub use net::server::{Server, ServerError};
 pub use net::settings::Settings;
+pub use net::typed_client::{connect, connect_to_cluster};
 pub use routes::router;
 pub use shared::Access;
 

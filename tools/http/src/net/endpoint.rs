@@ -1,0 +1,134 @@
+//! Connections to `POST /api/v1/admin` at one URL. Redirects are not followed, so a token reaches no other host.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::body::Bytes;
+use axum::http::{HeaderValue, Request, StatusCode, Uri, header};
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Fuse, FusedFuture as _, pending};
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
+use serde_json::Value;
+use tabularaft::admin::AdminError;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+
+use super::connections::Stream;
+use super::tls::provider;
+
+const REPLY_BYTES_MAX: usize = 256 << 20;
+
+pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+pub(super) struct Endpoint {
+    pub(super) url: Uri,
+    tls: Option<TlsConnector>,
+    authorization: Mutex<Option<HeaderValue>>,
+}
+
+/// It has no task: its socket is served only while a caller uses it.
+pub(super) struct OpenConnection {
+    sender: SendRequest<Full<Bytes>>,
+    driver: Fuse<BoxFuture<'static, ()>>,
+}
+
+impl Endpoint {
+    /// It trusts the authorities of the system, or those in the file `SSL_CERT_FILE`.
+    pub(super) fn new(url: Uri, token: Option<&str>) -> Result<Self, AdminError> {
+        let mut endpoint = Self { url, tls: None, authorization: Mutex::default() };
+        if endpoint.url.scheme_str() == Some("https") {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+            let config =
+                ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
+            let config =
+                config.expect("ring has both versions").with_root_certificates(roots).with_no_client_auth();
+            endpoint.tls = Some(Arc::new(config).into());
+        }
+        token.map(|token| endpoint.set_token(token)).transpose()?;
+        Ok(endpoint)
+    }
+
+    pub(super) fn set_token(&self, token: &str) -> Result<(), AdminError> {
+        let authorization = HeaderValue::try_from(format!("Bearer {token}"));
+        let authorization = authorization.map_err(|_| AdminError::invalid("a token is one line of ASCII"))?;
+        if self.tls.is_none() && !self.is_loopback() {
+            let why = format!("the token would travel unencrypted to {}; use https", self.url);
+            return Err(AdminError::invalid(why));
+        }
+        *self.authorization.lock() = Some(authorization);
+        Ok(())
+    }
+
+    pub(super) fn is_loopback(&self) -> bool {
+        self.host() == "localhost" || self.host().parse().is_ok_and(|host: IpAddr| host.is_loopback())
+    }
+
+    fn host(&self) -> &str {
+        self.url.host().unwrap_or_default().trim_matches(['[', ']'])
+    }
+
+    pub(super) async fn connect(&self) -> Result<OpenConnection, Failure> {
+        let (sender, driver) = handshake(TokioIo::new(self.open_stream().await?)).await?;
+        Ok(OpenConnection { sender, driver: driver.map(drop).boxed().fuse() })
+    }
+
+    async fn open_stream(&self) -> Result<Box<dyn Stream>, Failure> {
+        let port = self.url.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
+        let stream = TcpStream::connect((self.host(), port)).await?;
+        // A connection works without this option.
+        let _ = stream.set_nodelay(true);
+        let Some(tls) = &self.tls else { return Ok(Box::new(stream)) };
+        let secured = tls.connect(ServerName::try_from(self.host().to_owned())?, stream).await;
+        Ok(Box::new(
+            secured.map_err(|error| {
+                format!("{error}; SSL_CERT_FILE names a file with the authorities to trust")
+            })?,
+        ))
+    }
+
+    /// After an error the request may have arrived.
+    pub(super) async fn exchange(
+        &self,
+        connection: &mut OpenConnection,
+        body: Bytes,
+    ) -> Result<(StatusCode, Bytes), Failure> {
+        let mut post = Request::post(format!("{}/api/v1/admin", self.url.path().trim_end_matches('/')))
+            .header(header::HOST, self.url.authority().map_or("", |host| host.as_str()))
+            .header(header::CONTENT_TYPE, "application/octet-stream")
+            .body(Full::new(body))?;
+        let authorization = self.authorization.lock().clone();
+        post.headers_mut().extend(authorization.map(|value| (header::AUTHORIZATION, value)));
+
+        let OpenConnection { sender, driver } = connection;
+        let receiving = async {
+            let (head, body) = sender.send_request(post).await?.into_parts();
+            Ok((head.status, Limited::new(body, REPLY_BYTES_MAX).collect().await?.to_bytes()))
+        };
+        // When the connection ends, the first arm gets what has arrived, or the error.
+        tokio::select! {
+            received = receiving => received,
+            never = async { driver.await; pending().await } => never,
+        }
+    }
+
+    /// The message in a node's refusal. `Err` for the answer of something else, such as a proxy.
+    pub(super) fn message_in(&self, status: StatusCode, body: &[u8]) -> Result<String, String> {
+        let document: Value = serde_json::from_slice(body).unwrap_or_default();
+        let message = document.pointer("/error/message").and_then(Value::as_str).map(str::to_owned);
+        message.ok_or_else(|| format!("{} answers with status {status}, and not as a node does", self.url))
+    }
+}
+
+impl OpenConnection {
+    /// Whether it takes a request now. It first reads what has arrived while it was idle, such as the other side's close.
+    pub(super) fn is_usable(&mut self) -> bool {
+        (&mut self.driver).now_or_never();
+        !self.driver.is_terminated() && self.sender.is_ready()
+    }
+}
