@@ -8,7 +8,7 @@ use super::execute::{Account, PATIENCE, Ticket, Word, reply_of};
 use crate::clients::workload::{Count, Event};
 use crate::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, LargeWord, RamCount, RamEvent, RamWord};
 
-/// A client that is no member, of the cluster that the node is in now.
+/// A client that is no member, of the cluster that the node is in now. Its watcher runs, and dies, with the node's process.
 pub(super) fn outside(node: &Node) -> Option<Client> {
     let view = node.store_view()?;
     let seeds: Vec<_> = view.system().members.values().map(|member| member.address.clone()).collect();

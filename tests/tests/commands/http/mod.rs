@@ -12,4 +12,7 @@ mod memory;
 mod monitoring;
 mod nginx;
 mod openapi;
+mod patches;
 mod support;
+mod tunnel_client;
+mod typed_rights;

@@ -1,0 +1,116 @@
+//! Which cluster a client chooses among its seeds.
+
+use std::time::Duration;
+
+use tabularaft::recover::Survivor;
+use tabularaft::remote::Client;
+use tabularaft::{Node, NodeConfig, RemoteError};
+use tabularaft_tests::tables::DiscWord;
+use tabularaft_tests::{NodeDir, PATIENCE, TestCluster};
+
+use super::errors::says;
+use super::records::builder;
+use super::relay::Relay;
+
+async fn assert_writes_to(client: &Client, node: &Node, key: &str) {
+    let client = client.with_timeout(PATIENCE);
+    client.create_table::<DiscWord>().await.unwrap();
+    client.table::<DiscWord>().await.unwrap().insert(&DiscWord::new(key, 1)).await.unwrap();
+
+    let words = node.table::<DiscWord>().unwrap();
+    words.linearize().await.unwrap();
+    assert_eq!(words.contains(key), Ok(true));
+}
+
+fn id_of(node: &Node) -> String {
+    format!("{:032x}", node.store_view().unwrap().system().cluster.as_ref().unwrap().id)
+}
+
+async fn founder(cluster: &str) -> Node {
+    let config = NodeConfig { cluster_name: cluster.to_owned(), ..NodeConfig::default() };
+    builder("n1").config(config).start().await.unwrap()
+}
+
+/// A node that has left, and the other member.
+async fn departed_and_member() -> (Node, Node) {
+    let member = builder("n1").start().await.unwrap();
+    let departed = builder("n2").join(member.listen_address().to_string()).start().await.unwrap();
+    departed.leave().await.unwrap();
+    (departed, member)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_silent_seed_is_ignored() {
+    let node = builder("n1").start().await.unwrap();
+    let silent = Relay::bind().await;
+    let client = Client::connect([silent.address.clone(), node.listen_address().to_string()], None).await;
+    assert_writes_to(&client.unwrap(), &node, "k").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_seed_that_has_left_is_ignored_also_if_it_answers_long_before_the_others() {
+    let (departed, member) = departed_and_member().await;
+    let slow = Relay::bind().await;
+    let seeds = [departed.listen_address().to_string(), slow.address.clone()];
+    let mut connecting = Box::pin(Client::connect(seeds, None));
+    let early = tokio::time::timeout(Duration::from_secs(1), &mut connecting).await;
+    assert!(early.is_err(), "{early:?}");
+
+    slow.lead_to(member.listen_address());
+    assert_writes_to(&connecting.await.unwrap(), &member, "k").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_left_serves_a_client_that_names_no_other_seed() {
+    let (departed, _member) = departed_and_member().await;
+    assert_writes_to(&Client::connect([departed.listen_address()], None).await.unwrap(), &departed, "k")
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn seeds_of_different_clusters_are_listed_unless_the_caller_states_the_cluster() {
+    let shop = founder("shop").await;
+    let mail = founder("mail").await;
+    let seeds = [shop.listen_address(), mail.listen_address()];
+
+    // On a busy machine, a seed may count as silent.
+    let mut connected = Client::connect(seeds, None).await;
+    for _ in 0..5 {
+        if connected.is_ok() {
+            connected = Client::connect(seeds, None).await;
+        }
+    }
+    let Err(RemoteError::Refused(list)) = connected else { panic!("{connected:?}") };
+    for (node, name) in [(&shop, "shop"), (&mail, "mail")] {
+        let entry =
+            format!("{} is in the cluster {name:?} with the id {}", node.listen_address(), id_of(node));
+        assert!(list.contains(&entry), "{list}");
+    }
+
+    assert_writes_to(&Client::connect_to_cluster("mail", seeds, None).await.unwrap(), &mail, "name").await;
+    assert_writes_to(&Client::connect_to_cluster(&id_of(&shop), seeds, None).await.unwrap(), &shop, "id")
+        .await;
+    says(Client::connect_to_cluster("chat", seeds, None).await, "is in the cluster \"chat\"");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_seed_whose_cluster_another_seed_has_recovered_from_is_ignored() {
+    let mut cluster = TestCluster::start(3).await;
+    cluster.wait_equal_copies().await;
+    let former_id = id_of(cluster[0].node());
+    cluster.stop(2).await;
+    cluster.kill(1).await;
+    // So the first node never learns of the recovery.
+    cluster.isolate(2);
+    let NodeDir::Disk(dir) = cluster[2].node_dir() else { panic!("it has a disk") };
+    let survivor = Survivor::open(dir.path()).unwrap();
+    let plan = survivor.plan(std::slice::from_ref(cluster[2].name())).unwrap();
+    survivor.recover(&plan).unwrap();
+    cluster.restart(2).await;
+    cluster[2].node().wait_for_tables(&[], PATIENCE).await.unwrap();
+
+    let seeds = [0, 1, 2].map(|at| cluster[at].address());
+    assert_writes_to(&Client::connect(&seeds, None).await.unwrap(), cluster[2].node(), "any").await;
+    let client = Client::connect_to_cluster(&former_id, &seeds, None).await.unwrap();
+    assert_writes_to(&client, cluster[2].node(), "former").await;
+}
