@@ -11,6 +11,7 @@ pub use crate::coordination::needs::declaration::NeedsNotMet;
 pub use crate::data::events::{InvalidPosition, SubscribeError};
 pub use crate::data::table::{BulkError, InvalidCursor};
 pub use crate::data::transaction::{TransactionError, TxError};
+use crate::engine::error::fate::{Applied, Classified, Fate, Retry};
 pub use crate::engine::error::{
     FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, RemoteError,
     StartError, TableError, TooLarge, WriteError,
@@ -86,46 +87,93 @@ impl Error {
     /// Whether it is safe to repeat the operation, and that may succeed a little later: a web service answers 503 then. It is
     /// false if the operation may have happened and must not happen twice, as after [`WriteError::Unknown`].
     pub fn is_retryable(&self) -> bool {
+        self.fate().is_retryable()
+    }
+
+    /// Whether the failed operation may have happened, wholly or in part. False is a promise: nothing was changed, and
+    /// nothing will be. It is true after [`WriteError::Unknown`], and after a bulk write that has completed some steps.
+    ///
+    /// ```
+    /// use tabularaft::{Error, WriteError};
+    ///
+    /// assert!(!Error::from(WriteError::NoLeader).may_have_happened());
+    /// assert!(Error::from(WriteError::Unknown { why: "the leader has crashed".into() }).may_have_happened());
+    /// ```
+    pub fn may_have_happened(&self) -> bool {
+        self.fate().may_have_happened()
+    }
+}
+
+impl Classified for Error {
+    fn fate(&self) -> Fate {
         match self {
-            Self::Write(error) | Self::Table(TableError::Write(error)) => error.is_retryable(),
-            Self::Read(error) | Self::Subscribe(SubscribeError::Read(error)) => error.is_retryable(),
-            Self::Transaction(error) => error.is_retryable(),
-            Self::Join(error) => error.is_retryable(),
-            Self::Start(StartError::Join { source, .. }) => source.is_retryable(),
-            Self::Lock(LockError::Rejected(rejection)) => rejection.is_retryable(),
+            Self::Write(error) => error.fate(),
+            Self::Flush(error) => error.fate(),
+            Self::Read(error) => error.fate(),
+            Self::Subscribe(SubscribeError::Read(error)) => error.fate(),
+            Self::Transaction(error) => error.fate(),
+            Self::Table(error) => error.fate(),
+            Self::Lock(LockError::Rejected(rejection)) => rejection.fate(),
+            Self::Join(error) => Fate::later_if(error.is_retryable()),
+            Self::Start(StartError::Join { source, .. }) => Fate::later_if(source.is_retryable()),
+            // Asking for the same members again is harmless.
+            Self::Membership(MembershipError::NotDone(_)) => {
+                Fate { applied: Applied::Unknown, retry: Retry::Later }
+            }
+            Self::Call(error) if error.may_have_run() => Fate::UNKNOWN,
             Self::Lock(LockError::Held { .. } | LockError::NoQuorum | LockError::TimedOut { .. })
-            | Self::Membership(
-                MembershipError::NotDone(_) | MembershipError::Busy | MembershipError::NotSafeToStop(_),
-            )
+            | Self::Membership(MembershipError::Busy | MembershipError::NotSafeToStop(_))
             | Self::Call(CallError::NotSent { .. } | CallError::NodeDown { .. })
             | Self::Call(CallError::Overloaded(_) | CallError::NoSuchService { .. })
             | Self::Register(RegisterError::NoQuorum)
             | Self::NotReady(_)
-            | Self::Needs(_) => true,
-            Self::Other(error) => is_other_retryable(&**error),
-            _ => false,
+            | Self::Needs(_) => Fate::not_applied(Retry::Later),
+            Self::Other(error) => fate_of_other(&**error).unwrap_or(Fate::REFUSED),
+            _ => Fate::REFUSED,
         }
     }
 }
 
-fn is_other_retryable(error: &(dyn std::error::Error + 'static)) -> bool {
-    let of_admin =
-        |error: &AdminError| matches!(error.kind, AdminErrorKind::Unreachable | AdminErrorKind::NotReady);
-    let of_backup = |failure: &BackupFailure| match failure {
-        BackupFailure::Node(error) => of_admin(error),
-        other => matches!(
-            other,
-            BackupFailure::Differs { .. } | BackupFailure::Panicked | BackupFailure::Location(_)
-        ),
-    };
-    // The steps that are done would be done again.
-    let of_bulk = |error: &BulkError| error.done == 0 && error.cause.is_retryable();
-    error.downcast_ref().is_some_and(of_admin)
-        || error.downcast_ref().is_some_and(of_backup)
-        || error.downcast_ref().is_some_and(RemoteError::is_retryable)
-        || error.downcast_ref().is_some_and(of_bulk)
-        || error.downcast_ref().is_some_and(ConnectError::is_retryable)
-        || error.downcast_ref().is_some_and(IndexReadError::is_retryable)
+impl Classified for AdminError {
+    fn fate(&self) -> Fate {
+        match self.kind {
+            AdminErrorKind::Unknown | AdminErrorKind::Internal => Fate::UNKNOWN,
+            AdminErrorKind::Unreachable | AdminErrorKind::NotReady => Fate::not_applied(Retry::Anywhere),
+            AdminErrorKind::Refused
+            | AdminErrorKind::NotFound
+            | AdminErrorKind::Invalid
+            | AdminErrorKind::Forbidden => Fate::REFUSED,
+        }
+    }
+}
+
+impl Classified for BackupFailure {
+    fn fate(&self) -> Fate {
+        match self {
+            Self::Node(error) => error.fate(),
+            Self::LeftBehind { cause, .. } | Self::PartlyMerged { cause, .. } => {
+                cause.fate().after_earlier_steps()
+            }
+            Self::Panicked => Fate { applied: Applied::Unknown, retry: Retry::Later },
+            Self::Differs { .. } | Self::Location(_) => Fate::not_applied(Retry::Later),
+            _ => Fate::REFUSED,
+        }
+    }
+}
+
+/// `None` for an error that no retry cures and that changes nothing, such as an invalid name.
+fn fate_of_other(error: &(dyn std::error::Error + 'static)) -> Option<Fate> {
+    error
+        .downcast_ref()
+        .map(AdminError::fate)
+        .or_else(|| error.downcast_ref().map(BackupFailure::fate))
+        .or_else(|| error.downcast_ref().map(BulkError::fate))
+        .or_else(|| error.downcast_ref().map(RemoteError::fate))
+        .or_else(|| error.downcast_ref().map(IndexReadError::fate))
+        .or_else(|| error.downcast_ref().map(ConnectError::is_retryable).map(Fate::later_if))
+        // A recovery rewrites several files.
+        .or_else(|| error.is::<RecoverError>().then_some(Fate::UNKNOWN))
+        .or_else(|| error.source()?.downcast_ref().copied())
 }
 
 macro_rules! impl_others {

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{FieldUpdate, Key, KeyFor, Record, TableKind, TableName};
 use tabularaft_store::{IndexBounds, OpResult};
 
 use super::failure::Failure;
-pub use super::merged::{Merged, Row, Rows};
 pub use super::message::Fence;
 use super::message::{Ask, Outcome, What};
 use super::query::Scanned;
@@ -17,16 +17,20 @@ pub use super::selection::Selection;
 pub use super::shape::Shape;
 pub use super::slots::{SLOTS, Slotted, partition_of, slot_of};
 use super::source::Source;
+use super::transaction::Run;
+pub use super::untyped::{Row, Rows, UntypedTable, Writes};
 use super::{Client, RemoteIndex, RemoteQuery, RemoteSubscription, RemoteTable, RemoteTx};
 use crate::admin::protocol::{WatchCursor, WatchedKind};
 use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::data::events::{ClusterPosition, SubscribeError};
-use crate::data::table::changes::typed;
+pub use crate::data::paging::place_after;
+use crate::data::table::changes::{failed_change, typed};
 use crate::data::table::sum::{Sum, sum};
 use crate::data::table::write::{bytes, write_error};
 use crate::data::transaction::TxError;
+pub use crate::engine::error::fate::{Applied, Classified, Fate, Retry};
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::write::{Durability, Op, Request, not_applicable};
 
@@ -50,12 +54,12 @@ pub enum Edit {
 }
 
 /// A query of merged tables.
-pub fn query<R: Record>(tables: Arc<dyn Merged>) -> RemoteQuery<R> {
+pub fn query<R: Record>(tables: Arc<dyn UntypedTable>) -> RemoteQuery<R> {
     RemoteQuery::all(Scanned::Shards(tables))
 }
 
 /// An index of merged tables.
-pub fn index<R: Record, V>(tables: Arc<dyn Merged>, name: &str) -> RemoteIndex<R, V> {
+pub fn index<R: Record, V>(tables: Arc<dyn UntypedTable>, name: &str) -> RemoteIndex<R, V> {
     RemoteIndex::new(Scanned::Shards(tables), name)
 }
 
@@ -77,8 +81,19 @@ pub async fn linearize(client: &Client) -> Result<ClusterPosition, ReadError> {
 /// # Cancel safety
 /// A write whose future is dropped may or may not happen, but never twice.
 pub async fn create(client: &Client, shape: Shape) -> Result<(), WriteError> {
-    client.link.ask(&Ask::Create(shape), runtime::after(client.timeout)).await?;
-    Ok(())
+    match client.link.ask(&Ask::Create(shape), runtime::after(client.timeout)).await {
+        Ok(_) => Ok(()),
+        // Repeating this request is harmless, so the link reports a lost answer like a node that is away.
+        Err(failure) if failure.may_pass() => {
+            Err(WriteError::Unknown { why: WriteError::from(failure).to_string() })
+        }
+        Err(failure) => Err(failure.into()),
+    }
+}
+
+/// The key of a record that is to be written.
+pub fn key_of(shape: &Shape, record: &[u8]) -> Result<Key, WriteError> {
+    shape.def.key_of_record(record).map_err(|error| not_applicable(&shape.def, error.to_string()).into())
 }
 
 /// Why a write has not happened, if a read has failed on its way.
@@ -97,6 +112,14 @@ pub async fn update<R: Record>(
     otherwise: Option<&R>,
 ) -> Result<Sum, WriteError> {
     table.change(bytes(key.0), typed::<R, WriteError>(R::declaration(), change, otherwise)?).await.map(sum)
+}
+
+/// Runs work that reads or syncs files outside the threads of the runtime.
+///
+/// # Cancel safety
+/// The work continues if the future is dropped.
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    runtime::blocking(work).await.expect("the work does not panic, and its runtime waits for it")
 }
 
 /// The client's time limit.
@@ -125,11 +148,6 @@ impl RawTable {
         own: Option<&'static Declaration>,
     ) -> Result<Self, ReadError> {
         Ok(Self(Source::open(&client.link, name, own, true, client.timeout).await?))
-    }
-
-    /// Its shape at the last request.
-    pub fn shape(&self) -> Shape {
-        self.0.opened().shape.clone()
     }
 
     /// Each read and write fails unless the fence holds.
@@ -167,7 +185,7 @@ impl RawTable {
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
-    pub async fn page(
+    pub async fn page_and_position(
         &self,
         selection: Selection,
         after: Option<Vec<u8>>,
@@ -189,14 +207,6 @@ impl RawTable {
             Rows { rows, next: page.found.next.map(|cursor| cursor.key) },
             ClusterPosition::from_parts(page.at),
         ))
-    }
-
-    /// How many records there are.
-    ///
-    /// # Cancel safety
-    /// Safe: dropping the future changes nothing.
-    pub async fn count(&self, selection: Selection) -> Result<u64, ReadError> {
-        Ok(self.0.count(selection).await?)
     }
 
     /// The next changes with their log indexes, without waiting for any. A change of the whole table is `None`.
@@ -236,24 +246,25 @@ impl RawTable {
         Ok(edits)
     }
 
-    /// Deletes the records under the keys, and returns their number.
-    ///
-    /// # Cancel safety
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn delete(&self, keys: Vec<Bytes>) -> Result<u64, WriteError> {
-        let ops = |table| keys.iter().map(|key| Op::Delete { table, key: key.clone() }).collect();
-        let deleted = self
-            .0
-            .write(None, &|table| Request {
-                silent: false,
-                ..Request::transaction(Vec::new(), ops(table), None)
-            })
-            .await?;
-        Ok(deleted
-            .results
-            .iter()
-            .map(|result| if let OpResult::Count(count) = result { *count } else { 0 })
-            .sum())
+    async fn put(&self, shape: Shape, records: Vec<Bytes>) -> Result<u64, WriteError> {
+        let mut edits = Vec::with_capacity(records.len());
+        for record in records {
+            let place = key_of(&shape, &record)?.into_bytes();
+            edits.push(Edit::Put(Row { place, record, shape: shape.clone() }));
+        }
+
+        let written = Run::on(&self.0).repeat(|tx| std::future::ready(self.edit(&tx, &edits))).await;
+        written.map_err(|error| failed_change(&shape.def, error))?;
+        Ok(edits.len() as u64)
+    }
+
+    async fn delete(&self, keys: Vec<Bytes>) -> Result<u64, WriteError> {
+        let request = |table| {
+            let ops = keys.iter().map(|key| Op::Delete { table, key: key.clone() });
+            Request { silent: false, ..Request::transaction(Vec::new(), ops.collect(), None) }
+        };
+        let results = self.0.write(None, &request).await?.results;
+        Ok(results.iter().map(|result| if let OpResult::Count(count) = result { *count } else { 0 }).sum())
     }
 
     /// Contracts it for a record type.
@@ -327,5 +338,26 @@ impl RawTable {
     /// Lets a subscription continue under the fence of this table.
     pub fn refence<R>(self, subscription: &mut RemoteSubscription<R>) {
         subscription.source.fence = self.0.fence;
+    }
+}
+
+impl UntypedTable for RawTable {
+    fn shape(&self) -> Shape {
+        self.0.opened().shape.clone()
+    }
+
+    fn page(&self, selection: Selection, after: Option<Vec<u8>>) -> BoxFuture<'_, Result<Rows, ReadError>> {
+        Box::pin(async move { Ok(self.page_and_position(selection, after).await?.0) })
+    }
+
+    fn count(&self, selection: Selection) -> BoxFuture<'_, Result<u64, ReadError>> {
+        Box::pin(async move { Ok(self.0.count(selection).await?) })
+    }
+
+    fn write(&self, writes: Writes) -> BoxFuture<'_, Result<u64, WriteError>> {
+        match writes {
+            Writes::Put(shape, records) => Box::pin(self.put(shape, records)),
+            Writes::Delete(keys) => Box::pin(self.delete(keys)),
+        }
     }
 }

@@ -9,6 +9,7 @@ use tabularaft_store::IndexBounds;
 use super::query::{RemoteIndex, RemoteQuery, Scanned};
 use super::source::Source;
 use crate::base::debug::impl_debug;
+use crate::base::example::example;
 use crate::data::table::Versioned;
 use crate::data::table::write::bytes;
 use crate::engine::error::ReadError;
@@ -34,6 +35,12 @@ impl<R: Record> RemoteReader<R> {
     }
 
     /// The record under the key; of a bag, the first one.
+    ///
+    #[doc = example!(
+        "let users = node.client().table::<User>().await?;"
+        r#"assert_eq!(users.get(1).await?.unwrap().name, "ann");"#
+        "assert_eq!(users.get(2).await?, None);"
+    )]
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.

@@ -13,17 +13,19 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::attempt::Attempt;
 use super::failure::Failure;
-use super::link::{Link, Way};
+use super::link::Link;
 use super::message::{Ask, Fence, Found, Opened, Outcome, Read, Seen, What};
 use super::selection::Selection;
 use super::shape::Shape;
-use crate::admin::protocol::PAGE_RECORDS_MAX;
+use crate::admin::protocol::{PAGE_RECORDS_MAX, WatchCursor};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::record_types::InUse;
 use crate::data::ddl::wanted::unmigrated_version;
+use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::changes::{Checker, checker};
 use crate::data::table::{Cursor, Page, Placed};
+use crate::engine::error::RemoteError;
 use crate::engine::write::{Committed, Durability, Guard, Op, Rejection, Request, not_applicable};
 
 /// The leader may know a new shape before the node that was asked does.
@@ -70,9 +72,9 @@ impl Source {
     ) -> BoxFuture<'a, Result<Self, Failure>> {
         Box::pin(async move {
             let opened = open(link, name, own, is_shard, None, runtime::after(timeout)).await?;
-            let own = own.map(|own| match &link.way {
-                Way::Member(node) => node.record_types.open(name, own),
-                Way::Client { .. } => Arc::new(own),
+            let own = own.map(|own| match link.member() {
+                Some(node) => node.record_types.open(name, own),
+                None => Arc::new(own),
             });
             Ok(Self {
                 link: Arc::clone(link),
@@ -147,6 +149,40 @@ impl Source {
                     Err(failure) => return Err(failure),
                 }
             }
+        })
+    }
+
+    /// Why the changes after a position have failed. No failure on the wire says that the position belongs to another
+    /// cluster id, so this asks for the present id.
+    pub(super) async fn explain(&self, failure: Failure, position: ClusterPosition) -> Failure {
+        use RemoteError::{Invalid, PositionLost};
+        if !matches!(failure, Failure::Lost(_) | Failure::Remote(PositionLost | Invalid(_))) {
+            return failure;
+        }
+        let Ok((_, present)) = self.link.ask(&Ask::Greet, self.deadline()).await else { return failure };
+        let present = ClusterPosition::from_parts(present);
+        if present.cluster_id() == position.cluster_id() {
+            return failure;
+        }
+
+        // The link has seen the present cluster by now, so the node judges only the position.
+        let watch = Ask::Watch {
+            table: self.opened().known,
+            keys: IndexBounds::ALL,
+            after: WatchCursor { position, given: 0 },
+            waits: false,
+            fence: None,
+        };
+        let is_recovered = match self.link.ask(&watch, self.deadline()).await {
+            Err(Failure::Lost(_)) => true,
+            // Nodes of release 0.1.2 send only the message of the error.
+            Err(Failure::Remote(Invalid(why))) => why.contains("recovered"),
+            _ => position.recoveries() < present.recoveries(),
+        };
+        Failure::Subscription(if is_recovered {
+            SubscribeError::BeforeRecovery(position)
+        } else {
+            SubscribeError::OtherCluster(position)
         })
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tabularaft_schema::{FieldUpdate, KeyFor, Record, TableId, TableKind};
+use tabularaft_schema::{FieldUpdate, KeyFor, Record, TableKind};
 use tabularaft_store::{LogIndex, OpResult};
 
 use super::message::Ask;
@@ -17,10 +17,13 @@ use super::source::Source;
 use super::transaction::{RemoteTx, Run};
 use super::tx_table::RemoteTxTable;
 use crate::base::debug::impl_debug;
+use crate::base::example::example;
+use crate::data::events::ClusterPosition;
 use crate::data::table::bulk::next_step;
-use crate::data::table::changes::{call, checker, failed_change, replaced, returned, typed};
+use crate::data::table::changes::{call, checker, failed_change, returned, typed};
+use crate::data::table::requests::{self, ForTable};
 use crate::data::table::sum::sum;
-use crate::data::table::write::{bytes, count, parts, version};
+use crate::data::table::write::{bytes, count, version};
 use crate::data::table::{BulkError, Sum, Versioned};
 use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::{ReadError, WriteError};
@@ -67,13 +70,15 @@ impl<R: Record> RemoteTable<R> {
         self.with(|source| source.timeout = timeout)
     }
 
-    /// As [`Table::with_durability`](crate::Table::with_durability).
+    /// The same table, whose writes wait for this durability. See
+    /// [`Table::with_durability`](crate::Table::with_durability).
     #[must_use]
     pub fn with_durability(&self, durability: Durability) -> Self {
         self.with(|source| source.durability = durability)
     }
 
-    /// As [`Table::with_token`](crate::Table::with_token).
+    /// The same table, whose writes are rejected once the lock of this fencing token is lost. See
+    /// [`Table::with_token`](crate::Table::with_token).
     #[must_use]
     pub fn with_token(&self, token: &FencingToken) -> Self {
         self.with(|source| source.guards.push(Guard::Token(token.clone())))
@@ -92,54 +97,71 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
-        let (_, (_, at, _)) = self.source.link.ask(&Ask::Linearize, self.source.deadline()).await?;
-        Ok(at.log_index())
+        let (_, at) = self.source.link.ask(&Ask::Linearize, self.source.deadline()).await?;
+        Ok(ClusterPosition::from_parts(at).index())
     }
 
-    /// As [`Table::insert`](crate::Table::insert).
+    /// Inserts the record, replacing the record under its key, and returns the new version.
+    ///
+    #[doc = example!(
+        "let users = node.client().table::<User>().await?;"
+        r#"users.insert(&User { id: 2, name: "bob".into(), visits: 0 }).await?;"#
+        "assert_eq!(users.count().await?, 2);"
+        "assert_eq!(users.delete(2).await?, 1);"
+    )]
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
-        let (key, value) = parts(record)?;
-        self.write(|table| Request::one(Op::Put { table, key, value })).await.map(version)
+        self.write(requests::insert(record)?).await.map(version)
     }
 
-    /// As [`Table::insert_new`](crate::Table::insert_new).
+    /// Inserts the record, and returns its version. A taken key fails with
+    /// [`Rejection::KeyExists`](crate::Rejection::KeyExists).
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_new(&self, record: &R) -> Result<u64, WriteError> {
-        let (key, value) = parts(record)?;
-        self.write(|table| Request::one(Op::InsertNew { table, key, value })).await.map(version)
+        self.write(requests::insert_new(record)?).await.map(version)
     }
 
-    /// As [`Table::insert_existing`](crate::Table::insert_existing).
+    /// Replaces the record under the same key, and returns the new version. A free key fails with
+    /// [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord).
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_existing(&self, record: &R) -> Result<u64, WriteError> {
-        self.put_if(parts(record)?, |table, key| Guard::Present { table, key }).await
+        self.write(requests::insert_existing(record)?).await.map(version)
     }
 
-    /// As [`Table::compare_and_swap`](crate::Table::compare_and_swap).
+    /// Replaces the record if its version is still `expected` (0: if there is none), and returns the new version.
+    /// Otherwise the write fails with [`Rejection::VersionDiffers`](crate::Rejection::VersionDiffers).
+    ///
+    #[doc = example!(
+        "let users = node.client().table::<User>().await?;"
+        "let read = users.get_versioned(1).await?.unwrap();"
+        r#"let renamed = User { name: "anna".into(), ..read.record };"#
+        "users.compare_and_swap(read.version, &renamed).await?;"
+        "assert!(users.compare_and_swap(read.version, &renamed).await.is_err());"
+    )]
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn compare_and_swap(&self, expected: u64, record: &R) -> Result<u64, WriteError> {
-        self.put_if(parts(record)?, |table, key| Guard::Version { table, key, version: expected }).await
+        self.write(requests::compare_and_swap(expected, record)?).await.map(version)
     }
 
-    /// As [`Table::replace`](crate::Table::replace).
+    /// Replaces exactly the record `expected` by another record with the same key, and returns the new version.
+    /// Otherwise the write fails with [`Rejection::ValueDiffers`](crate::Rejection::ValueDiffers).
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
-        let before = replaced(expected, record)?;
-        self.put_if(parts(record)?, |table, key| Guard::Value { table, key, record: before }).await
+        self.write(requests::replace(expected, record)?).await.map(version)
     }
 
-    /// As [`Table::insert_many`](crate::Table::insert_many).
+    /// Inserts records in their order, in atomic steps of up to 1,000 records, and returns their number. After a
+    /// failure, [`BulkError`] says how many of the first records are written.
     ///
     /// # Cancel safety
     /// If the future is dropped, the steps that were already sent may have happened.
@@ -155,23 +177,21 @@ impl<R: Record> RemoteTable<R> {
             if step.is_empty() {
                 return Ok(done);
             }
-            let puts =
-                |table| step.iter().cloned().map(|(key, value)| Op::Put { table, key, value }).collect();
-            self.write(|table| Request::transaction(Vec::new(), puts(table), None)).await.map_err(failed)?;
-            done += step.len() as u64;
+            let count = step.len() as u64;
+            self.write(requests::insert_step(step)).await.map_err(failed)?;
+            done += count;
         }
     }
 
-    /// As [`Table::delete`](crate::Table::delete).
+    /// Deletes the record under the key (of a bag: all records under the key), and returns how many there were.
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
-        let key = bytes(key.to_key());
-        self.write(|table| Request::one(Op::Delete { table, key })).await.map(count)
+        self.write(requests::delete(key.to_key())).await.map(count)
     }
 
-    /// As [`Table::compare_and_delete`](crate::Table::compare_and_delete).
+    /// Deletes the record under the key if its version is still `expected`.
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
@@ -180,34 +200,33 @@ impl<R: Record> RemoteTable<R> {
         expected: u64,
         key: impl KeyFor<R::Key>,
     ) -> Result<u64, WriteError> {
-        let key = bytes(key.to_key());
-        let delete = |table| {
-            Request::guarded(
-                Guard::Version { table, key: key.clone(), version: expected },
-                Op::Delete { table, key },
-            )
-        };
-        self.write(delete).await.map(count)
+        self.write(requests::compare_and_delete(expected, key.to_key())).await.map(count)
     }
 
-    /// As [`Table::delete_object`](crate::Table::delete_object).
+    /// Deletes exactly this record of a bag or a set, and returns whether the record was there.
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete_object(&self, record: &R) -> Result<bool, WriteError> {
-        let (key, value) = parts(record)?;
-        Ok(count(self.write(|table| Request::one(Op::DeleteObject { table, key, value })).await?) > 0)
+        Ok(count(self.write(requests::delete_object(record)?).await?) > 0)
     }
 
-    /// As [`Table::clear`](crate::Table::clear).
+    /// Deletes every record, and returns how many there were.
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn clear(&self) -> Result<u64, WriteError> {
-        self.write(|table| Request::one(Op::Clear { table })).await.map(count)
+        self.write(requests::clear()).await.map(count)
     }
 
-    /// As [`Table::update`](crate::Table::update).
+    /// Changes one field at the leader, so that concurrent changes do not conflict. If there is no record, the change
+    /// applies to `otherwise`. See [`Table::update`](crate::Table::update).
+    ///
+    #[doc = example!(
+        "let users = node.client().table::<User>().await?;"
+        "users.update(1, User::fields().visits.plus(1), None).await?;"
+        "assert_eq!(users.get(1).await?.unwrap().visits, 1);"
+    )]
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
@@ -221,7 +240,7 @@ impl<R: Record> RemoteTable<R> {
         self.change(bytes(key.to_key()), change).await.map(sum)
     }
 
-    /// As [`Table::call`](crate::Table::call). The program of the voters must have the function.
+    /// Runs a registered function on one record at the leader, and returns the result. The program of the voters must have the function.
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
@@ -283,21 +302,8 @@ impl<R: Record> RemoteTable<R> {
         changed.await.map(Some).map_err(|error| failed_change(&R::declaration().def, error))
     }
 
-    async fn put_if(
-        &self,
-        (key, value): (Bytes, Bytes),
-        guard: impl FnOnce(TableId, Bytes) -> Guard + Clone + Sync,
-    ) -> Result<u64, WriteError> {
-        self.write(|table| Request::guarded(guard(table, key.clone()), Op::Put { table, key, value }))
-            .await
-            .map(version)
-    }
-
     /// The request is made again if the table has been replaced.
-    async fn write(
-        &self,
-        request: impl FnOnce(TableId) -> Request + Clone + Sync,
-    ) -> Result<Committed, WriteError> {
+    async fn write(&self, request: impl ForTable) -> Result<Committed, WriteError> {
         Ok(self.source.write(Some(R::declaration()), &|table| request.clone()(table)).await?)
     }
 }

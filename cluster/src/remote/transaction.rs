@@ -42,7 +42,7 @@ impl RemoteTx {
     pub(super) fn enter(&self, mut source: Source) -> Result<Source, TxError> {
         let opened = source.opened();
         let refused = |why| Err(not_applicable(&opened.shape.def, why).into());
-        if !self.link.is_same_as(&source.link) {
+        if !Arc::ptr_eq(&self.link, &source.link) {
             return refused("its handle is of another client or node than the transaction");
         }
         if opened.shape.def.options.local_content {
@@ -58,12 +58,13 @@ impl RemoteTx {
         Ok(source)
     }
 
-    /// As [`Tx::set_durability`](crate::Tx::set_durability).
+    /// Sets the durability that the commit waits for. See [`Tx::set_durability`](crate::Tx::set_durability).
     pub fn set_durability(&self, durability: Durability) {
         self.attempt.collected.lock().durability = durability;
     }
 
-    /// As [`Tx::abort`](crate::Tx::abort).
+    /// The error with which the closure aborts the transaction. Nothing is written, and the caller finds the reason in
+    /// [`TransactionError::Aborted`].
     pub fn abort<T>(
         &self,
         reason: impl Into<Box<dyn std::error::Error + Send + Sync>>,

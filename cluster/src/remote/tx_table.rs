@@ -43,7 +43,7 @@ impl<R: Record> RemoteTxTable<R> {
         Self { table: source.opened(), reader: RemoteReader::new(source), attempt }
     }
 
-    /// As [`TxTable::insert`](crate::TxTable::insert).
+    /// Inserts the record at the commit, replacing the record under its key.
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
@@ -125,7 +125,7 @@ impl<R: Record> RemoteTxTable<R> {
         self.insert_if_absent(record).await
     }
 
-    /// As [`TxTable::delete`](crate::TxTable::delete).
+    /// Deletes the record under the key (of a bag: all records under the key) at the commit.
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
@@ -133,7 +133,7 @@ impl<R: Record> RemoteTxTable<R> {
         self.push(Op::Delete { table: self.table.known.id, key: bytes(key.to_key()) })
     }
 
-    /// As [`TxTable::delete_object`](crate::TxTable::delete_object).
+    /// Deletes exactly this record of a bag or a set at the commit.
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
@@ -147,7 +147,7 @@ impl<R: Record> RemoteTxTable<R> {
             .try_for_each(|value| self.push(Op::DeleteObject { table, key: key.clone(), value }))
     }
 
-    /// As [`TxTable::update`](crate::TxTable::update).
+    /// Changes one field at the commit. See [`TxTable::update`](crate::TxTable::update).
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
@@ -160,7 +160,7 @@ impl<R: Record> RemoteTxTable<R> {
         self.change(bytes(key.to_key()), typed::<R, TxError>(R::declaration(), &change, otherwise)?).await
     }
 
-    /// As [`TxTable::call`](crate::TxTable::call).
+    /// Runs a registered function on one record at the commit. See [`TxTable::call`](crate::TxTable::call).
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.

@@ -2,11 +2,10 @@
 
 use tabularaft_schema::{KeyFor, Record};
 
-use super::Table;
-use super::write::{bytes, count, parts, version};
+use super::write::{count, version};
+use super::{Table, requests};
 use crate::base::example::example;
 use crate::engine::error::{ReadError, WriteError};
-use crate::engine::write::{Op, Request};
 
 /// # Get, insert and delete
 impl<R: Record> Table<R> {
@@ -40,8 +39,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
-        let (key, value) = parts(record)?;
-        self.write(|table| Request::one(Op::Put { table, key, value })).await.map(version)
+        self.write(requests::insert(record)?).await.map(version)
     }
 
     /// Deletes the record (of a bag: all records) under the key. Returns how many there were.
@@ -59,7 +57,6 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
-        let key = bytes(key.to_key());
-        self.write(|table| Request::one(Op::Delete { table, key })).await.map(count)
+        self.write(requests::delete(key.to_key())).await.map(count)
     }
 }

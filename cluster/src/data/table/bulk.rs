@@ -5,11 +5,11 @@ use std::borrow::Borrow;
 use bytes::Bytes;
 use tabularaft_schema::Record;
 
-use super::Table;
 use super::write::parts;
+use super::{Table, requests};
 use crate::data::transaction::TransactionError;
 use crate::engine::error::WriteError;
-use crate::engine::write::{Op, Request};
+use crate::engine::error::fate::{Classified, Fate};
 
 /// The limits of one step.
 const STEP_RECORDS: usize = 1_000;
@@ -24,6 +24,12 @@ pub struct BulkError {
     pub done: u64,
     /// Why the step has failed.
     pub cause: TransactionError,
+}
+
+impl Classified for BulkError {
+    fn fate(&self) -> Fate {
+        if self.done == 0 { self.cause.fate() } else { self.cause.fate().after_earlier_steps() }
+    }
 }
 
 /// # Writing many records
@@ -45,12 +51,9 @@ impl<R: Record> Table<R> {
         let (mut records, mut done) = (records.into_iter().peekable(), 0);
         while records.peek().is_some() {
             let failed = |error: WriteError| BulkError { done, cause: error.into() };
-            let target = self.target().map_err(failed)?;
             let step = next_step(&mut records).map_err(failed)?;
-            let ops: Vec<_> =
-                step.into_iter().map(|(key, value)| Op::Put { table: target.id, key, value }).collect();
-            let count = ops.len() as u64;
-            self.send(Request::transaction(Vec::new(), ops, None), target).await.map_err(failed)?;
+            let count = step.len() as u64;
+            self.write(requests::insert_step(step)).await.map_err(failed)?;
             done += count;
         }
         Ok(done)

@@ -134,18 +134,6 @@ pub(crate) fn returned<V: DeserializeOwned>(result: Option<OpResult>) -> Result<
     postcard::from_bytes(&value).map_err(lost)
 }
 
-/// The bytes of a record that is to be replaced by another.
-pub(crate) fn replaced<R: Record>(expected: &R, record: &R) -> Result<Bytes, WriteError> {
-    if expected.key() != record.key() {
-        return Err(not_applicable(
-            &R::declaration().def,
-            "a record can only be replaced by one with the same key",
-        )
-        .into());
-    }
-    Ok(expected.encode()?.into())
-}
-
 /// A change that the caller computes, because only it can check the outcome. The records are in the table's shape.
 pub(crate) fn computed<R: Record>(
     def: &TableDef,

@@ -21,6 +21,7 @@ mod handle;
 mod no_wait;
 mod open;
 pub(crate) mod record_iter;
+pub(crate) mod requests;
 pub(crate) mod sum;
 mod table_id_cache;
 

@@ -9,16 +9,16 @@ use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
-use super::Table;
-use super::changes::{Checker, append, call, checker, combine, failed_change, replaced, returned, typed};
+use super::changes::{Checker, append, call, checker, combine, failed_change, returned, typed};
 use super::sum::{Sum, sum};
-use super::write::{bytes, is_decided_at, parts};
+use super::write::{bytes, is_decided_at, version};
+use super::{Table, requests};
 use crate::base::example::example;
 use crate::base::runtime::Boxed;
 use crate::data::transaction::{TransactionError, TransactionOptions, TxError, TxTable};
 use crate::engine::error::WriteError;
 use crate::engine::write::functions::Function;
-use crate::engine::write::{Combine, Delta, Guard, Op, Request, Update};
+use crate::engine::write::{Combine, Delta, Op, Request, Update};
 use crate::node::handle::Node;
 
 /// # Changing a record in place
@@ -139,7 +139,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_existing(&self, record: &R) -> Result<u64, WriteError> {
-        self.put_if(parts(record)?, |table, key| Guard::Present { table, key }).await
+        self.write(requests::insert_existing(record)?).await.map(version)
     }
 
     /// Replaces exactly this record of a set by another one with the same key. Returns the new version.
@@ -152,8 +152,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
-        let before = replaced(expected, record)?;
-        self.put_if(parts(record)?, |table, key| Guard::Value { table, key, record: before }).await
+        self.write(requests::replace(expected, record)?).await.map(version)
     }
 
     async fn combine(

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{Key, KeyFor, Layout, Record, TableDef, TableId};
+use tabularaft_schema::{KeyFor, Layout, Record, TableDef, TableId};
 use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
-use super::Table;
+pub(crate) use super::requests::{bytes, parts};
+use super::{Table, requests};
 use crate::base::example::example;
 use crate::base::runtime::{self, Boxed};
-use crate::engine::error::{ReadError, WriteError};
-use crate::engine::write::{Committed, Guard, Op, Rejection, Request};
+use crate::engine::error::{ReadError, RemoteError, WriteError};
+use crate::engine::write::{Committed, Guard, Rejection, Request};
 use crate::node::shared::NodeShared;
 
 /// # Conditional writes and deletions
@@ -34,8 +34,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_new(&self, record: &R) -> Result<u64, WriteError> {
-        let (key, value) = parts(record)?;
-        self.write(|table| Request::one(Op::InsertNew { table, key, value })).await.map(version)
+        self.write(requests::insert_new(record)?).await.map(version)
     }
 
     /// Replaces the record if its version is still `expected` (0: if there is none). Returns the new version.
@@ -56,7 +55,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn compare_and_swap(&self, expected: u64, record: &R) -> Result<u64, WriteError> {
-        self.put_if(parts(record)?, |table, key| Guard::Version { table, key, version: expected }).await
+        self.write(requests::compare_and_swap(expected, record)?).await.map(version)
     }
 
     /// Deletes the record under the key if its version is still `expected`.
@@ -73,13 +72,7 @@ impl<R: Record> Table<R> {
         expected: u64,
         key: impl KeyFor<R::Key>,
     ) -> Result<u64, WriteError> {
-        let key = bytes(key.to_key());
-        self.write(|table| {
-            let guard = Guard::Version { table, key: key.clone(), version: expected };
-            Request::guarded(guard, Op::Delete { table, key })
-        })
-        .await
-        .map(count)
+        self.write(requests::compare_and_delete(expected, key.to_key())).await.map(count)
     }
 
     /// Deletes exactly this record, of a bag or a set. Returns whether it was there.
@@ -92,9 +85,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete_object(&self, record: &R) -> Result<bool, WriteError> {
-        let (key, value) = parts(record)?;
-        let done = self.write(|table| Request::one(Op::DeleteObject { table, key, value }));
-        done.await.map(|committed| count(committed) > 0)
+        Ok(count(self.write(requests::delete_object(record)?).await?) > 0)
     }
 
     /// Deletes every record. Returns how many there were.
@@ -107,7 +98,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn clear(&self) -> Result<u64, WriteError> {
-        self.write(|table| Request::one(Op::Clear { table })).await.map(count)
+        self.write(requests::clear()).await.map(count)
     }
 
     pub(super) async fn write(
@@ -122,16 +113,6 @@ impl<R: Record> Table<R> {
     pub(super) fn send(&self, request: Request, target: Target) -> Boxed<'_, Result<Committed, WriteError>> {
         let request = request.with_durability(self.durability);
         send(&self.node, &self.own, &self.guards, request, target, self.timeout)
-    }
-
-    /// Puts a record if the guard on its key holds, and returns its version.
-    pub(super) async fn put_if(
-        &self,
-        (key, value): (Bytes, Bytes),
-        guard: impl FnOnce(TableId, Bytes) -> Guard,
-    ) -> Result<u64, WriteError> {
-        let put = |table| Request::guarded(guard(table, key.clone()), Op::Put { table, key, value });
-        self.write(put).await.map(version)
     }
 
     /// The table as the newest view has it.
@@ -177,16 +158,12 @@ pub(crate) fn write_error(error: ReadError) -> WriteError {
         ReadError::Remote(error) => WriteError::Remote(error),
         ReadError::NoLeader | ReadError::Behind { .. } => WriteError::NoLeader,
         ReadError::Stopped => WriteError::Stopped,
+        ReadError::NotMember { reason } => WriteError::NotMember { reason },
+        ReadError::Unknown { why } => WriteError::Unknown { why },
+        ReadError::Loading(table) => Rejection::TableLoading { table: table.to_string() }.into(),
+        other if other.is_retryable() => RemoteError::Unavailable(other.to_string()).into(),
         other => WriteError::Store(other.to_string()),
     }
-}
-
-pub(crate) fn parts<R: Record>(record: &R) -> Result<(Bytes, Bytes), WriteError> {
-    Ok((bytes(record.key()), record.encode()?.into()))
-}
-
-pub(crate) fn bytes(key: Key) -> Bytes {
-    key.into_bytes().into()
 }
 
 pub(crate) fn version(committed: Committed) -> u64 {

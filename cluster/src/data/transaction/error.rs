@@ -2,6 +2,7 @@
 
 use tabularaft_schema::RecordError;
 
+use crate::engine::error::fate::{Classified, Fate, Retry};
 use crate::engine::error::{ReadError, TooLarge, WriteError};
 use crate::engine::write::Rejection;
 
@@ -88,12 +89,18 @@ impl TransactionError {
     /// Whether the same transaction may succeed when it is tried again. One with an unknown outcome is not retryable
     /// without care: it could happen twice.
     pub fn is_retryable(&self) -> bool {
+        self.fate().is_retryable()
+    }
+}
+
+impl Classified for TransactionError {
+    fn fate(&self) -> Fate {
         match self {
-            Self::Conflict { .. } => true,
-            Self::Write(error) => error.is_retryable(),
-            Self::Closure(TxError::Read(error)) => error.is_retryable(),
-            Self::Closure(TxError::Refused(rejection)) => rejection.is_retryable(),
-            _ => false,
+            Self::Conflict { .. } => Fate::not_applied(Retry::Later),
+            Self::Write(error) => error.fate(),
+            Self::Closure(TxError::Read(error)) => error.fate(),
+            Self::Closure(TxError::Refused(rejection)) => rejection.fate(),
+            Self::Aborted(_) | Self::Closure(_) => Fate::REFUSED,
         }
     }
 }

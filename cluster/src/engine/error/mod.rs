@@ -1,5 +1,6 @@
 //! Errors of reads, writes, starts and changes of membership.
 
+pub(crate) mod fate;
 pub(crate) mod node;
 mod remote;
 pub(crate) mod table;

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::fate::{Classified, Fate, Retry};
+
 /// Why no node has served a request. Nothing was written.
 // Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -29,11 +31,25 @@ pub enum RemoteError {
     /// The request is past a limit, or is not one that a client may send.
     #[error("{0}")]
     Invalid(String),
+    /// The token is not valid, or the token's role or tables do not allow the request.
+    #[error("{0}")]
+    Forbidden(String),
 }
 
 impl RemoteError {
     /// Whether the same request may succeed later.
     pub fn is_retryable(&self) -> bool {
-        matches!(self, Self::Unavailable(_) | Self::PositionLost)
+        self.fate().is_retryable()
+    }
+}
+
+impl Classified for RemoteError {
+    fn fate(&self) -> Fate {
+        Fate::not_applied(match self {
+            Self::Unavailable(_) => Retry::Anywhere,
+            Self::PositionLost => Retry::Later,
+            Self::Refused(_) | Self::OlderRelease(_) | Self::OtherCluster => Retry::Elsewhere,
+            Self::Invalid(_) | Self::Forbidden(_) => Retry::Nowhere,
+        })
     }
 }

@@ -5,6 +5,7 @@ use tabularaft_schema::{Difference, KeyError, RecordError, SchemaError, TableNam
 use tabularaft_store::{IndexReadError, LogIndex, StoreError};
 
 use super::RemoteError;
+use super::fate::{Classified, Fate, Retry};
 use crate::base::text::joined;
 use crate::engine::write::Rejection;
 
@@ -71,11 +72,19 @@ impl WriteError {
     /// Whether the same write may succeed when it is tried again. `Unknown` is not retryable without care: a new
     /// request could write twice.
     pub fn is_retryable(&self) -> bool {
+        self.fate().is_retryable()
+    }
+}
+
+impl Classified for WriteError {
+    fn fate(&self) -> Fate {
         match self {
-            WriteError::NoLeader | WriteError::Overloaded { .. } | WriteError::Stopped => true,
-            WriteError::Remote(error) => error.is_retryable(),
-            WriteError::Rejected(rejection) => rejection.is_retryable(),
-            _ => false,
+            Self::Unknown { .. } => Fate::UNKNOWN,
+            Self::Rejected(rejection) => rejection.fate(),
+            Self::Remote(error) => error.fate(),
+            Self::NoLeader | Self::Overloaded { .. } | Self::Stopped => Fate::not_applied(Retry::Anywhere),
+            Self::NotMember { .. } | Self::Store(_) => Fate::not_applied(Retry::Elsewhere),
+            Self::NoSuchTable(_) | Self::Record(_) | Self::Definition { .. } => Fate::REFUSED,
         }
     }
 }
@@ -88,6 +97,18 @@ pub struct FlushError {
     pub failed: u64,
     /// The first thousand of them, in order.
     pub first: Vec<FailedWrite>,
+}
+
+impl Classified for FlushError {
+    fn fate(&self) -> Fate {
+        let lists_all = self.failed == self.first.len() as u64;
+        if lists_all && !self.first.iter().any(|write| write.error.fate().may_have_happened()) {
+            // The writes that are not listed have happened.
+            Fate::REFUSED.after_earlier_steps()
+        } else {
+            Fate::UNKNOWN
+        }
+    }
 }
 
 /// A failed write without waiting, and the reason.
@@ -155,9 +176,9 @@ pub enum ReadError {
     /// The given value is not a key, or not a prefix of keys, of the table.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// The cursor belongs to another table or order, or to a table that was dropped.
+    /// The cursor belongs to another table or order, to a table that was dropped, or to a struct that has changed.
     #[error(
-        "the cursor belongs to another table or order, or to a table that was dropped: begin again without a cursor"
+        "the cursor belongs to another table or order, to a table that was dropped, or to a struct that has changed: begin again without a cursor"
     )]
     Cursor,
     /// The table on this cluster is not the one the record type declares.
@@ -183,6 +204,12 @@ pub enum ReadError {
     /// No node has served the read of a remote table.
     #[error(transparent)]
     Remote(#[from] RemoteError),
+    /// A node has answered the request of a remote table as if the request were a write with an unknown outcome.
+    #[error("the outcome of the request is unknown: {why}")]
+    Unknown {
+        /// Why there is no outcome.
+        why: String,
+    },
 }
 
 impl From<StoreError> for ReadError {
@@ -200,13 +227,21 @@ impl ReadError {
     /// Whether the same read may succeed a little later.
     #[must_use]
     pub fn is_retryable(&self) -> bool {
+        self.fate().is_retryable()
+    }
+}
+
+impl Classified for ReadError {
+    fn fate(&self) -> Fate {
         match self {
-            ReadError::Loading(_) | ReadError::NoLeader | ReadError::Behind { .. } | ReadError::Stopped => {
-                true
+            Self::Unknown { .. } => Fate::UNKNOWN,
+            Self::Remote(error) => error.fate(),
+            Self::Index(error) => error.fate(),
+            Self::Loading(_) | Self::NoLeader | Self::Behind { .. } | Self::Stopped => {
+                Fate::not_applied(Retry::Anywhere)
             }
-            ReadError::Remote(error) => error.is_retryable(),
-            ReadError::Index(error) => error.is_retryable(),
-            _ => false,
+            Self::NoCopy(_) | Self::NotMember { .. } | Self::Store(_) => Fate::not_applied(Retry::Elsewhere),
+            _ => Fate::REFUSED,
         }
     }
 }
@@ -234,6 +269,17 @@ pub enum TableError {
     /// The copy could not be made or compared.
     #[error("{0}")]
     Copy(String),
+}
+
+impl Classified for TableError {
+    fn fate(&self) -> Fate {
+        match self {
+            Self::Write(error) => error.fate(),
+            // The schema may list the new copy already.
+            Self::Copy(_) => Fate::UNKNOWN,
+            Self::Schema(_) | Self::Index { .. } => Fate::REFUSED,
+        }
+    }
 }
 
 /// A transaction over a limit.

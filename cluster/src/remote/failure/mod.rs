@@ -7,6 +7,7 @@ use tabularaft_store::{IndexReadError, LogIndex};
 use super::shape::Known;
 use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::write::write_error;
+use crate::engine::error::fate::{Classified, Fate, Retry};
 use crate::engine::error::{ReadError, RemoteError, WriteError};
 use crate::engine::write::Rejection;
 
@@ -33,6 +34,10 @@ pub(super) enum Failure {
     Lost(ClusterPosition),
     /// The node's store has failed.
     Store(String),
+    /// What the client has found out about a subscription. It never travels, and stays last: a variant after it would
+    /// be written with another number than it is read with.
+    #[serde(skip)]
+    Subscription(SubscribeError),
 }
 
 impl Failure {
@@ -50,24 +55,12 @@ impl Failure {
 
     /// Whether the same node may serve the request later.
     pub(super) fn may_pass(&self) -> bool {
-        matches!(
-            self,
-            Self::NoLeader
-                | Self::Remote(RemoteError::Unavailable(_))
-                | Self::Index(IndexReadError::Building { .. })
-        )
+        self.fate() == Fate::not_applied(Retry::Anywhere)
     }
 
     /// Whether another node may serve it. Nothing has happened then.
     pub(super) fn is_of_node(&self) -> bool {
-        use RemoteError::{OlderRelease, OtherCluster, Refused};
-        self.may_pass()
-            || matches!(
-                self,
-                Self::Compacted { .. }
-                    | Self::Store(_)
-                    | Self::Remote(Refused(_) | OlderRelease(_) | OtherCluster)
-            )
+        self.fate().allows_failover()
     }
 
     /// Whether the request may succeed once these tables are opened again.
@@ -75,6 +68,26 @@ impl Failure {
         match self {
             Self::Rejected(Rejection::NoSuchTable(id)) => tables.iter().any(|table| table.id.0 == *id),
             other => matches!(other, Self::Stale | Self::Rejected(Rejection::RecordVersion { .. })),
+        }
+    }
+}
+
+impl Classified for Failure {
+    fn fate(&self) -> Fate {
+        match self {
+            Self::Unknown(_) => Fate::UNKNOWN,
+            Self::Remote(error) => error.fate(),
+            Self::Index(error) => error.fate(),
+            Self::Rejected(rejection) => rejection.fate(),
+            Self::NoLeader => Fate::not_applied(Retry::Anywhere),
+            Self::Stale => Fate::not_applied(Retry::Later),
+            Self::Compacted { .. } | Self::Store(_) => Fate::not_applied(Retry::Elsewhere),
+            Self::NoSuchTable(_)
+            | Self::Definition(..)
+            | Self::Query(_)
+            | Self::Cursor
+            | Self::Lost(_)
+            | Self::Subscription(_) => Fate::REFUSED,
         }
     }
 }
@@ -89,6 +102,8 @@ impl From<ReadError> for Failure {
             ReadError::Cursor => Self::Cursor,
             ReadError::Refused(rejection) => Self::Rejected(rejection),
             ReadError::Store(why) => Self::Store(why),
+            ReadError::Remote(error) => Self::Remote(error),
+            ReadError::Unknown { why } => Self::Unknown(why),
             ReadError::NoCopy(name) => Self::unavailable(format!("the node holds no copy of table {name}")),
             other if other.is_retryable() => Self::unavailable(other),
             other => Self::invalid(other),
@@ -103,6 +118,7 @@ impl From<WriteError> for Failure {
             WriteError::Unknown { why } => Self::Unknown(why),
             WriteError::NoLeader => Self::NoLeader,
             WriteError::Store(why) => Self::Store(why),
+            WriteError::Remote(error) => Self::Remote(error),
             WriteError::NotMember { .. } | WriteError::Overloaded { .. } | WriteError::Stopped => {
                 Self::unavailable(error)
             }
@@ -116,7 +132,10 @@ impl From<SubscribeError> for Failure {
         match error {
             SubscribeError::Read(error) => error.into(),
             SubscribeError::Compacted { wanted, oldest } => Self::Compacted { wanted, oldest },
-            SubscribeError::Lost(position) | SubscribeError::Ahead { position, .. } => Self::Lost(position),
+            // Older clients cannot read a new variant. `Source::explain` tells a recovery from the other losses.
+            SubscribeError::Lost(position)
+            | SubscribeError::Ahead { position, .. }
+            | SubscribeError::BeforeRecovery(position) => Self::Lost(position),
             SubscribeError::OtherTable { .. } => Self::Cursor,
             SubscribeError::Off => Self::Remote(RemoteError::Refused(error.to_string())),
             other => Self::invalid(other),
@@ -131,14 +150,17 @@ impl From<Failure> for ReadError {
                 RemoteError::Unavailable("the table has changed its shape meanwhile".to_owned()).into()
             }
             Failure::Remote(error) => error.into(),
-            Failure::NoLeader | Failure::Unknown(_) => Self::NoLeader,
+            Failure::NoLeader => Self::NoLeader,
+            Failure::Unknown(why) => Self::Unknown { why },
             Failure::NoSuchTable(name) => Self::NoSuchTable(name),
             Failure::Definition(table, differences) => Self::Definition { table, differences },
             Failure::Index(error) => error.into(),
             Failure::Query(why) => Self::Query(why),
             Failure::Cursor => Self::Cursor,
             Failure::Rejected(rejection) => Self::Refused(rejection),
-            Failure::Compacted { .. } | Failure::Lost(_) => RemoteError::PositionLost.into(),
+            Failure::Compacted { .. } | Failure::Lost(_) | Failure::Subscription(_) => {
+                RemoteError::PositionLost.into()
+            }
             Failure::Store(why) => Self::Store(why),
         }
     }
@@ -146,10 +168,7 @@ impl From<Failure> for ReadError {
 
 impl From<Failure> for WriteError {
     fn from(failure: Failure) -> Self {
-        match failure {
-            Failure::Unknown(why) => Self::Unknown { why },
-            other => write_error(other.into()),
-        }
+        write_error(failure.into())
     }
 }
 
@@ -158,7 +177,11 @@ impl From<Failure> for SubscribeError {
         match failure {
             Failure::Compacted { wanted, oldest } => Self::Compacted { wanted, oldest },
             Failure::Lost(position) => Self::Lost(position),
+            Failure::Subscription(error) => error,
             other => Self::Read(other.into()),
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

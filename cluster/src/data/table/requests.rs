@@ -1,0 +1,93 @@
+//! The request of each write of a table. Local and remote tables send the same requests.
+
+use bytes::Bytes;
+use tabularaft_schema::{Key, Record, TableId};
+
+use crate::engine::error::WriteError;
+use crate::engine::write::{Guard, Op, Request, not_applicable};
+
+/// A request that still lacks the id of its table. A remote table completes a clone of it again after the table
+/// was replaced.
+pub(crate) trait ForTable: FnOnce(TableId) -> Request + Clone + Sync {}
+
+impl<F: FnOnce(TableId) -> Request + Clone + Sync> ForTable for F {}
+
+pub(crate) fn insert<R: Record>(record: &R) -> Result<impl ForTable, WriteError> {
+    let (key, value) = parts(record)?;
+    Ok(move |table| Request::one(Op::Put { table, key, value }))
+}
+
+pub(crate) fn insert_new<R: Record>(record: &R) -> Result<impl ForTable, WriteError> {
+    let (key, value) = parts(record)?;
+    Ok(move |table| Request::one(Op::InsertNew { table, key, value }))
+}
+
+pub(crate) fn insert_existing<R: Record>(record: &R) -> Result<impl ForTable, WriteError> {
+    Ok(put_if(parts(record)?, |table, key| Guard::Present { table, key }))
+}
+
+pub(crate) fn compare_and_swap<R: Record>(version: u64, record: &R) -> Result<impl ForTable, WriteError> {
+    Ok(put_if(parts(record)?, move |table, key| Guard::Version { table, key, version }))
+}
+
+pub(crate) fn replace<R: Record>(expected: &R, record: &R) -> Result<impl ForTable, WriteError> {
+    let before = replaced(expected, record)?;
+    Ok(put_if(parts(record)?, move |table, key| Guard::Value { table, key, record: before }))
+}
+
+/// One step of a bulk insert, from the keys and the bytes of its records.
+pub(crate) fn insert_step(step: Vec<(Bytes, Bytes)>) -> impl ForTable {
+    move |table| {
+        let puts = step.into_iter().map(|(key, value)| Op::Put { table, key, value });
+        Request::transaction(Vec::new(), puts.collect(), None)
+    }
+}
+
+pub(crate) fn delete(key: Key) -> impl ForTable {
+    let key = bytes(key);
+    move |table| Request::one(Op::Delete { table, key })
+}
+
+pub(crate) fn compare_and_delete(version: u64, key: Key) -> impl ForTable {
+    let key = bytes(key);
+    move |table| {
+        Request::guarded(Guard::Version { table, key: key.clone(), version }, Op::Delete { table, key })
+    }
+}
+
+pub(crate) fn delete_object<R: Record>(record: &R) -> Result<impl ForTable, WriteError> {
+    let (key, value) = parts(record)?;
+    Ok(move |table| Request::one(Op::DeleteObject { table, key, value }))
+}
+
+pub(crate) fn clear() -> impl ForTable {
+    |table| Request::one(Op::Clear { table })
+}
+
+/// Puts a record if the guard on its key holds.
+fn put_if(
+    (key, value): (Bytes, Bytes),
+    guard: impl FnOnce(TableId, Bytes) -> Guard + Clone + Sync,
+) -> impl ForTable {
+    move |table| Request::guarded(guard(table, key.clone()), Op::Put { table, key, value })
+}
+
+/// The bytes of a record that is to be replaced by another.
+fn replaced<R: Record>(expected: &R, record: &R) -> Result<Bytes, WriteError> {
+    if expected.key() != record.key() {
+        return Err(not_applicable(
+            &R::declaration().def,
+            "a record can only be replaced by one with the same key",
+        )
+        .into());
+    }
+    Ok(expected.encode()?.into())
+}
+
+pub(crate) fn parts<R: Record>(record: &R) -> Result<(Bytes, Bytes), WriteError> {
+    Ok((bytes(record.key()), record.encode()?.into()))
+}
+
+pub(crate) fn bytes(key: Key) -> Bytes {
+    key.into_bytes().into()
+}
