@@ -32,6 +32,7 @@ impl Shards {
         if shards.is_empty() {
             return refused("name at least one shard");
         }
+        home.check_secret()?;
         let id = cluster_of(home).await?;
         let mut wanted = Catalog {
             key: ONLY,
@@ -51,11 +52,11 @@ impl Shards {
         home.create_table::<Catalog>().await?;
         let created = Self::of(home).await?;
         // The catalog comes first, so that two creations cannot hand out the slots in different ways.
-        match created.router.catalogs.insert_new(&wanted).await {
-            Ok(_) | Err(WriteError::Rejected(Rejection::KeyExists { .. })) => {}
+        let mut catalog = match created.router.catalogs.insert_new(&wanted).await {
+            Ok(_) => created.router.catalog().await.map_err(ShardError::after_earlier_steps)?,
+            Err(WriteError::Rejected(Rejection::KeyExists { .. })) => created.router.catalog().await?,
             Err(error) => return Err(error.into()),
-        }
-        let mut catalog = created.router.catalog().await?;
+        };
         if catalog.record.shards != wanted.shards {
             return refused(
                 "this cluster is the home of other shards already; `store-admin shards add` adds one",
@@ -66,10 +67,12 @@ impl Shards {
                 let slots: Vec<_> = (0..SLOTS)
                     .filter(|slot| usize::from(*slot) * wanted.shards.len() / usize::from(SLOTS) == number)
                     .collect();
-                claim(shard, &wanted, &slots).await.map_err(|error| error.at(&shard.name))?;
+                claim(shard, &wanted, &slots)
+                    .await
+                    .map_err(|error| error.after_earlier_steps().at(&shard.name))?;
             }
             catalog.record.is_complete = true;
-            created.save(&catalog).await?;
+            created.save(&catalog).await.map_err(ShardError::after_earlier_steps)?;
         }
         Ok(created)
     }
@@ -85,7 +88,7 @@ impl Shards {
             shard.check_unused(table).await?;
         }
         claim(&shard, &catalog.record, &[]).await.map_err(|error| error.at(name))?;
-        self.save(&catalog).await
+        self.save(&catalog).await.map_err(ShardError::after_earlier_steps)
     }
 
     /// Gives a shard other addresses, as when its nodes have been replaced, or its cluster was restored from a backup.

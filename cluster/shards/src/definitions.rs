@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tabularaft::remote::raw::{self, RawTable, Shape};
+use tabularaft::remote::raw::{self, RawTable, Shape, UntypedTable as _};
 use tabularaft::schema::TableDef;
 use tabularaft::{ReadError, TableName};
 
@@ -85,7 +85,9 @@ pub(crate) async fn adopt(shard: &Shard, shape: &Shape) -> Result<RawTable, Shar
         Err(ReadError::NoSuchTable(_)) => raw::create(&shard.client, shape.clone()).await?,
         Err(error) => return Err(error.into()),
     }
-    Ok(RawTable::open(&shard.client, name, None).await?)
+    RawTable::open(&shard.client, name, None)
+        .await
+        .map_err(|error| ShardError::from(error).after_earlier_steps())
 }
 
 pub(crate) fn check(name: &TableName, def: &TableDef, partition_key: &[&str]) -> Result<(), ShardError> {

@@ -7,6 +7,7 @@
 //! | read and write records | [`Shards::table`], [`ShardedTable`] |
 //! | change several records of one partition key | [`ShardedTable::transaction`] |
 //! | add a shard, and move records to it | [`Shards::add`], [`Shards::rebalance`], [`run_mover`] |
+//! | back up and restore the sharded tables | [`Shards::backup`], [`Shards::restore`] |
 //!
 //! # The guide's chapter
 //!
@@ -21,6 +22,8 @@
 #[doc = include_str!("../guide.md")]
 struct Guide;
 
+mod backup;
+mod bulk;
 mod changes;
 mod definitions;
 mod error;
@@ -39,6 +42,8 @@ mod tables;
 mod transaction;
 mod version;
 
+pub use backup::ShardsBackupReport;
+pub use bulk::ShardedBulkError;
 pub use error::ShardError;
 pub use mover::run_mover;
 pub use partition::Partition;

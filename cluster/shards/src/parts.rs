@@ -6,15 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::future::{BoxFuture, try_join_all};
+use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use tabularaft::remote::raw::{
-    self, Edit, Merged, RawTable, Rows, SLOTS, Selection, Shape, Slotted, partition_of, slot_of,
+    self, Classified, RawTable, Rows, SLOTS, Selection, Shape, Slotted, UntypedTable, Writes, partition_of,
+    slot_of,
 };
 use tabularaft::schema::__private::Declaration;
 use tabularaft::schema::FieldType;
 use tabularaft::store::IndexBounds;
-use tabularaft::{Durability, ReadError, RemoteError, TransactionError, WriteError};
+use tabularaft::{Durability, ReadError, RemoteError, WriteError};
 use tokio::time::Instant;
 
 use crate::routing::{Route, Router, Shard};
@@ -42,6 +43,25 @@ pub struct Parts {
 }
 
 type Opened = (Arc<Shard>, RawTable);
+
+/// Why a request to several shards has stopped.
+pub(crate) struct Stopped<E> {
+    /// If several shards have failed, the error that promises least.
+    pub(crate) cause: E,
+    /// Whether another shard has completed its share.
+    is_partly_done: bool,
+}
+
+impl Stopped<WriteError> {
+    /// Every error but `Unknown` promises that nothing was written, which holds only if no shard has written.
+    pub(crate) fn into_error(self) -> WriteError {
+        if self.is_partly_done && !self.cause.fate().may_have_happened() {
+            WriteError::Unknown { why: format!("only some shards have made it: {}", self.cause) }
+        } else {
+            self.cause
+        }
+    }
+}
 
 impl std::fmt::Debug for Parts {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -168,36 +188,41 @@ impl Parts {
     }
 
     /// Runs a request at each shard for its share of the slots, until each slot is covered exactly once.
-    pub(crate) async fn over<T, E: Setback, F: Future<Output = Result<T, E>>>(
+    pub(crate) async fn run_on_each_shard<T, E: Setback + Classified, F: Future<Output = Result<T, E>>>(
         &self,
         mut slots: Vec<u16>,
         request: impl Fn(RawTable, Route, Slotted) -> F,
-    ) -> Result<Vec<T>, E> {
+    ) -> Result<Vec<T>, Stopped<E>> {
         let deadline = self.deadline();
+        let request = &request;
         let mut all = Vec::new();
         while !slots.is_empty() {
-            let shares = self
-                .shares(std::mem::take(&mut slots), deadline)
-                .await
-                .map_err(|error| E::of(error.into()))?;
-            let request = &request;
-            let ask = |(route, slots): Share| async move {
-                let slotted = Slotted::new(self.types.len(), slots.iter().copied());
-                let outcome = async {
-                    request(self.on(&route, E::READS).await.map_err(E::of)?, route.clone(), slotted).await
+            let shares = match self.shares(std::mem::take(&mut slots), deadline).await {
+                Ok(shares) => shares,
+                Err(error) => {
+                    return Err(Stopped { cause: E::of(error.into()), is_partly_done: !all.is_empty() });
                 }
-                .await;
-                Ok::<_, E>(
-                    self.judge(&route, slots.first().copied().unwrap_or(0), deadline, outcome)
-                        .await?
-                        .ok_or(slots),
-                )
             };
-            for outcome in try_join_all(shares.into_iter().map(ask)).await? {
+            let asked = shares.into_iter().map(|(route, slots): Share| async move {
+                let slotted = Slotted::new(self.types.len(), slots.iter().copied());
+                let outcome = match self.on(&route, E::READS).await {
+                    Ok(table) => request(table, route.clone(), slotted).await,
+                    Err(error) => Err(E::of(error)),
+                };
+                (self.judge(&route, slots.first().copied().unwrap_or(0), deadline, outcome).await, slots)
+            });
+
+            // Every shard is awaited, also after an error: a dropped write would have an unknown outcome.
+            let mut errors = Vec::new();
+            for (outcome, share) in join_all(asked).await {
                 match outcome {
-                    Ok(done) => all.push(done),
-                    Err(again) => slots.extend(again),
+                    Ok(Some(done)) => all.push(done),
+                    Ok(None) => slots.extend(share),
+                    Err(error) => errors.push(error),
                 }
+            }
+            if let Some(cause) = errors.into_iter().max_by_key(|error: &E| error.fate().applied) {
+                return Err(Stopped { cause, is_partly_done: !all.is_empty() });
             }
         }
         Ok(all)
@@ -228,66 +253,66 @@ impl Parts {
             None => (0..SLOTS).collect(),
         }
     }
-
-    /// Deletes the records under the keys, and returns their number.
-    ///
-    /// # Cancel safety
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn delete(&self, keys: &[Bytes]) -> Result<u64, WriteError> {
-        let deleted = self.over(keys.iter().map(|key| self.slot(key)).collect(), |table, _, slots| {
-            let own = keys.iter().filter(|key| slots.has(&self.shape.def, key)).cloned().collect();
-            async move { table.delete(own).await }
-        });
-        Ok(deleted.await?.iter().sum())
-    }
-
-    /// Makes the edits, those of each shard atomically. After an error the other shards may have made theirs.
-    ///
-    /// # Cancel safety
-    /// A write whose future is dropped may or may not happen, but never twice.
-    pub async fn edit(&self, edits: &[Edit]) -> Result<(), TransactionError> {
-        fn key(edit: &Edit) -> &[u8] {
-            let (Edit::Put(row) | Edit::Delete(row)) = edit;
-            &row.place
-        }
-        let slots = edits.iter().map(|edit| self.slot(key(edit))).collect();
-        let edited = self.over(slots, |table, route, slots| async move {
-            let own: Vec<_> =
-                edits.iter().filter(|edit| slots.has(&self.shape.def, key(edit))).cloned().collect();
-            route.shard.client.transaction(|tx| std::future::ready(table.edit(&tx, &own))).await
-        });
-        edited.await.map(drop)
-    }
 }
 
-impl Merged for Parts {
+impl UntypedTable for Parts {
+    fn shape(&self) -> Shape {
+        self.shape.clone()
+    }
+
     fn page(&self, selection: Selection, after: Option<Vec<u8>>) -> BoxFuture<'_, Result<Rows, ReadError>> {
         Box::pin(async move {
-            let page = |table: RawTable, _, slots| {
-                let mut selection = selection.clone();
-                selection.slots = Some(slots);
+            let pages = self.run_on_each_shard(self.slots_of(&selection.keys), |table, _, slots| {
+                let selection = within(&selection, slots);
                 let after = after.clone();
-                async move { table.page(selection, after).await.map(|(rows, _)| rows) }
-            };
-            Ok(merge(self.over(self.slots_of(&selection.keys), page).await?, &selection))
+                async move { table.page(selection, after).await }
+            });
+            Ok(merge(pages.await.map_err(|stopped| stopped.cause)?, &selection))
         })
     }
 
     fn count(&self, selection: Selection) -> BoxFuture<'_, Result<u64, ReadError>> {
         Box::pin(async move {
-            let count = |table: RawTable, _, slots| {
-                let mut selection = selection.clone();
-                selection.slots = Some(slots);
+            let counts = self.run_on_each_shard(self.slots_of(&selection.keys), |table, _, slots| {
+                let selection = within(&selection, slots);
                 async move { table.count(selection).await }
-            };
-            Ok(self
-                .over(self.slots_of(&selection.keys), count)
-                .await?
-                .iter()
-                .sum::<u64>()
-                .min(selection.limit as u64))
+            });
+            let count: u64 = counts.await.map_err(|stopped| stopped.cause)?.iter().sum();
+            Ok(count.min(selection.limit as u64))
         })
     }
+
+    /// The writes of each shard are atomic.
+    fn write(&self, writes: Writes) -> BoxFuture<'_, Result<u64, WriteError>> {
+        Box::pin(async move {
+            let keys = keys_of(&writes)?;
+            let slots = keys.iter().map(|key| self.slot(key)).collect();
+            let counts = self.run_on_each_shard(slots, |table, _, share| {
+                let mut own = writes.clone();
+                let (Writes::Put(_, items) | Writes::Delete(items)) = &mut own;
+                let mut keys = keys.iter();
+                items.retain(|_| keys.next().is_some_and(|key| share.has(&self.shape.def, key)));
+                async move { table.write(own).await }
+            });
+            Ok(counts.await.map_err(Stopped::into_error)?.iter().sum())
+        })
+    }
+}
+
+/// The key of each write, in their order.
+fn keys_of(writes: &Writes) -> Result<Vec<Bytes>, WriteError> {
+    match writes {
+        Writes::Put(shape, records) => {
+            records.iter().map(|record| Ok(raw::key_of(shape, record)?.into_bytes().into())).collect()
+        }
+        Writes::Delete(keys) => Ok(keys.clone()),
+    }
+}
+
+fn within(selection: &Selection, slots: Slotted) -> Selection {
+    let mut selection = selection.clone();
+    selection.slots = Some(slots);
+    selection
 }
 
 /// The merged page ends where the first shard that has more records does.
@@ -298,7 +323,13 @@ fn merge(pages: Vec<Rows>, selection: &Selection) -> Rows {
     rows.retain(|row| end.as_ref().is_none_or(|end| order(&row.place, end).is_le()));
     rows.sort_by(|a, b| order(&a.place, &b.place));
     let limit = selection.limit.max(1);
-    let has_more = end.is_some() || rows.len() > limit;
+    let next = match (rows.get(limit - 1), rows.get(limit)) {
+        (Some(last), Some(following)) => {
+            Some(raw::place_after(&last.shape.def, &last.place, Some(&following.place), selection.reverse))
+        }
+        // That shard's page may be empty, or end behind its last row.
+        _ => end,
+    };
     rows.truncate(limit);
-    Rows { next: rows.last().filter(|_| has_more).map(|row| row.place.clone()), rows }
+    Rows { rows, next }
 }

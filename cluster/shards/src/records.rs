@@ -10,6 +10,8 @@ use crate::error::{ShardError, refused};
 
 /// The key of each of these records.
 pub(crate) const ONLY: u8 = 0;
+/// What the name of a table has at its end in a shard.
+pub(crate) const PART_SUFFIX: &str = ".part";
 
 /// In the home cluster: the shards, their tables, and the moves to be made.
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
@@ -148,5 +150,5 @@ impl Holding {
 
 /// The name of a table in the shards. With the suffix no program opens it by accident, past the fence.
 pub(crate) fn stored_name(table: &str) -> Result<TableName, ShardError> {
-    format!("{table}.part").parse().or_else(refused)
+    format!("{table}{PART_SUFFIX}").parse().or_else(refused)
 }

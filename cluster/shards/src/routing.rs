@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use tabularaft::remote::raw::{self, Fence, RawTable, Selection, Slotted};
+use tabularaft::remote::raw::{self, Fence, RawTable, Selection, Slotted, UntypedTable as _};
 use tabularaft::remote::{Client, RemoteTable};
 use tabularaft::store::IndexBounds;
 use tabularaft::{Backoff, ReadError, Rejection, RemoteError, Versioned, WriteError};

@@ -1,9 +1,7 @@
 //! What an error of one shard means for the routing. A request goes to another shard only if it has certainly not happened.
 
-use tabularaft::remote::raw;
-use tabularaft::{
-    ReadError, Record as _, Rejection, RemoteError, SubscribeError, TransactionError, TxError, WriteError,
-};
+use tabularaft::remote::raw::{self, Classified};
+use tabularaft::{ReadError, Record as _, Rejection, SubscribeError, TransactionError, TxError, WriteError};
 
 use crate::records::Holding;
 
@@ -35,12 +33,8 @@ fn of_rejection(rejection: &Rejection) -> Verdict {
     }
 }
 
-fn of_remote(error: &RemoteError) -> Verdict {
-    if matches!(error, RemoteError::Invalid(_) | RemoteError::PositionLost) {
-        Verdict::Final
-    } else {
-        Verdict::Away
-    }
+fn of_fate(error: &impl Classified) -> Verdict {
+    if error.fate().allows_failover() { Verdict::Away } else { Verdict::Final }
 }
 
 impl Setback for ReadError {
@@ -53,9 +47,8 @@ impl Setback for ReadError {
     fn verdict(&self) -> Verdict {
         match self {
             Self::Refused(rejection) => of_rejection(rejection),
-            Self::Remote(error) => of_remote(error),
-            Self::NoLeader | Self::NoSuchTable(_) => Verdict::Away,
-            _ => Verdict::Final,
+            Self::NoSuchTable(_) => Verdict::Away,
+            other => of_fate(other),
         }
     }
 }
@@ -82,9 +75,8 @@ impl Setback for WriteError {
     fn verdict(&self) -> Verdict {
         match self {
             Self::Rejected(rejection) => of_rejection(rejection),
-            Self::Remote(error) => of_remote(error),
-            Self::NoLeader | Self::NoSuchTable(_) => Verdict::Away,
-            _ => Verdict::Final,
+            Self::NoSuchTable(_) => Verdict::Away,
+            other => of_fate(other),
         }
     }
 }

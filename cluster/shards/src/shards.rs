@@ -36,6 +36,7 @@ impl Shards {
     }
 
     pub(crate) async fn of(home: &Client) -> Result<Self, ShardError> {
+        home.check_secret()?;
         let catalogs = home.table().await.map_err(|error| {
             if matches!(error, ReadError::NoSuchTable(_)) { no_shards() } else { error.into() }
         })?;

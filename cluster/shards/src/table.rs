@@ -1,7 +1,5 @@
 //! The handle of a sharded table.
 
-use std::borrow::Borrow;
-use std::collections::BTreeSet;
 use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
@@ -17,12 +15,9 @@ use tabularaft::schema::{FieldUpdate, IndexHandle, Key, KeyFor, KeyPrefix};
 use tabularaft::{Durability, Function, ReadError, Record, RemoteError, Sum, TransactionError, WriteError};
 
 use crate::partition::Partition;
-use crate::parts::Parts;
+use crate::parts::{Parts, Stopped};
 use crate::setback::Setback;
 use crate::version::Version;
-
-/// How many records [`ShardedTable::insert_many`] takes at once.
-const STEP_RECORDS: usize = 4_000;
 
 /// A table whose records are spread over shards, with the verbs and the errors of a [`RemoteTable`]. Clones are cheap.
 pub struct ShardedTable<R> {
@@ -145,7 +140,7 @@ impl<R: Record> ShardedTable<R> {
         keys: impl IntoIterator<Item = K>,
     ) -> Result<Vec<Option<R>>, ReadError> {
         let keys: &Vec<_> = &keys.into_iter().map(|key| key.to_key()).collect();
-        let read = self.parts.over(
+        let read = self.parts.run_on_each_shard(
             keys.iter().map(|key| self.parts.slot(key)).collect(),
             |table, _, slots| async move {
                 let (places, own): (Vec<usize>, Vec<_>) = keys
@@ -158,7 +153,7 @@ impl<R: Record> ShardedTable<R> {
                 Ok::<_, ReadError>(places.into_iter().zip(table.typed::<R>().get_many(own).await?))
             },
         );
-        let mut found: Vec<_> = read.await?.into_iter().flatten().collect();
+        let mut found: Vec<_> = read.await.map_err(|stopped| stopped.cause)?.into_iter().flatten().collect();
         found.sort_by_key(|(place, _)| *place);
         Ok(found.into_iter().map(|(_, record)| record).collect())
     }
@@ -286,47 +281,6 @@ impl<R: Record> ShardedTable<R> {
         .await
     }
 
-    /// Inserts records, those of one key in their order, and returns their number. After an error any of them may be written.
-    ///
-    /// # Cancel safety
-    /// If the future is dropped, a part may be done; the same call completes it.
-    pub async fn insert_many(
-        &self,
-        records: impl IntoIterator<Item = impl Borrow<R>>,
-    ) -> Result<u64, TransactionError> {
-        let mut records = records.into_iter().fuse();
-        let mut done = 0;
-        loop {
-            let step: &Vec<_> =
-                &records.by_ref().take(STEP_RECORDS).map(|record| (record.borrow().key(), record)).collect();
-            if step.is_empty() {
-                return Ok(done);
-            }
-            // A move may come between two requests to a shard, and what it has written is not written again.
-            let written = &Mutex::new(BTreeSet::new());
-            let inserted = self.parts.over(
-                step.iter().map(|(key, _)| self.parts.slot(key)).collect(),
-                |table, _, slots| async move {
-                    let is_own = |place: usize, key: &Key| {
-                        !written.lock().contains(&place) && slots.has(&self.parts.shape.def, key)
-                    };
-                    let (places, own): (Vec<usize>, Vec<&R>) = step
-                        .iter()
-                        .enumerate()
-                        .filter(|(place, (key, _))| is_own(*place, key))
-                        .map(|(place, (_, record))| (place, record.borrow()))
-                        .unzip();
-                    table.typed::<R>().insert_many(own).await.map_err(|error| {
-                        written.lock().extend(places.into_iter().take(error.done as usize));
-                        error.cause
-                    })
-                },
-            );
-            inserted.await?;
-            done += step.len() as u64;
-        }
-    }
-
     /// As [`RemoteTable::delete`].
     ///
     /// # Cancel safety
@@ -358,12 +312,13 @@ impl<R: Record> ShardedTable<R> {
         self.at(record.key(), |table, _, _| async move { table.delete_object(record).await }).await
     }
 
-    /// Deletes every record, on each shard at another moment. It fails while slots are being moved, perhaps after some shards.
+    /// Deletes every record, on each shard at another moment. It fails while slots are being moved. If only some
+    /// shards were cleared, the error is [`WriteError::Unknown`].
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn clear(&self) -> Result<(), WriteError> {
-        let cleared = self.parts.over((0..SLOTS).collect(), |table, route, _| async move {
+        let cleared = self.parts.run_on_each_shard((0..SLOTS).collect(), |table, route, _| async move {
             // The mover would not notice that its records are gone.
             if route.known.holding.is_importing {
                 route.forget();
@@ -374,7 +329,7 @@ impl<R: Record> ShardedTable<R> {
             }
             table.typed::<R>().clear().await
         });
-        cleared.await.map(drop)
+        cleared.await.map(drop).map_err(Stopped::into_error)
     }
 
     /// As [`RemoteTable::update`].

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::select_ok;
-use tabularaft::remote::raw::{RawTable, Shape};
+use tabularaft::remote::raw::{RawTable, Shape, UntypedTable as _};
 use tabularaft::schema::__private::Declaration;
 use tabularaft::schema::{TableDef, TableKind};
-use tabularaft::{Record, TableName};
+use tabularaft::{Record, TableName, WriteError};
 
 use crate::definitions::{adopt, check};
-use crate::error::{ShardError, refused};
+use crate::error::{ShardError, Steps, refused};
 use crate::parts::Parts;
 use crate::records::stored_name;
 use crate::shards::Shards;
@@ -47,6 +47,19 @@ impl Shards {
             def: Arc::new(TableDef { name: stored_name(name.as_str())?, kind, ..(*shape.def).clone() }),
             ..shape
         };
+        let mut steps = Steps::default();
+        let defined = self.define_parts(name, &shape, fields, is_stored, &mut steps).await;
+        steps.check(defined)
+    }
+
+    async fn define_parts(
+        &self,
+        name: &TableName,
+        shape: &Shape,
+        fields: u32,
+        is_stored: bool,
+        steps: &mut Steps,
+    ) -> Result<(), ShardError> {
         loop {
             let mut catalog = self.catalog().await?;
             let before = catalog.record.tables.insert(name.to_string(), fields);
@@ -65,7 +78,7 @@ impl Shards {
             for shard in self.router.shards() {
                 let defined = async {
                     if is_stored {
-                        return adopt(&shard, &shape).await.map(drop);
+                        return adopt(&shard, shape).await.map(drop);
                     }
                     // A new shard gets the table from the mover, with the fields of all versions.
                     if before.is_some() && shard.part(name.as_str()).await?.is_none() {
@@ -74,6 +87,7 @@ impl Shards {
                     Ok(shard.client.declare(&shape.def.name, shape.clone()).await?)
                 };
                 defined.await.map_err(|error| error.at(&shard.name))?;
+                steps.note_one();
             }
             if before.is_some() {
                 return Ok(());
@@ -104,13 +118,8 @@ impl Shards {
     pub async fn contract<R: Record>(&self) -> Result<(), ShardError> {
         self.table::<R>().await?.query().try_all().await?;
         self.idle_catalog().await?;
-        for shard in self.router.shards() {
-            let Some(part) = shard.part(R::TABLE).await? else { continue };
-            part.contract(Shape::of(R::declaration()))
-                .await
-                .map_err(|error| ShardError::from(error).at(&shard.name))?;
-        }
-        Ok(())
+        let contract = |part: RawTable| async move { part.contract(Shape::of(R::declaration())).await };
+        self.change_each_part(R::TABLE, contract).await
     }
 
     /// Drops a sharded table with all its records. It has to wait until no slots are being moved.
@@ -122,11 +131,24 @@ impl Shards {
         let fields = catalog.record.tables.remove(name).ok_or_else(|| no_table(name))?;
         catalog.record.dropped.insert(name.to_owned(), fields);
         // The parts first: no client may write to one that the mover does not know.
+        self.change_each_part(name, |part| async move { part.drop_table().await }).await?;
+        self.save(&catalog).await.map_err(ShardError::after_earlier_steps)
+    }
+
+    /// Changes the table's part on one shard after the other.
+    async fn change_each_part<F: Future<Output = Result<(), WriteError>>>(
+        &self,
+        table: &str,
+        change: impl Fn(RawTable) -> F,
+    ) -> Result<(), ShardError> {
+        let mut steps = Steps::default();
         for shard in self.router.shards() {
-            let Some(part) = shard.part(name).await? else { continue };
-            part.drop_table().await.map_err(|error| ShardError::from(error).at(&shard.name))?;
+            let Some(part) = steps.check(shard.part(table).await)? else { continue };
+            let changed = change(part).await;
+            steps.check(changed.map_err(|error| ShardError::from(error).at(&shard.name)))?;
+            steps.note_one();
         }
-        self.save(&catalog).await
+        Ok(())
     }
 
     /// The sharded table of a record type.

@@ -9,10 +9,10 @@ use std::ops::Bound;
 use std::time::Duration;
 
 use tabularaft::admin::protocol::WatchCursor;
-use tabularaft::remote::raw::{self, Edit, RawTable, Selection, Slotted};
+use tabularaft::remote::raw::{self, Edit, RawTable, Selection, Shape, Slotted, UntypedTable as _};
 use tabularaft::remote::{RemoteTable, RemoteTx};
 use tabularaft::store::IndexBounds;
-use tabularaft::{ClusterPosition, TransactionError, TxError, WriteError};
+use tabularaft::{ClusterPosition, ReadError, TransactionError, TxError, WriteError};
 use tokio::time::Instant;
 
 use super::attempt::Attempt;
@@ -104,15 +104,13 @@ impl<'a> SlotCopy<'a> {
         let mut selection = Selection::of_keys(table.from.shape(), IndexBounds::ALL);
         selection.slots = Some(table.slots.clone());
         selection.limit = BATCH_RECORDS;
-        let (page, at) = table.from.page(selection, after).await?;
+        let (page, at) = table.from.page_and_position(selection, after).await.map_err(failed_page)?;
         self.follow(at).await?;
         let table = self.tables.get_mut(number).expect("each table has a copy");
         self.importer.attempt.report.lock().records += page.rows.len() as u64;
         self.importer.write(&table.to, page.rows.into_iter().map(Edit::Put).collect()).await?;
-        table.copied = Some(IndexBounds {
-            high: page.next.clone().map_or(Bound::Unbounded, Bound::Included),
-            low: Bound::Unbounded,
-        });
+        let high = page.next.as_ref().map_or(Bound::Unbounded, |next| end_of_key(&table.from.shape(), next));
+        table.copied = Some(IndexBounds { low: Bound::Unbounded, high });
         Ok(page.next)
     }
 
@@ -225,5 +223,19 @@ impl Importer<'_> {
                     .await
             }
         }
+    }
+}
+
+/// The end of the key in which a cursor lies. The changes of that whole key are followed: while a bag is rewritten, a
+/// change and a page may give the same record different places within its key.
+fn end_of_key(Shape { def, .. }: &Shape, cursor: &[u8]) -> Bound<Vec<u8>> {
+    IndexBounds::prefix(raw::partition_of(def, def.key.len(), cursor).unwrap_or(cursor)).high
+}
+
+/// The cursor of a scan does not always outlast a change of the table's struct.
+pub(super) fn failed_page(error: ReadError) -> ShardError {
+    match error {
+        ReadError::Cursor => ShardError::Busy("a table was altered, so its scan starts again".to_owned()),
+        other => other.into(),
     }
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use tabularaft::remote::raw::{self, Edit, Selection, Slotted};
+use tabularaft::remote::raw::{self, Edit, Selection, Slotted, UntypedTable as _};
 use tabularaft::store::IndexBounds;
 
 use super::attempt::Attempt;
-use super::copy::{BATCH_RECORDS, SlotCopy};
+use super::copy::{BATCH_RECORDS, SlotCopy, failed_page};
 use crate::error::{ShardError, refused};
 use crate::records::Holding;
 use crate::routing::{Known, Shard};
@@ -99,7 +99,7 @@ async fn purge_table(shard: &Shard, known: &Known, name: &str, slots: Slotted) -
     strays.limit = BATCH_RECORDS;
     let mut after = None;
     loop {
-        let (page, _) = table.page(strays.clone(), after).await?;
+        let page = table.page(strays.clone(), after).await.map_err(failed_page)?;
         let edits: Vec<_> = page.rows.into_iter().map(Edit::Delete).collect();
         shard.client.transaction(|tx| std::future::ready(table.edit(&tx, &edits))).await?;
         let Some(next) = page.next else { return Ok(()) };
