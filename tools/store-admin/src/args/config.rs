@@ -60,6 +60,12 @@ pub(crate) struct SettingsArgs {
     /// existing cluster or for `cluster form`, and is the default with a discovery.
     #[arg(long, value_name = "RULE")]
     pub(crate) form: Option<tabularaft::discovery::Form>,
+    /// How many clients the node serves at once [default: 10000].
+    ///
+    /// The limit counts the connections of typed clients and of service clients. Members and administrative
+    /// requests do not count, so a full node still lets them connect.
+    #[arg(long, value_name = "N")]
+    pub(crate) clients_max: Option<u32>,
     /// Take scheduled backups to this folder or `s3://BUCKET/PREFIX`.
     ///
     /// Give every node the same backup flags. One member takes each backup, and that member can change, so

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use tabularaft::BackupSchedule;
+use tabularaft::{BackupSchedule, NodeBuilder};
 
 use crate::args::{ConfigCommand, SettingsArgs};
 use crate::failure::{Context, Failure, Outcome};
@@ -39,7 +39,8 @@ fn read(file: Option<&Path>) -> Outcome<NodeFile> {
     file.map_or_else(|| Ok(NodeFile::default()), node_file::read)
 }
 
-fn with_flags(NodeFile { mut config, mut backup }: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
+fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
+    let NodeFile { mut config, clients_max, mut backup } = file;
     if let Some(flag) = &flags.discovery {
         config.discovery.set_strategy(flag).map_err(Failure::usage)?;
     }
@@ -56,7 +57,7 @@ fn with_flags(NodeFile { mut config, mut backup }: NodeFile, flags: &SettingsArg
         backup.guard_forming |= flags.backup_guard_forming;
         backup.instance_credentials |= flags.s3.instance_credentials;
     }
-    Ok(NodeFile { config, backup })
+    Ok(NodeFile { config, clients_max: flags.clients_max.or(clients_max), backup })
 }
 
 pub(super) fn run(command: &ConfigCommand) -> Outcome {
@@ -75,7 +76,7 @@ pub(super) fn run(command: &ConfigCommand) -> Outcome {
 }
 
 fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String, Setting>> {
-    let NodeFile { config, backup } = of(file, flags)?;
+    let NodeFile { config, clients_max, backup } = of(file, flags)?;
     config.validate().map_err(|error| Failure::of(&error))?;
     let text = file.map(text_file::read).transpose()?.unwrap_or_default();
     let written = flattened(toml::from_str(&text).map_err(Failure::new)?);
@@ -95,7 +96,9 @@ fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String
         };
         (key, Setting { value, source })
     };
-    Ok(flattened(json!(NodeFile { config: config.effective(), backup })).into_iter().map(setting).collect())
+    let clients_max = clients_max.or(Some(NodeBuilder::CLIENTS_MAX_DEFAULT));
+    let effective = NodeFile { config: config.effective(), clients_max, backup };
+    Ok(flattened(json!(effective)).into_iter().map(setting).collect())
 }
 
 /// The values by their dotted keys.

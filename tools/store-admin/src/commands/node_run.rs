@@ -3,8 +3,9 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
-use tabularaft::{Backoff, BackupSchedule, Node, NodeBuilder, NodeConfig, NotReady, StartError};
+use tabularaft::{Backoff, Node, NodeBuilder, NotReady, StartError};
 use tabularaft_http::{Server, Settings};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -34,12 +35,13 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
-    let NodeFile { config, backup } = config::of(args.config.as_deref(), &args.settings)?;
-    check_backups(backup.as_ref())?;
+    let settings = config::of(args.config.as_deref(), &args.settings)?;
+    check_backups(settings.backup.as_ref())?;
+    raise_open_files_limit();
     let hangups = signal(SignalKind::hangup()).context("cannot listen for signals")?;
     let (mut signals, http) = (Signals::new()?, bind_http(&args.http).await?);
     let node = tokio::select! {
-        started = start(global, &args, &config, backup.as_ref()) => started?,
+        started = start(global, &args, &settings) => started?,
         // Dropping an unfinished start has the effect of a crash at this moment, which a node survives.
         signal = signals.next() => return Err(Failure::new(format_args!("{signal} before the node served"))),
         never = extend_start_timeout() => match never {},
@@ -52,6 +54,12 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
         stopped = run_until_signal(&node, http.as_ref(), signals) => stopped,
         never = attend(&node, http.as_ref(), global.secret_file.as_deref(), hangups) => match never {},
     }
+}
+
+/// Each client takes a file descriptor, and the usual soft limit is 1,024. If the system refuses, the node serves fewer clients.
+fn raise_open_files_limit() {
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
 }
 
 async fn bind_http(args: &HttpArgs) -> Outcome<Option<Server>> {
@@ -108,18 +116,12 @@ async fn stop(node: &Node, http: Option<&Server>) {
 
 /// Starts the node. While the peer of `--join` is not up yet, or has no leader, the start is retried: nodes may be
 /// started together in any order.
-async fn start(
-    global: &GlobalArgs,
-    args: &RunArgs,
-    config: &NodeConfig,
-    backup: Option<&BackupSchedule>,
-) -> Outcome<Node> {
+async fn start(global: &GlobalArgs, args: &RunArgs, settings: &NodeFile) -> Outcome<Node> {
     let mut backoff = Backoff::new(JOIN_PAUSE_MIN, JOIN_PAUSE_MAX);
     let mut waiting: Option<String> = None;
     let mut reminder = tokio::time::interval(SAY_EVERY);
     loop {
-        let starting =
-            backup.cloned().into_iter().fold(builder(global, args, config)?, NodeBuilder::backups).start();
+        let starting = builder(global, args, settings)?.start();
         tokio::pin!(starting);
         let started = loop {
             tokio::select! {
@@ -143,16 +145,20 @@ async fn start(
     }
 }
 
-fn builder(global: &GlobalArgs, args: &RunArgs, config: &NodeConfig) -> Outcome<NodeBuilder> {
+fn builder(global: &GlobalArgs, args: &RunArgs, settings: &NodeFile) -> Outcome<NodeBuilder> {
     let mut builder = Node::builder(args.name.as_str())
         .listen(&args.listen)
-        .config(config.clone())
+        .config(settings.config.clone())
+        .clients_max(settings.clients_max.unwrap_or(NodeBuilder::CLIENTS_MAX_DEFAULT))
         .wait_for_indexes(false)
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),
         None => builder.diskless(),
     };
+    if let Some(backup) = &settings.backup {
+        builder = builder.backups(backup.clone());
+    }
     if let Some(tables) = &args.hold_only {
         builder = builder.hold_only(tables.iter().cloned());
     }

@@ -1,6 +1,7 @@
 //! The settings file of `node run --config`.
 //!
-//! Its keys are the table `[backup]` and the fields of [`NodeConfig`], so the one table of defaults serves programs and this command.
+//! Its keys are `clients_max`, the table `[backup]` and the fields of [`NodeConfig`], so the one table of defaults serves
+//! programs and this command.
 //! An unknown key is an error: a setting that is misspelt and silently ignored is worse than a node that does
 //! not start.
 
@@ -18,6 +19,7 @@ use crate::files::text_file;
 pub(crate) struct NodeFile {
     #[serde(flatten)]
     pub(crate) config: NodeConfig,
+    pub(crate) clients_max: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<BackupSchedule>,
 }
@@ -43,7 +45,10 @@ fn split(text: &str) -> Result<NodeFile, toml::de::Error> {
     let mut table = DeTable::parse(text)?;
     let backup =
         table.get_mut().remove("backup").map(|it| BackupSchedule::deserialize(it.into_deserializer()));
-    Ok(NodeFile { config: NodeConfig::deserialize(table.into_deserializer())?, backup: backup.transpose()? })
+    let clients_max =
+        table.get_mut().remove("clients_max").map(|it| u32::deserialize(it.into_deserializer()));
+    let config = NodeConfig::deserialize(table.into_deserializer())?;
+    Ok(NodeFile { config, clients_max: clients_max.transpose()?, backup: backup.transpose()? })
 }
 
 fn line_of(text: &str, at: usize) -> usize {
@@ -60,6 +65,12 @@ mod tests {
         let config = parse("cluster_name = \"orders\"\nvoter = false\nheartbeat_ms = 50\n").unwrap().config;
         assert_eq!((config.cluster_name.as_str(), config.voter, config.heartbeat_ms), ("orders", false, 50));
         assert_eq!(config.election_ms, NodeConfig::default().election_ms);
+    }
+
+    #[test]
+    fn the_limit_on_clients_is_a_key_beside_the_others() {
+        assert_eq!(parse("voter = true\nclients_max = 20\n").unwrap().clients_max, Some(20));
+        assert!(parse("voter = true\nclients_max = -1\n").unwrap_err().contains("line 2"));
     }
 
     #[test]
