@@ -13,6 +13,7 @@ pub mod decoders;
 mod failure;
 mod files;
 mod log_output;
+mod node_records;
 mod output;
 mod session;
 mod sharded;

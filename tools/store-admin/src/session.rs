@@ -1,4 +1,4 @@
-//! What most commands need first: a connection to a node, and a table's definition.
+//! What most commands need first: a connection to a node, and a table's definition and records.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -6,14 +6,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::Value;
 use tabularaft::Secret;
-use tabularaft::admin::protocol::TableRef;
-use tabularaft::admin::{AdminClient, AdminErrorKind, TableInfo};
+use tabularaft::admin::protocol::{ReadMode, TableRef};
+use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, TableInfo};
+use tabularaft::remote::raw::{Shape, UntypedTable, Writes};
 use tabularaft::schema::{Layout, TableName};
 use tabularaft_http::toolkit::client;
+use tabularaft_shards::Parts;
 
 use crate::args::GlobalArgs;
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
+use crate::node_records::NodeRecords;
+use crate::sharded::{self, ShardedRecords};
 
 const SECRET_VARIABLE: &str = "STORE_SECRET";
 const TOKEN_VARIABLE: &str = "STORE_TOKEN";
@@ -69,12 +73,17 @@ pub fn secret_in(file: Option<&Path>) -> Outcome<Option<Secret>> {
     text.map(|text| text.to_string_lossy().parse::<Secret>().context(SECRET_VARIABLE)).transpose()
 }
 
-/// A table of the connected node, with the layout that converts its records from and to JSON.
+/// The records of an ordinary or a sharded table.
+pub(crate) type Records<'t> = Box<dyn UntypedTable<AdminError, AdminError> + 't>;
+
+/// A table of the connected node or of its shards, with the layout that converts its records from and to JSON.
 pub(crate) struct OpenTable {
     pub(crate) client: AdminClient,
     pub(crate) info: TableInfo,
     pub(crate) layout: Arc<Layout>,
     pub(crate) reference: TableRef,
+    /// Present for a sharded table. `client` and `reference` do not reach its records.
+    pub(crate) sharded: Option<Parts>,
 }
 
 impl OpenTable {
@@ -83,8 +92,10 @@ impl OpenTable {
         let client = connect(global).await?;
         match client.table(table).await {
             Err(missing) if missing.kind == AdminErrorKind::NotFound && !is_url(&global.node) => {
-                let sharded = crate::sharded::find(global, &client, table).await?;
-                Self::on(sharded.ok_or(missing)?, table).await
+                let (parts, info) = sharded::find(global, &client, table).await?.ok_or(missing)?;
+                let layout = Arc::new(parts.shape.layout.for_json(&info.def));
+                let reference = TableRef { name: table.clone(), id: info.id };
+                Ok(Self { client, info, layout, reference, sharded: Some(parts) })
             }
             info => Self::described(client, table, info?).await,
         }
@@ -114,13 +125,31 @@ impl OpenTable {
         }
         let reference = TableRef { name: table.clone(), id: info.id };
         let layout = client.layout(&info).await?;
-        Ok(Self { client, info, layout, reference })
+        Ok(Self { client, info, layout, reference, sharded: None })
     }
 
-    /// Fails if the table has changed its shape since it was opened. Records that were read before a successful check are
-    /// of the layout.
-    pub(crate) async fn check_shape(&self) -> Outcome {
-        Ok(self.client.layout(&self.info).await.map(drop)?)
+    /// The records, which are read with this freshness.
+    pub(crate) fn records(&self, read: ReadMode) -> Records<'_> {
+        let Some(mut parts) = self.sharded.clone() else { return Box::new(self.node_records(read)) };
+        parts.is_linearizable = read == ReadMode::Linearizable;
+        Box::new(ShardedRecords(parts))
+    }
+
+    /// Makes the writes, and returns how many records they inserted or deleted.
+    pub(crate) async fn write(&self, writes: Writes) -> Result<u64, AdminError> {
+        self.records(ReadMode::Local).write(writes).await
+    }
+
+    /// The records of a table that is not sharded.
+    pub(crate) fn node_records(&self, read: ReadMode) -> NodeRecords<'_> {
+        NodeRecords { client: &self.client, info: &self.info, shape: self.shape(), read }
+    }
+
+    pub(crate) fn shape(&self) -> Shape {
+        match &self.sharded {
+            Some(parts) => parts.shape(),
+            None => Shape { def: Arc::new(self.info.def.clone()), layout: Arc::clone(&self.layout) },
+        }
     }
 
     /// The encoding of a key given on the command line.

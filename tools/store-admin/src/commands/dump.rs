@@ -6,10 +6,11 @@ use std::sync::Arc;
 use tabularaft::BackupOptions;
 use tabularaft::Progress;
 use tabularaft::schema::TableName;
+use tabularaft::store::IndexBounds;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::scan::{Pages, whole_table};
+use super::scan::Pages;
 use super::with_progress;
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
@@ -70,9 +71,9 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
     let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[]).map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
-    let mut pages = Pages::new(&table, whole_table(&table, args.read.mode.into()));
+    let mut pages = Pages::between(&table, args.read.mode.into(), IndexBounds::ALL);
     let dumped: Outcome = async {
-        while let Some(records) = pages.next(u64::MAX).await? {
+        while let Some(records) = pages.next().await? {
             for record in &records {
                 let text = target.text(record).map_err(|error| table.unreadable(record, error))?;
                 amount.records += 1;

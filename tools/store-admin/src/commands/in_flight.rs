@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use tabularaft::admin::{AdminError, AdminErrorKind};
+use tabularaft::remote::raw::{Classified as _, Writes};
 use tabularaft::schema::{TableDef, TableKind};
 use tokio::task::JoinSet;
 
@@ -73,7 +74,7 @@ impl Sent {
                 format!("written: {} of {ranges}", output::records(records))
             }
         };
-        let unknown = self.failed.values().filter(|(_, error)| error.kind == AdminErrorKind::Unknown);
+        let unknown = self.failed.values().filter(|(_, error)| error.fate().may_have_happened());
         let unknown: Vec<_> = unknown.map(|(batch, _)| (batch.first_line, batch.last_line)).collect();
         let perhaps = if unknown.is_empty() {
             String::new()
@@ -112,7 +113,7 @@ fn lines(unit: &str, ranges: impl IntoIterator<Item = (u64, u64)>) -> String {
 type Arrived = (Batch, Result<(), AdminError>);
 
 async fn write(table: Arc<OpenTable>, batch: Batch) -> Arrived {
-    let written = table.client.put_records(&table.info, batch.records.clone()).await.map(drop);
+    let written = table.write(Writes::Put(table.shape(), batch.records.clone())).await.map(drop);
     (batch, written)
 }
 

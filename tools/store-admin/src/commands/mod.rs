@@ -23,7 +23,6 @@ mod scan;
 mod secret;
 mod services;
 mod shards;
-mod shards_backup;
 mod singletons;
 mod status_watch;
 mod support;

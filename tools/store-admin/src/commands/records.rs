@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use serde_json::Value;
 use tabularaft::admin::protocol::ReadMode;
+use tabularaft::remote::raw::Writes;
 use tabularaft::{Progress, text_file};
 
-use super::scan::{Pages, of_range};
+use super::scan::{Pages, bounds_of};
 
 use crate::args::{DeleteArgs, GetArgs, GlobalArgs, PutArgs};
 use crate::failure::{Context, Failure, Outcome};
@@ -18,7 +19,7 @@ pub(super) async fn put(global: &GlobalArgs, args: &PutArgs) -> Outcome {
     let table = OpenTable::open_to_write(global, &args.table).await?;
     let text = if args.record == "-" { read_stdin(&table)? } else { args.record.clone() };
     let record = RecordReader::new(&table).record(text.as_bytes()).map_err(|why| not_written(args, &why))?;
-    table.client.put_records(&table.info, vec![Bytes::from(record)]).await?;
+    table.write(Writes::Put(table.shape(), vec![Bytes::from(record)])).await?;
     output::print("written\n")
 }
 
@@ -38,9 +39,8 @@ fn read_stdin(table: &OpenTable) -> Outcome<String> {
 /// Prints the record under a key, or in a bag all records under it.
 pub(super) async fn get(global: &GlobalArgs, args: &GetArgs) -> Outcome {
     let table = OpenTable::open(global, &args.table).await?;
-    let records = table.client.get(&table.reference, table.key(&args.key)?, args.read.mode.into()).await?;
-    table.check_shape().await?;
-    let records: Vec<Value> = records.iter().map(|record| table.json(record)).collect::<Outcome<_>>()?;
+    let rows = table.records(args.read.mode.into()).get(table.key(&args.key)?).await?;
+    let records: Vec<Value> = rows.iter().map(|row| table.json(&row.record)).collect::<Outcome<_>>()?;
     if records.is_empty() {
         let key = if args.key.is_empty() { "\"\"" } else { &args.key };
         return Err(Failure::new(format_args!("table {} has no record with key {key}", args.table)));
@@ -56,8 +56,7 @@ pub(super) async fn get(global: &GlobalArgs, args: &GetArgs) -> Outcome {
 pub(super) async fn delete(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
     let table = OpenTable::open_to_write(global, &args.table).await?;
     let Some(key) = &args.key else { return delete_range(global, &table, args).await };
-    let written = table.client.delete(&table.reference, table.key(key)?).await?;
-    match written.records {
+    match table.write(Writes::Delete(vec![table.key(key)?])).await? {
         0 => output::print(&format!("there was no record with key {key}\n")),
         records => output::print(&format!("deleted {}\n", output::records(records))),
     }
@@ -65,7 +64,7 @@ pub(super) async fn delete(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
 
 /// Deletes one page at a time, so other writes continue between the pages.
 async fn delete_range(global: &GlobalArgs, table: &OpenTable, args: &DeleteArgs) -> Outcome {
-    let mut pages = Pages::new(table, of_range(table, &args.range, ReadMode::Linearizable)?);
+    let mut pages = Pages::between(table, ReadMode::Linearizable, bounds_of(table, &args.range)?);
     output::confirm(
         args.confirmed,
         &format!("Delete all records of table {} in this range of keys?", args.table),
@@ -73,14 +72,14 @@ async fn delete_range(global: &GlobalArgs, table: &OpenTable, args: &DeleteArgs)
     let (mut bar, mut done) =
         (Bar::new(&format!("delete from {}", args.table), global.progress), Progress::default());
     let ended: Outcome = async {
-        while let Some(records) = pages.next(u64::MAX).await? {
+        while let Some(records) = pages.next().await? {
             let key = |record: &Bytes| {
                 table.info.def.key_of_record(record).map(|key| Bytes::from(key.into_bytes()))
             };
             let mut keys = records.iter().map(key).collect::<Result<Vec<_>, _>>().map_err(Failure::new)?;
             keys.dedup();
             if !keys.is_empty() {
-                done.records += table.client.delete_many(&table.reference, keys).await?;
+                done.records += table.write(Writes::Delete(keys)).await?;
             }
             bar.show(done);
         }

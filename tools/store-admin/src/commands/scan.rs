@@ -1,58 +1,65 @@
 //! `scan`, and the reading of pages that `dump` and `delete` use too.
 
+use std::ops::Bound;
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft::admin::ScanPlan;
-use tabularaft::admin::protocol::{Comparison, PAGE_RECORDS_MAX, ReadMode, ScanRequest};
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::remote::raw::Selection;
+use tabularaft::store::IndexBounds;
 
 use crate::args::{GlobalArgs, KeyRange, ScanArgs, WhereArg};
-use crate::failure::{Context, Outcome};
+use crate::failure::{Context, Failure, Outcome};
 use crate::files::output_file::OutputFile;
 use crate::files::records::{Format, RecordWriter};
 use crate::output;
-use crate::session::OpenTable;
+use crate::session::{OpenTable, Records};
 
 /// Prints records in key order.
 pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
     let table = OpenTable::open(global, &args.table).await?;
-    let named = format!("table {}", args.table);
-    let mut request =
-        ScanRequest { reverse: args.reverse, ..of_range(&table, &args.range, args.read.mode.into())? };
-    let mut comparisons = Vec::new();
+    let read = args.read.mode.into();
+    let mut selection = Selection::of_keys(table.shape(), bounds_of(&table, &args.range)?);
+    selection.reverse = args.reverse;
     for filter in &args.filters {
         match filter {
-            WhereArg::Equal(filter) => request.filters.push(filter.clone()),
-            WhereArg::Compared(comparison) => comparisons.push(comparison.clone()),
+            WhereArg::Equal(filter) => selection.conditions.0.push(filter.clone()),
+            WhereArg::Compared(comparison) => selection.conditions.1.push(comparison.clone()),
         }
     }
+
     if args.explain {
+        if let Some(parts) = &table.sharded {
+            return Err(Failure::new(format_args!(
+                "table {} is sharded; run this at each shard, for the table {}",
+                args.table, parts.shape.def.name
+            )));
+        }
         return output::show(
             args.output.json,
-            &table.client.explain_where(&request, &comparisons).await?,
+            &table.node_records(read).explain(&selection).await?,
             explained,
         );
     }
+
+    selection.limit = args.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX);
     let format = args.format.unwrap_or(if args.output.json { Format::Json } else { Format::Ndjson });
     let stdout = OutputFile::open(Path::new("-"), false)?;
-    let mut writer =
-        RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields).context(&named)?;
-    let mut pages = Pages { comparisons, ..Pages::new(&table, request) };
-    let limit = args.limit.unwrap_or(u64::MAX);
-    let mut found = 0;
-    while found < limit
-        && let Some(records) = pages.next(limit - found).await?
-    {
-        for (record, _) in records.iter().zip(found..limit) {
-            found += 1;
-            if !args.count {
-                writer.push(writer.text(record).map_err(|error| table.unreadable(record, error))?)?;
-            }
+    let mut writer = RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields)
+        .context(format_args!("table {}", args.table))?;
+    if args.count {
+        return output::print(&format!("{}\n", table.records(read).count(selection).await?));
+    }
+
+    let mut pages = Pages::new(&table, read, selection);
+    while let Some(records) = pages.next().await? {
+        for record in &records {
+            writer.push(writer.text(record).map_err(|error| table.unreadable(record, error))?)?;
         }
     }
-    pages.close().await;
-    if args.count { output::print(&format!("{found}\n")) } else { writer.finish() }
+    writer.finish()
 }
 
 fn explained(plan: &ScanPlan) -> String {
@@ -65,63 +72,53 @@ fn explained(plan: &ScanPlan) -> String {
     format!("{way}, {}{more} to look at\n", output::records(plan.records))
 }
 
-/// A scan of a range of keys.
-pub(super) fn of_range(table: &OpenTable, range: &KeyRange, read: ReadMode) -> Outcome<ScanRequest> {
-    Ok(ScanRequest {
-        from: range.from.as_deref().map(|key| table.key(key)).transpose()?,
-        to: range.to.as_deref().map(|key| table.key(key)).transpose()?,
-        prefix: range.prefix.as_deref().map(|prefix| table.key_prefix(prefix)).transpose()?,
-        ..whole_table(table, read)
-    })
-}
-
-/// A scan of all records.
-pub(super) fn whole_table(table: &OpenTable, read: ReadMode) -> ScanRequest {
-    ScanRequest {
-        table: table.reference.clone(),
-        from: None,
-        to: None,
-        prefix: None,
-        filters: Vec::new(),
-        reverse: false,
-        limit: PAGE_RECORDS_MAX,
-        after: None,
-        read,
+/// The encoded keys of a range on the command line.
+pub(super) fn bounds_of(table: &OpenTable, range: &KeyRange) -> Outcome<IndexBounds> {
+    let mut bounds = IndexBounds::ALL;
+    if let Some(key) = &range.from {
+        bounds.low = Bound::Included(table.key(key)?.into());
     }
+    if let Some(key) = &range.to {
+        bounds.high = Bound::Excluded(table.key(key)?.into());
+    }
+    if let Some(prefix) = &range.prefix {
+        bounds = bounds.and(IndexBounds::prefix(&table.key_prefix(prefix)?));
+    }
+    Ok(bounds)
 }
 
 /// The pages of a scan.
 pub(super) struct Pages<'t> {
-    table: &'t OpenTable,
-    request: ScanRequest,
-    comparisons: Vec<Comparison>,
-    has_ended: bool,
+    records: Records<'t>,
+    /// Its limit is the number of records that are still wanted.
+    selection: Selection,
+    after: Option<Vec<u8>>,
 }
 
 impl<'t> Pages<'t> {
-    pub(super) fn new(table: &'t OpenTable, request: ScanRequest) -> Self {
-        Self { table, request, comparisons: Vec::new(), has_ended: false }
+    fn new(table: &'t OpenTable, read: ReadMode, selection: Selection) -> Self {
+        Self { records: table.records(read), selection, after: None }
     }
 
-    /// Further records, of which `limit` are wanted; nothing at the end.
-    pub(super) async fn next(&mut self, limit: u64) -> Outcome<Option<Vec<Bytes>>> {
-        if self.has_ended {
+    /// All records between the bounds.
+    pub(super) fn between(table: &'t OpenTable, read: ReadMode, keys: IndexBounds) -> Self {
+        Self::new(table, read, Selection::of_keys(table.shape(), keys))
+    }
+
+    /// Further records; nothing at the end.
+    pub(super) async fn next(&mut self) -> Outcome<Option<Vec<Bytes>>> {
+        if self.selection.limit == 0 {
+            if let Some(cursor) = self.after.take() {
+                self.records.release(cursor).await;
+            }
             return Ok(None);
         }
-        self.request.limit = u32::try_from(limit).unwrap_or(u32::MAX).min(PAGE_RECORDS_MAX);
-        let page = self.table.client.scan_where(&self.request, &self.comparisons).await?;
-        self.table.check_shape().await?;
-        self.has_ended = page.next.is_none();
-        self.request.after = page.next;
-        Ok(Some(page.records))
-    }
 
-    /// Lets the node release the view of a scan that has not reached its end. Nodes of every release do so after a last
-    /// page, so this asks for an empty one.
-    async fn close(self) {
-        let Some(cursor) = self.request.after else { return };
-        let nothing = ScanRequest { to: Some(Bytes::new()), ..whole_table(self.table, ReadMode::Local) };
-        // Otherwise the view expires.
-        let _ = self.table.client.scan(&nothing, Some(cursor)).await;
+        let page = self.records.page(self.selection.clone(), self.after.take()).await?;
+        let records: Vec<_> =
+            page.rows.into_iter().take(self.selection.limit).map(|row| row.record).collect();
+        self.selection.limit = if page.next.is_some() { self.selection.limit - records.len() } else { 0 };
+        self.after = page.next;
+        Ok(Some(records))
     }
 }

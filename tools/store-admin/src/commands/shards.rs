@@ -1,14 +1,12 @@
 //! `shards`
 
-use std::sync::Arc;
+use std::path::Path;
 use std::time::Duration;
 
 use tabularaft::Progress;
-use tabularaft::admin::AdminClient;
-use tabularaft::remote::raw::Shape;
 use tabularaft_shards::{ShardStatus, Shards};
 
-use super::{shards_backup, unless_interrupted};
+use super::unless_interrupted;
 use crate::args::{GlobalArgs, PlanArgs, ShardsCommand};
 use crate::failure::{Failure, Outcome};
 use crate::output::Bar;
@@ -40,9 +38,7 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
         Do::CreateTable { table, partition_key, like } => {
             let like = OpenTable::on(connect(global).await?, like.as_ref().unwrap_or(&table)).await?;
             let fields: Vec<_> = partition_key.iter().map(String::as_str).collect();
-            shards
-                .define(&table, Shape { def: Arc::new(like.info.def), layout: like.layout }, &fields, true)
-                .await?;
+            shards.define(&table, like.shape(), &fields, true).await?;
             done(format!("the sharded table is {table}.sharded"))
         }
         Do::DropTable { table, confirmed } => {
@@ -68,8 +64,8 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
             done(format!("removed shard {name}"))
         }
         Do::Verify => verify(global, &shards).await,
-        Do::Backup { folder } => unless_interrupted(shards_backup::take(global, &shards, &folder)).await,
-        Do::Restore { folder, merge } => shards_backup::restore(global, &shards, &folder, merge).await,
+        Do::Backup { folder } => unless_interrupted(backup(global, &shards, &folder)).await,
+        Do::Restore { folder, merge } => restore(global, &shards, &folder, merge).await,
     }
 }
 
@@ -120,23 +116,38 @@ async fn wait(global: &GlobalArgs, shards: &Shards) -> Outcome {
     Ok(())
 }
 
-/// The first seed that answers.
-pub(super) async fn connect_to(global: &GlobalArgs, shard: &ShardStatus) -> Outcome<AdminClient> {
-    for seed in &shard.seeds {
-        if let Ok(client) = AdminClient::connect(seed, read_secret(global)?, global.timeout).await {
-            return Ok(client);
-        }
-    }
-    Err(Failure::new(format_args!(
-        "no seed of shard {} answers; `store-admin shards set-seeds` names others",
-        shard.name
-    )))
+async fn backup(global: &GlobalArgs, shards: &Shards, folder: &Path) -> Outcome {
+    let mut bar = Bar::new("backup", global.progress);
+    let taken = shards.backup(folder, read_secret(global)?, |shard, amount| {
+        bar.phase(&format!("backup of shard {shard}"));
+        bar.show(amount);
+    });
+    let taken = taken.await;
+    bar.finish();
+    output::print(&format!("wrote {} to {}\n", output::records(taken?.records), folder.display()))
+}
+
+async fn restore(global: &GlobalArgs, shards: &Shards, folder: &Path, merges: bool) -> Outcome {
+    let mut bar = Bar::new("restore", global.progress);
+    let restored = shards.restore(folder, merges, |amount| bar.show(amount)).await;
+    bar.finish();
+    let report = restored.map_err(|error| {
+        let advice = if error.may_have_happened() { "; --merge completes the restore" } else { "" };
+        Failure::new(format_args!("{error}{advice}"))
+    })?;
+
+    report.warnings.iter().for_each(|warning| output::warn(warning));
+    output::print(&format!(
+        "restored {} of {}\n",
+        output::records(report.records),
+        output::tables(report.tables)
+    ))
 }
 
 async fn verify(global: &GlobalArgs, shards: &Shards) -> Outcome {
     let mut faults = shards.verify().await?;
     for shard in shards.status().await?.shards {
-        let report = connect_to(global, &shard).await?.verify(|_| {}).await?;
+        let report = shards.admin_client(&shard, read_secret(global)?).await?.verify(|_| {}).await?;
         faults.extend(
             report
                 .tables

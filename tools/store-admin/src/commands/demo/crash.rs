@@ -1,15 +1,17 @@
 //! The steps of the demo around the crash: a node is killed during writes through another one, and restarts.
 
+use std::ops::Bound;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use tabularaft::admin::AdminErrorKind;
-use tabularaft::admin::protocol::{ReadMode, ScanRequest};
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::remote::raw::Selection;
 use tabularaft::schema::NodeName;
+use tabularaft::store::IndexBounds;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::commands::scan::{Pages, whole_table};
 use crate::failure::{Context, Failure, Outcome};
 use crate::output::{count, duration};
 use crate::session::OpenTable;
@@ -80,14 +82,9 @@ async fn look_for(nodes: &Nodes, steps: &mut Steps, written: &Written) -> Outcom
     steps.begin("Every acknowledged record is looked for on every node")?;
     for place in nodes.places() {
         let table = open(nodes.client(place).await?, ACCOUNT).await?;
-        let request = ScanRequest {
-            from: Some(table.key(&FIRST.to_string())?),
-            ..whole_table(&table, ReadMode::Linearizable)
-        };
-        let (mut pages, mut found) = (Pages::new(&table, request), 0);
-        while let Some(records) = pages.next(u64::MAX).await? {
-            found += records.len() as u64;
-        }
+        let low = Bound::Included(table.key(&FIRST.to_string())?.into());
+        let selection = Selection::of_keys(table.shape(), IndexBounds { low, high: Bound::Unbounded });
+        let found = table.records(ReadMode::Linearizable).count(selection).await?;
         let name = nodes.name(place)?;
         if !written.may_be(found) {
             let wanted = written.acknowledged;
