@@ -13,3 +13,4 @@ pub(crate) mod ddl;
 pub(crate) mod events;
 pub(crate) mod indexes;
 pub(crate) mod member_view;
+pub(crate) mod paging;

@@ -7,18 +7,22 @@ use std::sync::Arc;
 use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, TableId, ValueFor, by_index};
 use tabularaft_store::IndexBounds;
 
-use super::merged::Merged;
 use super::message::What;
 use super::selection::{Path, Selection, Term, Values, prefix_bounds};
 use super::shape::Shape;
 use super::source::{Fetched, Source};
+use super::untyped::UntypedTable;
 use crate::base::debug::impl_debug;
+use crate::base::example::example;
 use crate::data::table::{Cursor, Page, key_bounds};
 use crate::engine::error::ReadError;
 
+/// How often a read of several pages begins again because the struct of its bag has changed.
+pub(super) const RESTARTS_MAX: u32 = 3;
+
 pub(super) enum Scanned {
     Table(Source),
-    Shards(Arc<dyn Merged>),
+    Shards(Arc<dyn UntypedTable>),
 }
 
 /// Records of a remote table in an order. They travel in pages, each from the newest view of a node, so a record that stays as it
@@ -51,42 +55,41 @@ impl<R: Record> RemoteScan<R> {
         Self { limit, ..self }
     }
 
-    /// The records.
+    /// Reads all records of the scan, in as many requests as that takes.
+    ///
+    #[doc = example!(
+        "let remote = node.remote_table::<User>().await?;"
+        "let first_ten = remote.query().limit(10).records().await?;"
+        "assert!(first_ten.len() <= 10);"
+    )]
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn records(&self) -> Result<Vec<R>, ReadError> {
-        let mut records = Vec::new();
-        let mut cursor = None;
-        while records.len() < self.limit {
-            let page = self.page(cursor.as_ref(), self.limit - records.len()).await?;
-            records.extend(page.records);
-            let Some(next) = page.next else { break };
-            cursor = Some(next);
-        }
-        Ok(records)
+        self.first_records(self.limit).await
     }
 
-    /// The first record.
+    /// Reads the first record of the scan. The node stops at that record if keys or an index give the scan's order.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn first(&self) -> Result<Option<R>, ReadError> {
-        Ok(self.page(None, 1).await?.records.pop().filter(|_| self.limit > 0))
+        Ok(self.first_records(self.limit.min(1)).await?.pop())
     }
 
     /// Up to `limit` records after `cursor`, and the cursor of the next page, which works on every node. A page has at most 10,000
-    /// records, and about 1 MiB. The scan's own limit is ignored.
+    /// records, and about 1 MiB. A page of a filter that few records pass may also end early, so only a missing cursor marks
+    /// the last page. The scan's own limit is ignored.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
-        let Fetched { found, table, .. } = match &self.source {
-            Scanned::Table(source) => source.page(What::Page(self.selection(limit), cursor.cloned())).await?,
-            Scanned::Shards(shards) => return self.merged_page(&**shards, cursor, limit).await,
-        };
-        let records = found.records.iter().map(|(_, record)| table.shape.decode(record));
-        Ok(Page { records: records.collect::<Result<_, _>>()?, next: found.next })
+        let mut page = self.fetch(self.selection(limit, false), cursor).await?;
+        // A node examines a bounded number of records for one request.
+        while page.records.is_empty() && page.next.is_some() {
+            page = self.fetch(self.selection(limit, false), page.next.as_ref()).await?;
+        }
+        Ok(page)
     }
 
     /// How many records there are. None of them travels.
@@ -95,8 +98,8 @@ impl<R: Record> RemoteScan<R> {
     /// Safe: dropping the future changes nothing.
     pub async fn count(&self) -> Result<u64, ReadError> {
         match &self.source {
-            Scanned::Table(source) => Ok(source.count(self.selection(self.limit)).await?),
-            Scanned::Shards(shards) => shards.count(self.selection(self.limit)).await,
+            Scanned::Table(source) => Ok(source.count(self.selection(self.limit, true)).await?),
+            Scanned::Shards(shards) => shards.count(self.selection(self.limit, true)).await,
         }
     }
 
@@ -113,12 +116,44 @@ impl<R: Record> RemoteScan<R> {
         Ok(())
     }
 
+    async fn first_records(&self, limit: usize) -> Result<Vec<R>, ReadError> {
+        let mut records = Vec::new();
+        let mut cursor = None;
+        let mut restarts = 0;
+        while records.len() < limit {
+            let page = match self.fetch(self.selection(limit - records.len(), true), cursor.as_ref()).await {
+                // The caller has seen no record yet, so beginning again repeats none.
+                Err(ReadError::Cursor) if restarts < RESTARTS_MAX => {
+                    restarts += 1;
+                    records.clear();
+                    cursor = None;
+                    continue;
+                }
+                page => page?,
+            };
+            records.extend(page.records);
+            let Some(next) = page.next else { break };
+            cursor = Some(next);
+        }
+        Ok(records)
+    }
+
+    /// The page of one request, which may be empty although more records follow.
+    async fn fetch(&self, selection: Selection, cursor: Option<&Cursor>) -> Result<Page<R>, ReadError> {
+        let Fetched { found, table, .. } = match &self.source {
+            Scanned::Table(source) => source.page(What::Page(selection, cursor.cloned())).await?,
+            Scanned::Shards(shards) => return self.merged_page(&**shards, selection, cursor).await,
+        };
+        let records = found.records.iter().map(|(_, record)| table.shape.decode(record));
+        Ok(Page { records: records.collect::<Result<_, _>>()?, next: found.next })
+    }
+
     /// Each shard has its own id for the table, so the cursor names none.
     async fn merged_page(
         &self,
-        shards: &dyn Merged,
+        shards: &dyn UntypedTable,
+        selection: Selection,
         cursor: Option<&Cursor>,
-        limit: usize,
     ) -> Result<Page<R>, ReadError> {
         let order = match &self.path {
             Path::Planned { order, .. } => format!("by {order:?}"),
@@ -129,16 +164,16 @@ impl<R: Record> RemoteScan<R> {
         if cursor.is_some_and(|cursor| *cursor != at(cursor.key.clone())) {
             return Err(ReadError::Cursor);
         }
-        let page = shards.page(self.selection(limit), cursor.map(|cursor| cursor.key.clone())).await?;
+        let page = shards.page(selection, cursor.map(|cursor| cursor.key.clone())).await?;
         let records = page.rows.iter().map(|row| row.shape.decode(&row.record));
         Ok(Page { records: records.collect::<Result<_, _>>()?, next: page.next.map(at) })
     }
 
-    fn selection(&self, limit: usize) -> Selection {
+    fn selection(&self, limit: usize, stops_at_limit: bool) -> Selection {
         Selection {
             reverse: self.reverse,
             limit,
-            ..Selection::along(Shape::of(R::declaration()), &self.path, self.keys.clone())
+            ..Selection::along(Shape::of(R::declaration()), &self.path, self.keys.clone(), stops_at_limit)
         }
     }
 }

@@ -35,11 +35,17 @@ pub struct Selection {
 impl Selection {
     /// The records between the bounds, in the order of their keys.
     pub fn of_keys(own: Shape, keys: IndexBounds) -> Self {
-        Self::along(own, &Path::ALL, keys)
+        Self::along(own, &Path::ALL, keys, false)
     }
 
-    pub(super) fn along(own: Shape, path: &Path, keys: IndexBounds) -> Self {
-        let path = serde_json::to_string(path).expect("it has plain values");
+    /// See [`Paging`] for `stops_at_limit`.
+    pub(super) fn along(own: Shape, path: &Path, keys: IndexBounds, stops_at_limit: bool) -> Self {
+        let paging = Paging { follows_empty_pages: true, stops_at_limit };
+        let path = match path {
+            Path::Planned { filters, order } => SentPath::Planned { filters, order, paging },
+            Path::Index { name, values } => SentPath::Index { name, values, paging },
+        };
+        let path = serde_json::to_string(&path).expect("it has plain values");
         Self {
             own,
             path,
@@ -50,6 +56,39 @@ impl Selection {
             limit: usize::MAX,
         }
     }
+
+    /// How the sender reads pages.
+    pub(super) fn paging(&self) -> Paging {
+        match serde_json::from_str(&self.path) {
+            Ok(ReceivedPaging::Planned { paging } | ReceivedPaging::Index { paging }) => paging,
+            Err(_) => Paging::default(),
+        }
+    }
+}
+
+/// How a client reads pages. It travels as a field of the path's JSON: a node of 0.1.2 ignores that field, and a client of
+/// 0.1.2 gets the default.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Paging {
+    /// The client continues after an empty page that has a cursor.
+    pub(super) follows_empty_pages: bool,
+    /// The client wants no record beyond the limit, so the node need not find out whether there is such a record.
+    pub(super) stops_at_limit: bool,
+}
+
+/// A [`Path`] with its [`Paging`].
+#[derive(Serialize)]
+enum SentPath<'p> {
+    Planned { filters: &'p [Test], order: &'p Option<String>, paging: Paging },
+    Index { name: &'p str, values: &'p Values, paging: Paging },
+}
+
+/// What a [`SentPath`] has beside its [`Path`].
+#[derive(Deserialize)]
+enum ReceivedPaging {
+    Planned { paging: Paging },
+    Index { paging: Paging },
 }
 
 impl Path {

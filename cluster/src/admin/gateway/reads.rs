@@ -4,22 +4,24 @@ use std::ops::Bound;
 
 use tabularaft_schema::__private::Integers;
 use tabularaft_schema::{FieldType, TableId, TableName};
-use tabularaft_store::{IndexBounds, IndexReadError, IndexView, StoreError, StoredRecord, TableView, View};
+use tabularaft_store::{IndexBounds, IndexReadError, IndexView, StoreError, TableView, View};
 
 use super::open_table::OpenTable;
 use super::session::Session;
 use crate::admin::auth::tokens::{check_watched, role_to_read};
-use crate::admin::handlers::response::{replica, room};
+use crate::admin::handlers::response::replica;
 use crate::admin::handlers::server::await_restart;
 use crate::admin::handlers::watch::Form;
-use crate::admin::handlers::{records, scans, watch_elsewhere};
+use crate::admin::handlers::{records, watch_elsewhere};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{
     PAGE_BYTES_MAX, ReadMode, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedKind,
 };
 use crate::base::budget::{Part, Share};
 use crate::data::events::ClusterPosition;
-use crate::data::query::key_order::stored_at;
+use crate::data::paging::{PageLimits, Paged, Pager, Resume, place_after};
+use crate::data::transaction::Reading;
+use crate::engine::error::ReadError;
 
 /// A page also ends after the record with which its text reaches this size.
 const PAGE_TEXT_BYTES_MAX: usize = 4 << 20;
@@ -71,9 +73,6 @@ pub struct RecordPage {
     pub table: TableId,
 }
 
-/// Records, each with the value under which an index lists it.
-type Listed<'v> = Box<dyn Iterator<Item = (&'v [u8], Result<StoredRecord<'v>, StoreError>)> + 'v>;
-
 impl Session {
     /// Reads one page. The share is for its text.
     ///
@@ -84,10 +83,9 @@ impl Session {
         name: &TableName,
         query: RecordQuery,
     ) -> Result<(RecordPage, Share), AdminError> {
-        self.require(role_to_read(name), Some(name))?;
+        let mut admitted = self.admit_read(name).await?;
         let replica = replica(&self.node)?;
         records::wait(&self.node, &replica, query.read).await?;
-        let mut share = self.share(Part::Pages);
         loop {
             let view = replica.store.view();
             let table = OpenTable::of(self, &view, name, role_to_read(name))?;
@@ -95,12 +93,12 @@ impl Session {
             let reading = self.node.transport.budget.work(Part::Pages, move || page(&view, &table, &query));
             let page = reading.await.map_err(AdminError::internal)??;
             let bytes = page.records.len();
-            if share.try_resize(bytes) {
-                return Ok((page, share));
+            if admitted.try_hold(bytes) {
+                return Ok((page, admitted.into_share()));
             }
             // Only now is the size known. The page is read again when there is room for it, and for some growth.
             drop(page);
-            room(&self.node, &mut share, bytes + bytes / 8).await?;
+            admitted.wait_for_room(&self.node, bytes).await?;
         }
     }
 
@@ -154,54 +152,62 @@ impl Session {
 fn page(view: &View, table: &OpenTable, query: &RecordQuery) -> Result<RecordPage, AdminError> {
     let copy = records::copy(view, &table.reference)?;
     let index = query.index.as_deref().map(|name| open_index(copy, name)).transpose()?;
-    let mut bounds = match index {
+    let bounds = match index {
         Some(index) => value_bounds(index, &query.keys)?,
-        None => query
-            .keys
-            .bounds(|key| table.key(key).map(Vec::from), |prefix| table.prefix(prefix).map(Vec::from))?,
+        None => key_bounds(table, &query.keys)?,
     };
-    if let Some(after) = &query.after {
-        bounds = bounds.and(IndexBounds::ALL.after(after, query.reverse));
-    }
-    let limit = query.limit as usize;
-    let unlisted = |stored| (&[][..], stored);
-    let found: Listed<'_> = match (index, &query.keys.key) {
-        (Some(index), _) => Box::new(
-            index
-                .entries(&bounds, query.reverse)
-                .filter_map(|entry| Some((entry.value(), stored_at(copy, entry.storage_key())?))),
-        ),
-        (None, Some(key)) if !table.is_bag() => {
-            let key = table.key(key)?;
-            Box::new(stored_at(copy, &key).filter(|_| bounds.contain(&key)).into_iter().map(unlisted))
-        }
-        (None, _) => {
-            Box::new(scans::in_key_order(copy, bounds.as_bytes(), query.reverse, limit + 1).map(unlisted))
-        }
-    };
-    let position = ClusterPosition::new(view.system(), view.applied());
+    let Paged { records, next } = find(copy, index, bounds, query).map_err(|error| match error {
+        ReadError::Cursor => AdminError::invalid(error),
+        other => AdminError::internal(other),
+    })?;
+
     let mut page = RecordPage {
         records: String::new(),
         versions: Vec::new(),
-        next: None,
-        position,
+        next,
+        position: ClusterPosition::new(view.system(), view.applied()),
         table: table.reference.id,
     };
-    let mut stored_bytes = 0;
-    for (value, stored) in found {
-        if page.versions.len() >= limit
-            || stored_bytes >= PAGE_BYTES_MAX
-            || page.records.len() >= PAGE_TEXT_BYTES_MAX
-        {
-            return Ok(page);
+    let mut last: &[u8] = &[];
+    for (place, found) in &records {
+        if page.records.len() >= PAGE_TEXT_BYTES_MAX {
+            page.next = Some(place_after(copy.def(), last, Some(place), query.reverse));
+            break;
         }
-        let stored = stored.map_err(AdminError::internal)?;
-        let record = copy.record_bytes(&stored).map_err(AdminError::internal)?;
-        stored_bytes += record.len();
-        page.add(table, &record, stored.version(), query.integers)?;
-        page.next = Some([value, stored.key()].concat());
+        let version = copy.get_with(&found.storage_key, |row| row.version()).map_err(AdminError::internal)?;
+        page.add(table, &found.record, version.unwrap_or_default(), query.integers)?;
+        last = place;
     }
-    Ok(RecordPage { next: None, ..page })
+    Ok(page)
+}
+
+/// The bounds are those of the index, or else of the storage keys.
+fn find(
+    copy: &TableView,
+    index: Option<&IndexView>,
+    bounds: IndexBounds,
+    query: &RecordQuery,
+) -> Result<Paged, ReadError> {
+    let value_type = index.and_then(IndexView::value_type);
+    let resume = query.after.as_ref().map(|after| Resume::parse(copy, value_type, after, query.reverse));
+    let limits = PageLimits::of_request(query.limit as usize, PAGE_BYTES_MAX);
+    let mut pager = Pager::new(Reading::of(copy), limits, query.reverse, resume.transpose()?);
+
+    match index {
+        Some(index) => pager.read_index(index, bounds, &|_, _| Ok(true))?,
+        None => pager.read_keys(bounds, &|_, _| Ok(true))?,
+    }
+    Ok(pager.finish())
+}
+
+fn key_bounds(table: &OpenTable, keys: &KeyRange) -> Result<IndexBounds, AdminError> {
+    let bounds =
+        keys.bounds(|key| table.key(key).map(Vec::from), |prefix| table.prefix(prefix).map(Vec::from))?;
+    let Some(key) = keys.key.as_ref().filter(|_| !table.is_bag()) else { return Ok(bounds) };
+
+    // With these bounds a set in memory looks the key up, and does not scan.
+    let key = Vec::from(table.key(key)?);
+    Ok(bounds.and(IndexBounds { low: Bound::Included(key.clone()), high: Bound::Included(key) }))
 }
 
 impl RecordPage {

@@ -1,6 +1,6 @@
 //! Reads by administrative request: one key, and scans over one held view.
 
-use std::ops::{Bound, RangeBounds};
+use std::ops::Bound;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -17,13 +17,10 @@ use crate::admin::protocol::{
 use crate::admin::state::{HeldScan, SCANS_MAX};
 use crate::admin::{AdminError, RecordFilter};
 use crate::base::budget::{Part, Share};
-
-use crate::data::query::key_order::{Candidates, Found, directed, stored_at};
+use crate::data::paging::{PageLimits, Paged, Pager, Resume};
+use crate::data::transaction::Reading;
 use crate::node::shared::NodeShared;
 
-/// The most records that are read for one page, however few pass the filter: the page must arrive before its
-/// caller times out.
-const LOOKED_AT_MAX: usize = 200_000;
 /// What a sorted key of the usual length takes.
 const SORTED_KEY_BYTES: usize = 64;
 
@@ -115,22 +112,6 @@ impl HeldScan {
         Self { view, sorted: OnceLock::new() }
     }
 
-    /// The records between the bounds, in the order of their storage keys or in reverse. At most `few` will be read.
-    fn records<'a>(
-        &'a self,
-        copy: &'a TableView,
-        bounds: KeyBounds<'a>,
-        reverse: bool,
-        few: usize,
-    ) -> Found<'a> {
-        let Some((keys, _)) = self.sorted.get() else { return in_key_order(copy, bounds, reverse, few) };
-        let within = |bounds: KeyBounds<'_>, key: &[u8]| RangeBounds::<[u8]>::contains(&bounds, key);
-        let first = keys.partition_point(|key| !within((bounds.0, Bound::Unbounded), key));
-        let end = keys.partition_point(|key| within((Bound::Unbounded, bounds.1), key));
-        let keys = keys.get(first..end).unwrap_or_default().iter();
-        directed(keys.filter_map(|key| stored_at(copy, key)), reverse)
-    }
-
     /// Without room for the sorted keys, each page of a set looks at all of them.
     fn sort_keys(
         &self,
@@ -152,19 +133,6 @@ impl HeldScan {
     }
 }
 
-/// At most `few` of the records will be read, so a set in memory sorts no more than these.
-pub(crate) fn in_key_order<'a>(
-    copy: &'a TableView,
-    bounds: KeyBounds<'a>,
-    reverse: bool,
-    few: usize,
-) -> Found<'a> {
-    match copy.is_ordered() {
-        true => Box::new(copy.range(bounds, reverse, None)),
-        false => Box::new(copy.in_key_order(bounds, reverse, Some(few))),
-    }
-}
-
 fn page(
     node: &NodeShared,
     held: &Arc<HeldScan>,
@@ -173,19 +141,13 @@ fn page(
     comparisons: &[Comparison],
 ) -> Result<Page, AdminError> {
     let (token, after) = resumed_at.map(|resumed_at| (resumed_at.view, resumed_at.key)).unzip();
-    let ReadRecords { records, more_after } = held.read(node, scan, comparisons, after.as_deref())?;
+    let Paged { records, next: more_after } = held.read(node, scan, comparisons, after.as_deref())?;
     if let Some(token) = token.filter(|_| more_after.is_none()) {
         node.admin.scans.close(token);
     }
 
+    let records = records.into_iter().map(|(_, found)| found.record.into()).collect();
     Ok(Page { records, next: next(node, held, token, more_after)?, log_index: held.view.applied_index().0 })
-}
-
-/// One page of a scan.
-struct ReadRecords {
-    records: Vec<Bytes>,
-    /// The storage key after which the next page begins.
-    more_after: Option<Vec<u8>>,
 }
 
 impl HeldScan {
@@ -195,48 +157,27 @@ impl HeldScan {
         scan: &ScanRequest,
         comparisons: &[Comparison],
         after: Option<&[u8]>,
-    ) -> Result<ReadRecords, AdminError> {
+    ) -> Result<Paged, AdminError> {
         let copy = copy(&self.view, &scan.table)?;
         let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters, comparisons)?;
-        let limit = scan.limit.clamp(1, PAGE_RECORDS_MAX) as usize;
-        let candidates = match filter.plan(copy).candidates {
-            // A lookup would load all records of the key at once.
-            Candidates::Key(key) if copy.def().kind == TableKind::Bag => {
-                Candidates::KeyRange(IndexBounds::prefix(&key))
-            }
-            other => other,
-        };
-        let mut within = bounds(scan, after);
-        if let Candidates::KeyRange(range) = &candidates {
-            within = within.and(range.clone());
+        let keys = bounds(scan);
+        let path = filter.plan(copy, keys.clone(), scan.reverse);
+
+        let limits = PageLimits::of_request(scan.limit.min(PAGE_RECORDS_MAX) as usize, PAGE_BYTES_MAX);
+        let resume = after.map(|after| Resume::in_held_view(after, scan.reverse));
+        let mut pager = Pager::new(Reading::of(copy), limits, scan.reverse, resume).in_held_view();
+
+        // Most scans have no second page.
+        if after.is_some() && path.is_scan() {
+            self.sort_keys(node, copy, keys.as_bytes())?;
         }
-        let few = 1 + if scan.filters.is_empty() && comparisons.is_empty() { limit } else { LOOKED_AT_MAX };
-        let found = match candidates.look_up(copy, &within, scan.reverse).map_err(AdminError::internal)? {
-            Some(found) => found,
-            None => {
-                // Most scans have no second page.
-                if after.is_some() {
-                    self.sort_keys(node, copy, within.as_bytes())?;
-                }
-                self.records(copy, within.as_bytes(), scan.reverse, few)
-            }
+        let passes = |_: &[u8], record: &[u8]| Ok(filter.passes(copy.def(), record));
+        let filled = match self.sorted.get() {
+            Some((sorted, _)) => pager.read_listed(sorted, keys, &passes),
+            None => path.fill(&mut pager, &passes),
         };
-        let mut records = Vec::new();
-        let mut bytes = 0;
-        let mut last = None;
-        for (looked_at, stored) in found.enumerate() {
-            let stored = stored.map_err(AdminError::internal)?;
-            if records.len() >= limit || bytes >= PAGE_BYTES_MAX || looked_at >= LOOKED_AT_MAX {
-                return Ok(ReadRecords { records, more_after: last });
-            }
-            last = Some(stored.key().to_vec());
-            let record = copy.record_bytes(&stored).map_err(AdminError::internal)?;
-            if filter.passes(copy.def(), &record) {
-                bytes += record.len();
-                records.push(Bytes::copy_from_slice(&record));
-            }
-        }
-        Ok(ReadRecords { records, more_after: None })
+        filled.map_err(AdminError::internal)?;
+        Ok(pager.finish())
     }
 }
 
@@ -248,19 +189,11 @@ pub(crate) async fn explain(
     let view = replica(node)?.store.view();
     let planned = node.transport.budget.work(Part::Pages, move || {
         let copy = copy(&view, &scan.table)?;
-        let chosen = RecordFilter::new(copy.def(), copy.layout(), &scan.filters, &comparisons)?.plan(copy);
-        let plan = ScanPlan { by_key: false, index: None, records: chosen.count, exact: chosen.is_exact };
-        Ok(AdminReply::Plan(match chosen.candidates {
-            Candidates::Key(key) => {
-                let records = copy.get_all(&key).map_err(AdminError::internal)?.len() as u64;
-                ScanPlan { by_key: true, records, ..plan }
-            }
-            Candidates::KeyRange(_) => ScanPlan { by_key: true, ..plan },
-            Candidates::Value(index, _) | Candidates::Values(index, _) => {
-                ScanPlan { index: Some(index.def().name.clone()), ..plan }
-            }
-            Candidates::All => plan,
-        }))
+        let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters, &comparisons)?;
+        let path = filter.plan(copy, IndexBounds::ALL, false).summary(copy);
+        let plan =
+            ScanPlan { by_key: path.by_key, index: path.index, records: path.records, exact: path.is_exact };
+        Ok(AdminReply::Plan(plan))
     });
     planned.await.map_err(AdminError::internal)?
 }
@@ -277,17 +210,11 @@ fn next(
     Ok(Some(Cursor(bytes.into())))
 }
 
-/// The tightest bounds of the range, the prefix and the place where the last page ended.
-fn bounds(scan: &ScanRequest, after: Option<&[u8]>) -> IndexBounds {
+/// The tightest bounds of the range and the prefix.
+fn bounds(scan: &ScanRequest) -> IndexBounds {
     let range = IndexBounds {
         low: scan.from.as_ref().map_or(Bound::Unbounded, |from| Bound::Included(from.to_vec())),
         high: scan.to.as_ref().map_or(Bound::Unbounded, |to| Bound::Excluded(to.to_vec())),
     };
-    let mut bounds = range.and(scan.prefix.as_deref().map_or(IndexBounds::ALL, IndexBounds::prefix));
-    match after {
-        Some(after) if scan.reverse => bounds.high = Bound::Excluded(after.to_vec()),
-        Some(after) => bounds.low = Bound::Excluded(after.to_vec()),
-        None => {}
-    }
-    bounds
+    range.and(scan.prefix.as_deref().map_or(IndexBounds::ALL, IndexBounds::prefix))
 }

@@ -7,12 +7,12 @@ use tabularaft_schema::{
     Condition, Filter, IndexDef, IndexKeys, IndexOn, IndexValues, Layout, RecordError, Subject, TableDef,
     Value,
 };
-use tabularaft_store::TableView;
+use tabularaft_store::{IndexBounds, TableView};
 
 use super::error::AdminError;
 use super::scans::{Comparison, FieldFilter, Relation};
+use crate::data::query::Prepared;
 use crate::data::query::compiled::Compiled;
-use crate::data::query::key_order::{self, KeyOrderPlan};
 
 /// All conditions of a scan, ready to be checked against each record.
 #[derive(Debug)]
@@ -54,7 +54,8 @@ impl RecordFilter {
         Ok(Self { fields: Compiled::of_stored(conjuncts, paths), listed })
     }
 
-    pub(crate) fn plan<'v>(&self, copy: &'v TableView) -> KeyOrderPlan<'v> {
+    /// The access path to the records within the bounds that may pass.
+    pub(crate) fn plan(&self, copy: &TableView, keys: IndexBounds, reverse: bool) -> Prepared {
         let mut conjuncts = self.fields.conjuncts.clone();
         for index in copy.indexes().iter().map(|index| index.def()) {
             if let Some(listed) = self.listed.iter().find(|listed| listed.on == index.on) {
@@ -64,7 +65,7 @@ impl RecordFilter {
                 ));
             }
         }
-        key_order::plan(copy, conjuncts)
+        Prepared::of_stored(copy, conjuncts, keys, reverse)
     }
 
     /// Whether the encoded record meets all conditions. A record that does not fit its table meets none.

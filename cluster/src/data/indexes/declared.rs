@@ -2,7 +2,8 @@
 
 use tabularaft_schema::__private::{Declaration, LogicalType};
 use tabularaft_schema::{IndexDef, IndexKeys, IndexOn, Value};
-use tabularaft_store::{IndexView, TableView};
+use tabularaft_store::maps::excludes_all;
+use tabularaft_store::{IndexBounds, IndexView, TableView};
 
 use crate::engine::error::ReadError;
 
@@ -18,6 +19,20 @@ impl Entries<'_> {
         match self {
             Self::Ready(index) => index.keys(),
             Self::Scanned(_, keys) => Some(keys),
+        }
+    }
+
+    /// Calls `read` with an index that has the entries within the bounds, unless the bounds can hold no entry.
+    pub(super) fn read(
+        self,
+        copy: &TableView,
+        bounds: &IndexBounds,
+        read: impl FnOnce(&IndexView) -> Result<(), ReadError>,
+    ) -> Result<(), ReadError> {
+        match self {
+            _ if excludes_all(bounds.as_bytes()) => Ok(()),
+            Self::Ready(index) => read(index),
+            Self::Scanned(def, keys) => read(&IndexView::scanned(copy, def, keys, bounds)?),
         }
     }
 }

@@ -8,6 +8,7 @@ use tabularaft_store::key_of_storage_key;
 use super::declared::entries;
 use super::walk::{IndexWalk, Narrowing, Visit};
 use crate::base::debug::impl_debug;
+use crate::data::paging::PageLimits;
 use crate::data::table::{Cursor, Page, Table};
 use crate::data::transaction::Reading;
 use crate::engine::error::ReadError;
@@ -177,8 +178,9 @@ impl<'t, R: Record> IndexScan<'t, R> {
     /// As [`IndexScan::records`]; [`ReadError::Cursor`] for a cursor of another table or index.
     pub fn page(self, cursor: Option<&Cursor>) -> Result<Page<R>, ReadError> {
         self.read(|reading| {
+            let limits = PageLimits::local(self.walk.limit);
             let Page { records, next } =
-                self.walk.page(R::declaration(), reading, cursor, usize::MAX, &|_, _| Ok(true))?;
+                self.walk.page(R::declaration(), reading, cursor, limits, &|_, _| Ok(true))?;
             let records = records.iter().map(|(_, record)| decode(reading.copy, record));
             Ok(Page { records: records.collect::<Result<_, _>>()?, next })
         })

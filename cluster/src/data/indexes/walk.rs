@@ -4,11 +4,11 @@ use std::ops::{Bound, ControlFlow};
 
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{IndexKeys, Value};
-use tabularaft_store::maps::excludes_all;
-use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView};
+use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, TableView};
 
-use super::declared::{Entries, entries};
+use super::declared::entries;
 use crate::base::text::joined;
+use crate::data::paging::{PageLimits, Pager, Resume};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::data::transaction::{Next, Passes, Reading, Span};
 use crate::engine::error::ReadError;
@@ -43,7 +43,7 @@ impl IndexWalk {
         visit: Visit<'_>,
     ) -> Result<(), ReadError> {
         let mut left = self.limit;
-        self.visit(own, reading, None, &mut |entry, record| {
+        self.visit(own, reading, &mut |entry, record| {
             if left > 0 {
                 visit(reading.copy, entry, record)?;
                 left -= 1;
@@ -59,75 +59,49 @@ impl IndexWalk {
         passes: Passes<'_>,
     ) -> Result<u64, ReadError> {
         let mut count = 0;
-        self.visit(own, reading, None, &mut |entry, record| {
+        self.visit(own, reading, &mut |entry, record| {
             count += usize::from(count < self.limit && passes(entry.storage_key(), record)?);
             Ok(if count == self.limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
         Ok(count as u64)
     }
 
-    /// A page also ends after the record with which it reaches `bytes_max`.
+    /// The entries after the cursor, in the direction of the cursor's page. The walk's own limit is ignored.
     pub(crate) fn page(
         &self,
         own: &Declaration,
         reading: Reading<'_>,
         cursor: Option<&Cursor>,
-        bytes_max: usize,
+        limits: PageLimits,
         passes: Passes<'_>,
     ) -> Result<Page<Placed>, ReadError> {
+        let copy = reading.copy;
+        let entries = entries(copy, own, &self.index, self.only_value())?;
+        let bounds = self.bounds(copy, entries.keys())?;
+        if cursor.is_some_and(|it| it.table != copy.id() || it.index.as_ref() != Some(&self.index)) {
+            return Err(ReadError::Cursor);
+        }
+
         let reversed = cursor.map_or(self.reverse, |cursor| cursor.reversed);
-        let mut page: Page<Placed> = Page { records: Vec::new(), next: None };
-        let mut bytes = 0;
-        self.visit(own, reading, cursor, &mut |entry, record| {
-            if !passes(entry.storage_key(), record)? {
-                return Ok(ControlFlow::Continue(()));
-            }
-            let is_full = page.records.len() >= self.limit || bytes >= bytes_max;
-            if let Some((last, _)) = page.records.last().filter(|_| is_full) {
-                page.next = Some(Cursor {
-                    table: reading.copy.id(),
-                    reversed,
-                    index: Some(self.index.clone()),
-                    key: last.clone(),
-                });
-                return Ok(ControlFlow::Break(()));
-            }
-            let place = entry.to_bytes();
-            bytes += place.len() + record.len();
-            page.records.push((place, record.to_vec()));
-            Ok(ControlFlow::Continue(()))
-        })?;
-        Ok(page)
+        let value_type = entries.keys().map(IndexKeys::value_type);
+        let resume =
+            cursor.map(|cursor| Resume::parse(copy, value_type, &cursor.key, reversed)).transpose()?;
+        let mut pager = Pager::new(reading, limits, reversed, resume);
+
+        let bounds = bounds.and(pager.seek_entries());
+        entries.read(copy, &bounds, |index| pager.read_index(index, bounds.clone(), passes))?;
+        Ok(pager.finish().with_cursor(copy.id(), reversed, Some(self.index.clone())))
     }
 
     fn visit(
         &self,
         own: &Declaration,
         reading: Reading<'_>,
-        after: Option<&Cursor>,
         visit: &mut dyn FnMut(IndexEntry<'_>, &[u8]) -> Next,
     ) -> Result<(), ReadError> {
         let entries = entries(reading.copy, own, &self.index, self.only_value())?;
-        let mut bounds = self.bounds(reading.copy, entries.keys())?;
-        if let Some(cursor) = after {
-            if cursor.table != reading.copy.id() || cursor.index.as_ref() != Some(&self.index) {
-                return Err(ReadError::Cursor);
-            }
-            bounds = bounds.and(IndexBounds::ALL.after(&cursor.key, cursor.reversed));
-        }
-        if excludes_all(bounds.as_bytes()) {
-            return Ok(());
-        }
-        let scanned;
-        let index = match entries {
-            Entries::Ready(index) => index,
-            Entries::Scanned(def, keys) => {
-                scanned = IndexView::scanned(reading.copy, def, keys, &bounds)?;
-                &scanned
-            }
-        };
-        let span = Span { bounds, reverse: after.map_or(self.reverse, |cursor| cursor.reversed) };
-        reading.scan_index(index, &span, visit)
+        let span = Span { bounds: self.bounds(reading.copy, entries.keys())?, reverse: self.reverse };
+        entries.read(reading.copy, &span.bounds, |index| reading.scan_index(index, &span, visit))
     }
 
     pub(super) fn only_value(&self) -> Option<&Value> {

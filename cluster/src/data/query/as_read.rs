@@ -50,6 +50,17 @@ impl QueriedField {
         Ok(self.value(&fields.pop().unwrap_or(Value::Null))?.into_owned())
     }
 
+    /// Its value in the record, encoded as a key. A page in its order follows these bytes.
+    pub(super) fn key_in(&self, copy: &TableView, record: &[u8]) -> Result<Vec<u8>, ReadError> {
+        let key = self.of().stored().key_of_value(&self.value_in(copy, record)?).map_err(|_| {
+            ReadError::Query(format!(
+                "pages cannot be ordered by `{}`; choose a field whose type may be a key",
+                self.name
+            ))
+        })?;
+        Ok(key.into_bytes())
+    }
+
     /// Its value, given that of the field with which its path begins.
     pub(super) fn value<'v>(&self, first: &'v Value) -> Result<Cow<'v, Value>, RecordError> {
         let stored = self.path.value(first)?;

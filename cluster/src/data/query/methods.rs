@@ -8,6 +8,7 @@ use tabularaft_store::IndexBounds;
 use super::builder::{Query, ReadQuery};
 use super::plan::Plan;
 use super::run::Wanted;
+use crate::data::paging::PageLimits;
 use crate::data::table::{Cursor, Page, key_bounds};
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::decode;
@@ -112,7 +113,8 @@ macro_rules! query_methods {
                 let passes = |_: &[u8], record: &[u8]| {
                     Ok(self.tests.is_empty() || self.passes(&decode(reading.copy, record)?))
                 };
-                let Page { records, next } = self.wanted.page(reading, cursor, limit, usize::MAX, &passes)?;
+                let Page { records, next } =
+                    self.wanted.page(reading, cursor, PageLimits::local(limit), &passes)?;
                 let records = records.iter().map(|(_, record)| decode(reading.copy, record));
                 Ok(Page { records: records.collect::<Result<_, _>>()?, next })
             })

@@ -11,7 +11,7 @@
 //! | `planner.rs` | the choice of the access path |
 //! | `plan.rs` | the chosen access path, for `explain` |
 //! | `run.rs` | running the query along it |
-//! | `key_order.rs` | the same plans for the scans of `store-admin`, which come in key order |
+//! | `page_paths.rs` | following it for one page, from the cursor on |
 //! | `builder.rs`, `methods.rs`, `page.rs`, `parallel.rs` | what a typed table offers |
 //! | `change.rs` | deleting and updating what a query finds |
 
@@ -22,8 +22,8 @@ mod as_read;
 mod builder;
 mod change;
 pub(crate) mod compiled;
-pub(crate) mod key_order;
 mod page;
+mod page_paths;
 mod parallel;
 mod plan;
 mod planner;
@@ -32,5 +32,5 @@ mod run;
 
 pub use builder::{Query, ReadQuery};
 pub use plan::{Access, Plan};
-pub(crate) use run::Wanted;
+pub(crate) use run::{Prepared, Wanted};
 pub use tabularaft_schema::{Condition, Filter, by_index, field};

@@ -15,8 +15,23 @@ const COUNTED_MAX: usize = 1_000;
 /// An index is used for its order alone if the limit is at most this: each record costs a look-up.
 const ORDERED_LIMIT_MAX: usize = 10_000;
 
+/// As [`choose`], for a query that also has bounds on its storage keys.
+pub(super) fn choose_within(
+    copy: &TableView,
+    filter: &Compiled,
+    keys: &IndexBounds,
+    order: Option<(&str, Option<usize>)>,
+) -> Chosen {
+    let chosen = choose(copy, filter, order);
+    if *keys == IndexBounds::ALL {
+        return chosen;
+    }
+    let by_keys = key_ranges(copy, vec![keys.clone()], "the given keys".to_owned(), Vec::new());
+    by_keys.filter(|by_keys| by_keys.rows <= chosen.rows).unwrap_or(chosen)
+}
+
 /// The best access path. `order`: the field by which the records are to be ordered, and the limit.
-pub(super) fn choose(copy: &TableView, filter: &Compiled, order: Option<(&str, Option<usize>)>) -> Chosen {
+fn choose(copy: &TableView, filter: &Compiled, order: Option<(&str, Option<usize>)>) -> Chosen {
     let mut best = scan(copy);
     for candidate in by_key(copy, filter).into_iter().chain(by_indexes(copy, filter)) {
         let is_better = match (&candidate.path, &best.path) {
@@ -50,7 +65,7 @@ fn is_first_key_field(copy: &TableView, field: &str) -> bool {
     copy.def().key.first().is_some_and(|first| first == field)
 }
 
-fn scan(copy: &TableView) -> Chosen {
+pub(super) fn scan(copy: &TableView) -> Chosen {
     Chosen { path: Path::Scan, access: Access::Scan, rows: copy.len(), rows_exact: true, covered: Vec::new() }
 }
 
@@ -145,7 +160,7 @@ fn keys_chosen(keys: Vec<Vec<u8>>, condition: String, covered: Vec<usize>) -> Ch
 }
 
 /// `None` for a set in memory, which has no order in which a range could be found.
-pub(super) fn key_ranges(
+fn key_ranges(
     copy: &TableView,
     ranges: Vec<IndexBounds>,
     condition: String,

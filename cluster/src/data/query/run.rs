@@ -11,6 +11,7 @@ use super::as_read::QueriedField;
 use super::compiled::Compiled;
 use super::plan::{Chosen, Path, Plan};
 use super::planner;
+use crate::data::paging::directed;
 use crate::data::transaction::{Passes, Reading, Span};
 use crate::engine::error::ReadError;
 
@@ -28,13 +29,13 @@ pub(crate) struct Wanted<'d> {
 }
 
 /// An access path, and the conditions that are still to be checked on each record.
-pub(super) struct Prepared {
-    chosen: Chosen,
-    rest: Compiled,
-    keys: IndexBounds,
+pub(crate) struct Prepared {
+    pub(super) chosen: Chosen,
+    pub(super) rest: Compiled,
+    pub(super) keys: IndexBounds,
     /// The field by which the records have to be sorted.
-    sort: Option<QueriedField>,
-    reverse: bool,
+    pub(super) sort: Option<QueriedField>,
+    pub(super) reverse: bool,
 }
 
 /// Whether the visitor wants more records.
@@ -57,13 +58,8 @@ impl<'d> Wanted<'d> {
     pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
         let filter = Compiled::new(copy, self.own, &self.filter)?;
         let order = self.order.as_ref().map(|field| order_path(copy, self.own, field)).transpose()?;
-        let mut chosen =
-            planner::choose(copy, &filter, order.as_ref().map(|field| (field.name.as_str(), self.limit)));
-        if self.keys != IndexBounds::ALL {
-            let by_keys =
-                planner::key_ranges(copy, vec![self.keys.clone()], "the given keys".to_owned(), Vec::new());
-            chosen = by_keys.filter(|by_keys| by_keys.rows <= chosen.rows).unwrap_or(chosen);
-        }
+        let ordered = order.as_ref().map(|field| (field.name.as_str(), self.limit));
+        let chosen = planner::choose_within(copy, &filter, &self.keys, ordered);
         let sort = order.filter(|field| !planner::is_in_order(copy, &chosen.path, &field.name));
         Ok(Prepared {
             rest: filter.without(&chosen.covered),
@@ -152,14 +148,6 @@ impl Prepared {
             true => self.walk_in_transaction(reading, &mut filtered),
             false => self.walk(reading.copy, self.reverse, &mut filtered),
         }
-    }
-
-    pub(super) fn needs_sort(&self) -> bool {
-        self.sort.is_some()
-    }
-
-    pub(super) fn is_in_key_order(&self, copy: &TableView) -> bool {
-        copy.is_ordered() && matches!(self.chosen.path, Path::Scan | Path::KeyRanges(_))
     }
 
     /// As [`visit`](Self::visit), in no particular order, and only this thread's share of the records.
@@ -265,11 +253,6 @@ impl Prepared {
             }
         }
     }
-}
-
-fn directed<T>(all: &[T], reverse: bool) -> impl Iterator<Item = &T> {
-    let (forward, backward) = if reverse { (None, Some(all.iter().rev())) } else { (Some(all.iter()), None) };
-    forward.into_iter().flatten().chain(backward.into_iter().flatten())
 }
 
 fn until_enough<'v>(

@@ -18,7 +18,8 @@ const CHECKSUM_BYTES: usize = 4;
 ///
 /// A cursor is a position in key order, for which no node keeps any state. So it may be kept as text, handed to a
 /// client, and used after a reconnect or a restart, on any node that holds the table. It becomes invalid when the
-/// table is dropped, even if the table is created again.
+/// table is dropped, even if the table is created again. A cursor between two records of one key of a bag also becomes
+/// invalid when the bag's struct changes.
 ///
 /// ```
 /// # use tabularaft::Cursor;
@@ -31,7 +32,7 @@ pub struct Cursor {
     pub(crate) reversed: bool,
     /// The secondary index that is scanned; without one the table itself.
     pub(crate) index: Option<String>,
-    /// The storage key of the last record that was returned, or its entry in the index.
+    /// The place at which the page ended, as [`place_after`](crate::data::paging::place_after) gives it.
     pub(crate) key: Vec<u8>,
 }
 

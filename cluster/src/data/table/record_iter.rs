@@ -1,17 +1,19 @@
 //! Iterates over the records of one view.
 
-use std::iter::Take;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use tabularaft_schema::{Record, RecordRef, TableId};
-use tabularaft_store::{IndexBounds, KeyBounds, TableRange, TableView, View};
+use tabularaft_store::maps::excludes_all;
+use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView, View};
 
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
+use crate::data::paging::{PageLimits, Pager, Resume};
 use crate::data::table::{Cursor, Page};
+use crate::data::transaction::Reading;
 use crate::engine::error::ReadError;
-use crate::engine::replica::readable::{decode, decoded, lend};
+use crate::engine::replica::readable::{decode, lend};
 
 /// How many records are decoded at first, before it is known how many are wanted.
 const BATCH_RECORDS_MIN: usize = 16;
@@ -56,6 +58,8 @@ pub struct Records<R> {
     table: TableId,
     /// The bounds of what has been decoded from neither end.
     bounds: IndexBounds,
+    /// The cursor, if the bounds also take in records before it: see [`Resume::seek`].
+    resume: Option<Resume>,
     /// The records come in the view's own order, which for sets in memory is none.
     any_order: bool,
     reversed: bool,
@@ -77,6 +81,7 @@ impl<R: Record> Records<R> {
             table: copy.id(),
             any_order: bounds == IndexBounds::ALL && !copy.is_ordered(),
             bounds,
+            resume: None,
             reversed: false,
             front: Vec::new(),
             back: Vec::new(),
@@ -106,18 +111,23 @@ impl<R: Record> Records<R> {
     ///
     /// # Errors
     ///
-    /// [`ReadError::Cursor`] if the cursor is of another table.
+    /// [`ReadError::Cursor`] if the cursor is of another table, or lies within a key of a bag whose struct has changed.
     pub fn after(mut self, cursor: &Cursor) -> Result<Self, ReadError> {
         if cursor.table != self.table || cursor.index.is_some() {
             return Err(ReadError::Cursor);
         }
         self.any_order = false;
         self.reversed = cursor.reversed;
-        match self.bounds.contain(&cursor.key) {
-            true => self.bounds = self.bounds.after(&cursor.key, cursor.reversed),
-            // A page with other bounds ended before the start of these, or after their end.
-            false => self.done = is_past(self.bounds.as_bytes(), &cursor.key, cursor.reversed),
+        let Some(copy) = self.view.table(self.table) else { return Ok(self) };
+
+        let resume = Resume::parse(copy, None, &cursor.key, cursor.reversed)?;
+        let left = self.bounds.clone().and(resume.seek(&[]));
+        if excludes_all(left.as_bytes()) {
+            self.done = true;
+        } else {
+            self.bounds = left;
         }
+        self.resume = Some(resume).filter(Resume::seeks_too_early);
         Ok(self)
     }
 
@@ -126,24 +136,16 @@ impl<R: Record> Records<R> {
     /// # Errors
     ///
     /// The first record that cannot be read.
-    pub fn page(mut self, limit: usize) -> Result<Page<R>, ReadError> {
-        self.any_order = false;
-        let limit = limit.max(1);
-        let mut page = Page { records: Vec::new(), next: None };
-        let Some(copy) = self.view.table(self.table).filter(|_| !self.done) else { return Ok(page) };
-        let mut last = None;
-        for stored in copy.in_key_order(self.bounds.as_bytes(), self.reversed, Some(limit.saturating_add(1)))
-        {
-            let stored = stored?;
-            if page.records.len() == limit {
-                page.next =
-                    last.map(|key| Cursor { table: self.table, reversed: self.reversed, index: None, key });
-                break;
-            }
-            last = Some(stored.key().to_vec());
-            page.records.push(decoded(copy, Ok(stored))?);
-        }
-        Ok(page)
+    pub fn page(self, limit: usize) -> Result<Page<R>, ReadError> {
+        let Some(copy) = self.view.table(self.table).filter(|_| !self.done) else {
+            return Ok(Page { records: Vec::new(), next: None });
+        };
+        let mut pager = Pager::new(Reading::of(copy), PageLimits::local(limit), self.reversed, self.resume);
+        pager.read_keys(self.bounds, &|_, _| Ok(true))?;
+
+        let Page { records, next } = pager.finish().with_cursor(self.table, self.reversed, None);
+        let records = records.iter().map(|(_, record)| decode(copy, record));
+        Ok(Page { records: records.collect::<Result<_, _>>()?, next })
     }
 
     /// Lends up to `limit` of the records to `read`, as [`Table::get_with`](crate::Table::get_with) does, and collects what it
@@ -183,13 +185,26 @@ impl<R: Record> Records<R> {
     }
 
     /// Some of the stored records that have not been decoded, from one end.
-    fn left<'c>(&self, copy: &'c TableView, from_back: bool, limit: usize) -> Take<TableRange<'c>> {
+    fn left<'c>(
+        &self,
+        copy: &'c TableView,
+        from_back: bool,
+        limit: usize,
+    ) -> impl Iterator<Item = Result<StoredRecord<'c>, StoreError>> + use<'c, R> {
+        let resume = self.resume.clone();
         let stored = match (self.any_order, &self.bounds.low) {
             (true, Bound::Excluded(last)) => copy.rows_after(Some(last)),
             (true, _) => copy.rows_after(None),
-            (false, _) => copy.in_key_order(self.bounds.as_bytes(), from_back, Some(limit)),
+            (false, _) => {
+                copy.in_key_order(self.bounds.as_bytes(), from_back, resume.is_none().then_some(limit))
+            }
         };
-        stored.take(limit)
+        stored
+            .filter(move |stored| match (&resume, stored) {
+                (Some(resume), Ok(stored)) => !resume.has_passed(copy, stored),
+                _ => true,
+            })
+            .take(limit)
     }
 
     /// Decodes a batch from one end of what is left.
@@ -242,15 +257,6 @@ impl<R: Record> Records<R> {
             self.done = true;
         }
         next
-    }
-}
-
-/// Whether a scan that has reached `key` is past everything within the bounds.
-fn is_past(bounds: KeyBounds<'_>, key: &[u8], reversed: bool) -> bool {
-    match (bounds, reversed) {
-        ((_, Bound::Included(end) | Bound::Excluded(end)), false) => key >= end,
-        ((Bound::Included(start) | Bound::Excluded(start), _), true) => key <= start,
-        _ => false,
     }
 }
 

@@ -14,6 +14,7 @@ use crate::admin::protocol::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
 use crate::base::budget::Part;
 use crate::base::simulation::{self, Mutation};
 use crate::data::indexes::walk::IndexWalk;
+use crate::data::paging::PageLimits;
 use crate::data::query::Wanted;
 use crate::data::table::Cursor;
 use crate::data::transaction::{Reading, Span, read_after};
@@ -95,12 +96,14 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         (_, Plan::Query(query)) => return query.count(reading, &passes).map(Found::Count),
         (_, Plan::Index(walk)) => return walk.count(&own, reading, &passes).map(Found::Count),
     };
-    let limit = selection.limit.min(PAGE_RECORDS_MAX as usize);
+
+    let paging = selection.paging();
+    let mut limits = PageLimits::of_request(selection.limit.min(PAGE_RECORDS_MAX as usize), PAGE_BYTES_MAX);
+    limits.may_be_empty = paging.follows_empty_pages;
+    limits.looks_ahead = !paging.stops_at_limit;
     Ok(Found::Page(match plan {
-        Plan::Query(query) => query.page(reading, cursor.as_ref(), limit, PAGE_BYTES_MAX, &passes)?,
-        Plan::Index(walk) => {
-            IndexWalk { limit, ..walk }.page(&own, reading, cursor.as_ref(), PAGE_BYTES_MAX, &passes)?
-        }
+        Plan::Query(query) => query.page(reading, cursor.as_ref(), limits, &passes)?,
+        Plan::Index(walk) => walk.page(&own, reading, cursor.as_ref(), limits, &passes)?,
     }))
 }
 
