@@ -237,6 +237,7 @@ impl Classified for ReadError {
             Self::Unknown { .. } => Fate::UNKNOWN,
             Self::Remote(error) => error.fate(),
             Self::Index(error) => error.fate(),
+            Self::Refused(rejection) => rejection.fate(),
             Self::Loading(_) | Self::NoLeader | Self::Behind { .. } | Self::Stopped => {
                 Fate::not_applied(Retry::Anywhere)
             }
