@@ -8,5 +8,6 @@ mod http;
 mod s3;
 mod scheduled_backups;
 mod service_commands;
+mod shard_audit;
 mod shards;
 mod typed_drill;
