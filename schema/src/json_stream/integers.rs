@@ -6,7 +6,7 @@ use serde_json::{Number, Value as Json};
 use crate::record::json_text::tokens;
 
 /// JSON without a type could not tell an integer in a string from text, so there the string is the only member of an object.
-const MARKER: &str = "$tabularaft:integer";
+pub(super) const MARKER: &str = "$tabularaft:integer";
 const SAFE_MAX: u128 = (1 << 53) - 1;
 
 /// How integers of 64 bits are written. Both forms are always read.

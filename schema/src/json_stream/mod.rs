@@ -2,6 +2,7 @@
 //! node that converts for its clients builds one only for a field of the type `json` or a tagged enum.
 
 mod integers;
+mod patch;
 mod read;
 mod split;
 #[cfg(test)]

@@ -41,8 +41,8 @@ fn shallow(text: &str) -> serde_json::Result<Json> {
     }
 }
 
-struct Encoder {
-    bytes_max: usize,
+pub(super) struct Encoder {
+    pub(super) bytes_max: usize,
 }
 
 impl Encoder {
@@ -76,7 +76,7 @@ impl Encoder {
         if bytes > self.bytes_max { Err(JsonFault::TooLarge) } else { Ok(()) }
     }
 
-    fn fields(&self, fields: &[Named], object: &str) -> Encoded {
+    pub(super) fn fields(&self, fields: &[Named], object: &str) -> Encoded {
         let mut given = vec![None; fields.len()];
         each_member(object, &mut |name, text| Ok(give_field(fields, &mut given, name, text)?))?;
         let mut out = Vec::new();

@@ -32,7 +32,7 @@ pub(crate) async fn admit(
     };
     let reads = request.method().is_safe();
     let Ok(slot) = Arc::clone(&shared.requests).try_acquire_owned() else {
-        if matches!(*request.method(), Method::PUT | Method::DELETE)
+        if matches!(*request.method(), Method::PUT | Method::PATCH | Method::DELETE)
             || request.uri().path().ends_with("/v1/batch")
         {
             caller.count_overload();

@@ -2,7 +2,7 @@
 
 use axum::Json;
 use axum::extract::rejection::{PathRejection, QueryRejection};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
 use tabularaft::admin::gateway::WriteFailure;
@@ -10,6 +10,8 @@ use tabularaft::admin::{AdminError, AdminErrorKind};
 
 /// A message may quote what the client has sent.
 const MESSAGE_CHARS_MAX: usize = 8_000;
+const ACCEPT_PATCH: HeaderName = HeaderName::from_static("accept-patch");
+pub(crate) const MERGE_PATCH: &str = "application/merge-patch+json";
 
 pub(crate) struct Problem {
     status: StatusCode,
@@ -91,6 +93,7 @@ impl From<WriteFailure> for Problem {
                 unchanged(&format!("operation {place}: the record is not at its `if_version`"))
                     .with("operation", place)
             }
+            WriteFailure::NoRecord(message) => Self::not_found("record", message),
             WriteFailure::TooLarge(message) => Self::too_large(message),
             WriteFailure::Failed(error, None) => error.into(),
             WriteFailure::Failed(error, Some(place)) => {
@@ -119,6 +122,7 @@ impl IntoResponse for Problem {
         let mut add = |name, value| response.headers_mut().insert(name, HeaderValue::from_static(value));
         match self.status {
             StatusCode::UNAUTHORIZED => add(header::WWW_AUTHENTICATE, "Bearer"),
+            StatusCode::UNSUPPORTED_MEDIA_TYPE => add(ACCEPT_PATCH, MERGE_PATCH),
             StatusCode::SERVICE_UNAVAILABLE => add(header::RETRY_AFTER, "1"),
             StatusCode::TOO_MANY_REQUESTS => {
                 add(header::RETRY_AFTER, "5").or(add(header::CONNECTION, "close"))

@@ -13,7 +13,6 @@ use tabularaft_store::View;
 use super::open_table::OpenTable;
 use super::session::Session;
 use super::writes::{Body, Changed, WriteFailure};
-use crate::admin::auth::serve::accept_write;
 use crate::admin::handlers::records;
 use crate::admin::handlers::response::replica;
 use crate::admin::protocol::ReadMode;
@@ -75,7 +74,7 @@ impl Session {
     /// # Cancel safety
     /// If the future is dropped the batch may happen all the same.
     pub async fn batch(&self, body: Body) -> Result<Vec<Changed>, WriteFailure> {
-        let _accepted = accept_write(&self.node, &self.caller).await?;
+        let _admitted = self.admit_write(None).await?;
         let view = replica(&self.node)?.store.view();
         let session = self.clone();
         let (Parsed { request, guarded, checks }, mut share) =

@@ -4,6 +4,7 @@ mod batch;
 mod condition;
 mod documents;
 mod open_table;
+mod patch;
 mod reads;
 mod session;
 mod writes;

@@ -54,7 +54,16 @@ impl OpenTable {
 
     /// The key and the bytes of a record in JSON.
     pub(super) fn record(&self, json: &str) -> Result<(Bytes, Bytes), AdminError> {
-        let record = self.layout.from_json_text(json, self.record_bytes_max as usize).map_err(|fault| match fault {
+        self.with_key(self.layout.from_json_text(json, self.record_bytes_max as usize))
+    }
+
+    /// The key and the bytes of a stored record after a merge patch.
+    pub(super) fn patched(&self, record: &[u8], patch: &str) -> Result<(Bytes, Bytes), AdminError> {
+        self.with_key(self.layout.patched(record, patch, self.record_bytes_max as usize))
+    }
+
+    fn with_key(&self, encoded: Result<Vec<u8>, JsonFault>) -> Result<(Bytes, Bytes), AdminError> {
+        let record = encoded.map_err(|fault| match fault {
             JsonFault::TooLarge => AdminError::refused(format!(
                 "table {}: the record has more than the limit of {} bytes; raise record_bytes_max or split the record",
                 self.def.name,

@@ -8,7 +8,6 @@ use tabularaft_store::OpResult;
 use super::condition::{Condition, Versions};
 use super::open_table::OpenTable;
 use super::session::Session;
-use crate::admin::auth::serve::accept_write;
 use crate::admin::handlers::response::replica;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
@@ -45,6 +44,8 @@ pub enum WriteFailure {
     VersionDiffers(u64),
     /// Nothing was changed, because the condition of the operation at this place does not hold.
     Condition(usize),
+    /// Nothing was changed, because there is no record to patch. With the message.
+    NoRecord(String),
     /// The batch is past a limit.
     TooLarge(String),
     /// With the place of the operation that has caused it, if that is known.
@@ -81,7 +82,7 @@ impl Session {
         condition: &Condition,
         body: Body,
     ) -> Result<Changed, WriteFailure> {
-        let _accepted = accept_write(&self.node, &self.caller).await?;
+        let _admitted = self.admit_write(Some(name)).await?;
         let table = OpenTable::of(self, &replica(&self.node)?.store.view(), name, TokenRole::Write)?;
         let id = table.reference.id;
         let key = table.key(key)?;
@@ -113,10 +114,7 @@ impl Session {
                 return Err(WriteFailure::VersionDiffers(found));
             }
             if runtime::after(LAST_ATTEMPT) > deadline {
-                return Err(AdminError::not_ready(
-                    "the record keeps changing, so nothing was written; try again",
-                )
-                .into());
+                return Err(keeps_changing());
             }
             // A guard names one version, and the condition allows several.
             request.guards = vec![at_version(found)];
@@ -138,6 +136,10 @@ impl Session {
             }
         }
     }
+}
+
+pub(super) fn keeps_changing() -> WriteFailure {
+    AdminError::not_ready("the record keeps changing, so nothing was written; try again").into()
 }
 
 fn operation(open: &OpenTable, key: Bytes, deletes: bool, body: &[u8]) -> Result<Op, AdminError> {

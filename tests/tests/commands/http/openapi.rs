@@ -84,7 +84,7 @@ async fn each_operation_takes_its_parameters_and_answers_as_described() {
             continue;
         }
         let body = match method.as_str() {
-            "PUT" => r#"{"key":"a","word":"w"}"#.into(),
+            "PUT" | "PATCH" => r#"{"key":"a","word":"w"}"#.into(),
             "POST" if path.ends_with("batch") => {
                 r#"{"operations":[{"op":"delete","table":"disc_word","key":"a"}]}"#.into()
             }
@@ -92,7 +92,8 @@ async fn each_operation_takes_its_parameters_and_answers_as_described() {
             _ => Default::default(),
         };
         let path = if method != "GET" && path.ends_with("records") { path + "?key=a" } else { path };
-        let reply = http.send(&method, &path, body);
+        let taken = operation["requestBody"]["content"].as_object().and_then(|types| types.keys().next());
+        let reply = http.with("content-type", taken.map_or("", String::as_str)).send(&method, &path, body);
         let is_described = |kind: &String| reply.head.contains(&format!("content-type: {kind}"));
         assert!(
             reply.status == 200 && content.as_object().unwrap().keys().any(is_described),

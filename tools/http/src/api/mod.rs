@@ -4,6 +4,7 @@ mod body;
 mod bookmark;
 mod conditions;
 mod documents;
+mod media_type;
 mod records;
 mod tunnel;
 mod watch;
@@ -16,7 +17,7 @@ use axum::routing::{get, post};
 use crate::shared::Shared;
 
 pub(crate) fn routes() -> Router<Shared> {
-    let record = get(records::get).put(records::write).delete(records::write);
+    let record = get(records::get).put(records::write).patch(records::write).delete(records::write);
     Router::new()
         .route("/status", get(documents::status))
         .route("/members", get(documents::members))
@@ -35,7 +36,7 @@ pub(crate) fn routes() -> Router<Shared> {
         .route("/tables/{table}/records/{*key}", record)
         .route("/tables/{table}/watch", get(watch::watch))
         .route("/batch", post(records::batch))
-.route("/admin", post(tunnel::request))
+        .route("/admin", post(tunnel::request))
 }
 
 pub(crate) async fn description() -> impl IntoResponse {

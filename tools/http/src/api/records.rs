@@ -15,7 +15,7 @@ use tabularaft::admin::gateway::{Changed, Integers, KeyRange, RecordPage, Record
 use tabularaft::admin::protocol::{PAGE_RECORDS_MAX, ReadMode, WatchCursor};
 use tabularaft::admin::{AdminError, TokenRole};
 
-use super::{body, bookmark, conditions};
+use super::{body, bookmark, conditions, media_type};
 use crate::flow::counted;
 use crate::problem::{Answer, Problem};
 
@@ -136,7 +136,7 @@ pub(super) async fn get(
     Ok((tag, shown(page, share)).into_response())
 }
 
-/// `PUT` and `DELETE`.
+/// `PUT`, `PATCH` and `DELETE`.
 pub(super) async fn write(
     caller: Extension<Session>,
     method: Method,
@@ -153,8 +153,15 @@ pub(super) async fn write(
     };
     let key = target.key(&uri, query.map_err(wrong)?.0.key)?.ok_or_else(Problem::wrong_method)?;
     let condition = conditions::of(&headers)?;
+    if method == Method::PATCH {
+        media_type::check_merge_patch(&headers)?;
+    }
+
     let body = body::read(&caller, body).await?;
-    let changed = caller.write(&target.table, &key, method == Method::DELETE, &condition, body).await?;
+    let changed = match method {
+        Method::PATCH => caller.patch(&target.table, &key, &condition, body).await?,
+        _ => caller.write(&target.table, &key, method == Method::DELETE, &condition, body).await?,
+    };
     let tag = if let Changed::Written(version) = changed { Some(conditions::tag(version)) } else { None };
     Ok((AppendHeaders(tag), Json(result(&changed))).into_response())
 }
