@@ -8,7 +8,7 @@ use tabularaft::Record as _;
 use tabularaft::remote::{Client, RemoteReader, RemoteTable};
 use tabularaft_tests::tables::RamWord;
 
-use super::records::{NamedPlayer, Player, builder, served};
+use crate::remote::records::{NamedPlayer, Player, builder, served};
 
 type Model = BTreeMap<u64, Player>;
 
