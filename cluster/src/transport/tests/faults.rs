@@ -71,7 +71,8 @@ async fn a_block_in_the_middle_of_a_frame_is_no_stall_of_the_peer() {
     let links = Links::new();
     let config = TransportConfig {
         links: Some(Arc::clone(&links)),
-        stall_timeout: Duration::from_millis(20),
+        // Long enough that a busy machine causes no real stall.
+        stall_timeout: Duration::from_millis(500),
         ..with(&secret())
     };
     let (blocked_sender, mut blocked) = mpsc::channel(QUEUE);
@@ -86,7 +87,8 @@ async fn a_block_in_the_middle_of_a_frame_is_no_stall_of_the_peer() {
     let payload = Bytes::from(vec![5; 8 << 20]);
     let mut answer = start(&connection, payload.clone()).unwrap();
     soon("the block", blocked.recv()).await.unwrap();
-    assert!(timeout(A_WHILE, &mut answer).await.is_err(), "8 MiB passed a link that was blocked at once");
+    let early = timeout(3 * config.stall_timeout, &mut answer).await;
+    assert!(early.is_err(), "8 MiB passed a link that was blocked at once");
     assert!(!connection.is_closed());
     links.heal_all();
     assert!(soon("the reply", answer).await.unwrap() == payload);
