@@ -218,6 +218,10 @@ impl<'t> Pager<'t> {
             // Stopping here spares a transaction the read of one more record.
             self.run.is_over = lead.len() == place.len()
                 && self.end.as_ref().is_some_and(|end| !self.is_beyond(end, &place));
+            if self.run.is_over && self.end.as_ref() == Some(&place) {
+                // The unread next record of this run may come before the one that an earlier run has left.
+                self.following = None;
+            }
         }
         Ok(if self.run.is_over { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
     }

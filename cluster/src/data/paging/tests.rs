@@ -93,6 +93,22 @@ fn a_cursor_from_before_a_struct_change_is_refused_within_a_key() {
 }
 
 #[test]
+fn a_record_of_an_earlier_run_does_not_mark_the_key_of_a_later_run_as_complete() {
+    let mut bag = Tagged::bag();
+    let view = bag.store.view();
+    let copy = view.table(TABLE).unwrap();
+    let mut pager = Pager::new(Reading::of(copy), PageLimits::local(1), false, None);
+    for tag in [2, 1] {
+        pager.begin_run();
+        pager.read_keys(IndexBounds::prefix(&key_of(tag)), &|_, _| Ok(true)).unwrap();
+    }
+    let next = pager.finish().next;
+
+    bag.add_field();
+    assert_eq!(bag.page(next.as_deref(), 100, false).err(), Some(ReadError::Cursor));
+}
+
+#[test]
 fn a_cursor_from_before_a_struct_change_continues_between_two_keys() {
     for (reverse, rest) in [(false, 20..60), (true, 0..40)] {
         let mut bag = Tagged::bag();
