@@ -89,6 +89,15 @@ impl Carrier<'_> {
         })
     }
 
+    /// Lets the next request open a new connection.
+    pub(super) fn disconnect(self, address: &str) {
+        match self {
+            Self::Member(_) => {}
+            Self::Pool(pool) => pool.forget_connections(address),
+            Self::Tunnel(route) => route.disconnect(),
+        }
+    }
+
     /// What `store-admin cluster status` shows. Nodes of every release answer this.
     pub(super) async fn status(self, address: &str, until: Instant) -> Result<ClusterStatus, Failure> {
         let request = AdminRequest::Status.encode();

@@ -23,6 +23,8 @@ use crate::engine::error::RemoteError;
 const GRACE: Duration = Duration::from_millis(500);
 /// How long the seeds have to learn of a departure, before their disagreement counts.
 const SETTLING: Duration = Duration::from_millis(300);
+/// How often seeds that all lead to nodes which have left are dialed again: a load balancer may lead to a member next.
+const REDIALS: u32 = 16;
 /// Part of a warning in the status. Nodes of 0.1.2 tell in no other way that they have left.
 const HAS_LEFT: &str = "has left its cluster";
 
@@ -64,11 +66,18 @@ pub(super) async fn choose_cluster(
     let mut has_conflicted = false;
     let mut was_in_doubt = false;
     let mut earlier_failure = None;
+    let mut redials = 0;
     loop {
         let until = deadline.min(runtime::after(patience.pause()));
         // After doubts, each seed gets all of its time.
         let mut survey = Survey::greet(carrier, seeds, until, !was_in_doubt).await;
         survey.ask_statuses(carrier, expected, deadline).await;
+
+        if redials < REDIALS && survey.may_hide_members(expected) {
+            redials += 1;
+            survey.greeted.iter().for_each(|seed| carrier.disconnect(&seed.address));
+            continue;
+        }
 
         was_in_doubt |= !survey.greeted.is_empty();
         let (failure, pause) = match survey.decide(expected) {
@@ -122,11 +131,12 @@ impl Survey {
         survey
     }
 
-    /// Asks all seeds if they disagree, and one if its name matters or it may have left the silent seeds.
+    /// Asks all seeds if they disagree, and one if its name matters or it may have left the nodes that were not reached.
     async fn ask_statuses(&mut self, carrier: Carrier<'_>, expected: Option<&str>, deadline: Instant) {
         let Some(first) = self.greeted.first() else { return };
         let disagree = self.greeted.iter().any(|seed| seed.cluster != first.cluster);
-        let may_have_left = first.reply.voters.len() <= 1 && !self.failures.is_empty();
+        let may_have_left =
+            first.reply.voters.len() <= 1 && (!self.failures.is_empty() || first.is_alone_behind_forwarder());
         let is_needed = expected.map_or(may_have_left, |expected| !first.has_id(expected));
         let count = if disagree { self.greeted.len() } else { usize::from(is_needed) };
 
@@ -148,6 +158,16 @@ impl Survey {
                 Err(failure) => self.status_failure = Some(failure),
             }
         }
+    }
+
+    /// Whether only a node that has left has answered, at an address that may lead to other nodes too.
+    fn may_hide_members(&self, expected: Option<&str>) -> bool {
+        self.greeted.first().is_some_and(|first| {
+            first.has_left()
+                && first.is_alone_behind_forwarder()
+                && !expected.is_some_and(|id| first.has_id(id))
+                && self.greeted.iter().all(|seed| seed.cluster == first.cluster)
+        })
     }
 
     /// The id of the cluster.
@@ -248,7 +268,14 @@ impl GreetedSeed {
     }
 
     fn was_removed_by(&self, other: &ClusterStatus) -> bool {
-        self.status.as_ref().is_some_and(|own| other.removed.contains(&own.node))
+        self.status
+            .as_ref()
+            .is_some_and(|own| own.cluster == other.cluster && other.removed.contains(&own.node))
+    }
+
+    /// Whether the seed's cluster has one voter, at another address than the seed.
+    fn is_alone_behind_forwarder(&self) -> bool {
+        matches!(self.reply.voters.as_slice(), [voter] if **voter != *self.address)
     }
 
     fn has_left(&self) -> bool {

@@ -45,6 +45,20 @@ impl Relay {
     }
 }
 
+/// The address of a load balancer that leads each new connection to the next of these nodes.
+pub(super) async fn balance(nodes: impl Iterator<Item = SocketAddr> + Send + 'static) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move {
+        for node in nodes {
+            let (mut from, _) = listener.accept().await.unwrap();
+            let mut to = TcpStream::connect(node).await.unwrap();
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut from, &mut to).await });
+        }
+    });
+    address
+}
+
 async fn forward(
     mut from: TcpStream,
     mut target: watch::Receiver<Option<SocketAddr>>,

@@ -1,5 +1,6 @@
 //! Which cluster a client chooses among its seeds.
 
+use std::iter::repeat;
 use std::time::Duration;
 
 use tabularaft::recover::Survivor;
@@ -10,7 +11,7 @@ use tabularaft_tests::{NodeDir, PATIENCE, TestCluster};
 
 use super::errors::says;
 use super::records::builder;
-use super::relay::Relay;
+use super::relay::{Relay, balance};
 
 async fn assert_writes_to(client: &Client, node: &Node, key: &str) {
     let client = client.with_timeout(PATIENCE);
@@ -58,6 +59,20 @@ async fn a_seed_that_has_left_is_ignored_also_if_it_answers_long_before_the_othe
 
     slow.lead_to(member.listen_address());
     assert_writes_to(&connecting.await.unwrap(), &member, "k").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_load_balancer_that_first_leads_to_a_node_that_has_left_is_dialed_again() {
+    let (departed, member) = departed_and_member().await;
+    for expected in [None, Some("tabularaft".to_owned()), Some(id_of(&member))] {
+        let first = departed.listen_address();
+        let balancer = balance([first, first].into_iter().chain(repeat(member.listen_address()))).await;
+        let client = match expected {
+            Some(cluster) => Client::connect_to_cluster(&cluster, [&balancer], None).await,
+            None => Client::connect([&balancer], None).await,
+        };
+        assert_writes_to(&client.unwrap(), &member, &balancer).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
