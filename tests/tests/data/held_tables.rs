@@ -152,6 +152,21 @@ async fn the_last_copy_on_a_disk_survives_a_rename_and_a_restore() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_only_disk_of_a_cluster_keeps_a_disc_table_through_a_rename_and_gets_no_new_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let voter = voter_at(4).await;
+    let learner = learner_of(&voter, &["item"]).data_dir(dir.path().join("n2")).start().await.unwrap();
+    voter.create(TableDef { copy: CopyMode::Disc, ..def("item") }).await.unwrap();
+
+    voter.rename_table(&name("item"), &name("unlisted")).await.unwrap();
+    assert!(is_placed(&voter, "unlisted"));
+
+    voter.create(TableDef { copy: CopyMode::Disc, ..def("new") }).await.unwrap();
+    assert!(!is_placed(&voter, "new"));
+    learner.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restart_applies_another_list_or_none() {
     for has_disk in [true, false] {
         let dir = tempfile::tempdir().unwrap();

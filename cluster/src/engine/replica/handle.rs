@@ -12,7 +12,6 @@ use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
 
 use super::held_views::HeldViews;
-use super::member_disks::MemberDisks;
 use super::progress::{Loading, Rewriting};
 use crate::base::handover::chained;
 use crate::base::runtime;
@@ -32,6 +31,7 @@ use crate::engine::rpc::message::Electorate;
 use crate::engine::transfer::Digests;
 use crate::engine::transfer::view_leases::ViewLeases;
 use crate::engine::write::hot::HotRecords;
+use crate::engine::write::member_disks::MemberDisks;
 use crate::engine::write::{
     Committed, EFFECTS_BYTES_MAX, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
     SharedVoterSpace, Submitted, Unconfirmed, Work, is_local, write_local,
@@ -100,7 +100,7 @@ pub(crate) struct Replica {
     /// Held by the leader while it changes the members: nodes join and leave one at a time. It has the time at which
     /// the request arrived, for each member that this node has admitted.
     pub(crate) membership: tokio::sync::Mutex<BTreeMap<NodeName, Instant>>,
-    pub(crate) member_disks: MemberDisks,
+    pub(crate) member_disks: Arc<MemberDisks>,
     pub(crate) crash_state: CrashState,
     /// The reports of the failure detectors.
     pub(crate) matrix: watch::Sender<Matrix>,
@@ -175,7 +175,7 @@ impl Replica {
             tasks,
             is_pausing: AtomicBool::new(false),
             membership: tokio::sync::Mutex::default(),
-            member_disks: MemberDisks::default(),
+            member_disks: Arc::default(),
             crash_state: CrashState::default(),
             matrix: watch::Sender::default(),
             round_trips: Mutex::default(),
@@ -249,6 +249,7 @@ impl Replica {
                 is_local: false,
             },
             voter_space: Arc::clone(&self.voter_space),
+            member_disks: Arc::clone(&self.member_disks),
             unconfirmed,
             activity,
             runtimes: self.peers.runtimes().clone(),

@@ -14,7 +14,6 @@ pub(crate) mod held_views;
 pub(crate) mod informants;
 pub(crate) mod liveness;
 pub(crate) mod log_purge;
-mod member_disks;
 pub(crate) mod migration;
 pub(crate) mod own_member;
 pub(crate) mod owner_cleanup;

@@ -1,13 +1,13 @@
 //! The changes of copies that the leader refuses, because they could cost a table its records.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableName};
 use tabularaft_store::{Store, View};
 use tokio::sync::OwnedMutexGuard;
 
-use super::held_copies;
+use super::held_copies::{self, Placement};
+use super::member_disks::MemberDisks;
 use super::rejection::{Rejection, name};
 use super::request::{Op, Request};
 use crate::engine::raft::{RaftHandle, voters_of};
@@ -27,12 +27,15 @@ pub(super) async fn lock_placement(
     Some(Arc::clone(&raft.placement).lock_owned().await)
 }
 
-/// The newest voters in the log, if the decision about this request needs them.
-pub(super) fn proposed_voters(raft: &RaftHandle, view: &View, request: &Request) -> BTreeSet<NodeId> {
-    match held_copies::concerns(view.system(), request) {
-        true => raft.membership().voters,
-        false => BTreeSet::new(),
+/// Empty unless the decision about this request needs it.
+pub(super) fn placement(raft: &RaftHandle, disks: &MemberDisks, view: &View, request: &Request) -> Placement {
+    if !held_copies::concerns(view.system(), request) {
+        return Placement::default();
     }
+    let voters = raft.membership().voters;
+    let members = view.system().members.keys().copied();
+    let only_disks = members.filter(|member| disks.may_be_only_disk(*member, &voters)).collect();
+    Placement { voters, only_disks }
 }
 
 /// Refuses to delete the copy of a voter.

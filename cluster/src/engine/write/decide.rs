@@ -1,8 +1,5 @@
 //! The sequencer's pure core: requests go in, effects or a rejection come out.
 
-use std::collections::BTreeSet;
-
-use tabularaft_schema::NodeId;
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, Incarnation, OpResult, View};
 
@@ -30,8 +27,8 @@ pub(crate) struct Decider {
     next_version: u64,
     rules: Rules,
     pub(super) space: DiskSpace,
-    /// The newest voters in the log, while a request that may delete copies is decided.
-    pub(super) proposed_voters: BTreeSet<NodeId>,
+    /// Set while a request that may delete copies is decided.
+    pub(super) placement: held_copies::Placement,
     bags: BagForms,
 }
 
@@ -45,7 +42,7 @@ impl Decider {
             next_version,
             rules,
             space: DiskSpace::UNLIMITED,
-            proposed_voters: BTreeSet::new(),
+            placement: held_copies::Placement::default(),
             bags: BagForms::default(),
         }
     }
@@ -80,7 +77,7 @@ impl Decider {
             pending.check_bytes()?;
         }
         if held_copies::concerns(view.system(), request) {
-            held_copies::follow_lists(&mut pending, &self.proposed_voters)?;
+            held_copies::follow_lists(&mut pending, &self.placement)?;
         }
         let claims = claimed_values(&pending)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;

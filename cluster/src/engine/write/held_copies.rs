@@ -16,6 +16,23 @@ use super::size::check_schema;
 use crate::engine::raft::voters_of;
 use crate::engine::system::restoring_name::is_hidden_name;
 
+/// What the leader knows about the members beyond its view.
+#[derive(Default)]
+pub(super) struct Placement {
+    /// The newest voters in the log.
+    pub(super) voters: BTreeSet<NodeId>,
+    /// The members that may have a disk, if no voter is known to have a disk.
+    pub(super) only_disks: BTreeSet<NodeId>,
+}
+
+/// A member with a list.
+#[derive(Clone, Copy)]
+pub(crate) struct Learner<'a> {
+    pub(crate) name: &'a NodeName,
+    /// Whether the learner may have a disk while no voter has a disk.
+    pub(crate) has_only_disk: bool,
+}
+
 /// Whether a list includes the table. A table that is being restored counts under its final name. Every member holds
 /// the store's own tables, and those with local content.
 pub(crate) fn is_listed(list: &BTreeSet<TableName>, table: &Table) -> bool {
@@ -30,8 +47,12 @@ pub(crate) fn is_listed(list: &BTreeSet<TableName>, table: &Table) -> bool {
 }
 
 /// What a member with this list has to change about its copy of the table.
-pub(crate) fn change_for(node: &NodeName, list: &BTreeSet<TableName>, table: &Table) -> Option<SchemaChange> {
-    change(node, table, is_listed(list, table) || may_be_last_on_disk(node, table))
+pub(crate) fn change_for(
+    node: Learner<'_>,
+    list: &BTreeSet<TableName>,
+    table: &Table,
+) -> Option<SchemaChange> {
+    change(node.name, table, is_listed(list, table) || may_be_last_on_disk(node, table))
 }
 
 fn change(node: &NodeName, of: &Table, is_to_hold: bool) -> Option<SchemaChange> {
@@ -46,12 +67,12 @@ fn change(node: &NodeName, of: &Table, is_to_hold: bool) -> Option<SchemaChange>
     })
 }
 
-/// Whether the node's copy is on disk, and either has a mode of its own or another node has left the disk.
-fn may_be_last_on_disk(node: &NodeName, table: &Table) -> bool {
+/// Whether the node's copy is on disk, and has a mode of its own, or another node has left the disk, or no voter has a disk.
+fn may_be_last_on_disk(node: Learner<'_>, table: &Table) -> bool {
     let is_in_ram_elsewhere = table.copies.values().any(|mode| *mode == Some(CopyMode::Ram));
 
-    table.mode_on(node).is_some_and(CopyMode::is_on_disk)
-        && (table.copies.contains_key(node) || is_in_ram_elsewhere)
+    table.mode_on(node.name).is_some_and(CopyMode::is_on_disk)
+        && (table.copies.contains_key(node.name) || is_in_ram_elsewhere || node.has_only_disk)
 }
 
 /// Whether [`follow_lists`] may add effects to this request.
@@ -65,11 +86,8 @@ pub(super) fn concerns(system: &SystemState, request: &Request) -> bool {
     })
 }
 
-/// Appends the changes of copies that follow from the effects of a request. `proposed_voters` may not be in the view yet.
-pub(super) fn follow_lists(
-    pending: &mut PendingEffects,
-    proposed_voters: &BTreeSet<NodeId>,
-) -> Result<(), Rejection> {
+/// Appends the changes of copies that follow from the effects of a request.
+pub(super) fn follow_lists(pending: &mut PendingEffects, placement: &Placement) -> Result<(), Rejection> {
     let view = pending.state.view;
     let voters = voters_of(view);
     let system = pending.system.as_ref().unwrap_or(view.system());
@@ -78,8 +96,9 @@ pub(super) fn follow_lists(
     let mut changes = Vec::new();
     for (id, member) in &system.members {
         // A voter holds every table, whatever its list says.
-        if !voters.contains_key(id) && !proposed_voters.contains(id) {
-            changes.extend(transition.changes_of(*id, &member.name, system.hold_only(*id))?);
+        if !voters.contains_key(id) && !placement.voters.contains(id) {
+            let learner = Learner { name: &member.name, has_only_disk: placement.only_disks.contains(id) };
+            changes.extend(transition.changes_of(*id, learner, system.hold_only(*id))?);
         }
     }
     if changes.is_empty() {
@@ -130,9 +149,10 @@ impl<'a> Transition<'a> {
     fn changes_of(
         &self,
         id: NodeId,
-        node: &NodeName,
+        learner: Learner<'_>,
         list: Option<&BTreeSet<TableName>>,
     ) -> Result<Vec<SchemaChange>, Rejection> {
+        let node = learner.name;
         // A node that joins again has another id, and keeps the copies of its name.
         let former_id = self.before.system().member_named(node).map(|(id, _)| id);
         let former_list = former_id.and_then(|id| self.before.system().hold_only(id));
@@ -149,12 +169,12 @@ impl<'a> Transition<'a> {
                 tables.filter_map(|table| change(node, table, is_listed(list, table))).collect()
             }
             (Some(list), _) if former_id == Some(id) && former_list == Some(list) => {
-                let changes = self.named.iter().map(|table| self.checked_change(node, list, table));
+                let changes = self.named.iter().map(|table| self.checked_change(learner, list, table));
                 changes.filter_map(Result::transpose).collect::<Result<_, _>>()?
             }
             // A table that waits must not keep a node from joining. The learner gives that copy up later.
             (Some(list), _) => {
-                tables.filter_map(|table| self.checked_change(node, list, table).ok().flatten()).collect()
+                tables.filter_map(|table| self.checked_change(learner, list, table).ok().flatten()).collect()
             }
         })
     }
@@ -162,15 +182,19 @@ impl<'a> Transition<'a> {
     /// Fails for a deletion while the leader loads the table, since the learner may be the only node with the records.
     fn checked_change(
         &self,
-        node: &NodeName,
+        node: Learner<'_>,
         list: &BTreeSet<TableName>,
         table: &Table,
     ) -> Result<Option<SchemaChange>, Rejection> {
+        // A new table has no records that only the learner could have on a disk.
+        let has_records = self.before.schema().table_by_id(table.id).is_some();
         // Otherwise a restore would take the table off its last disk.
         let change = match self.replaced_by(table).is_some_and(|replaced| may_be_last_on_disk(node, replaced))
         {
-            true => change(node, table, true),
-            false => change_for(node, list, table),
+            true => change(node.name, table, true),
+            false => {
+                change_for(Learner { has_only_disk: node.has_only_disk && has_records, ..node }, list, table)
+            }
         };
 
         match (&change, self.before.table(table.id)) {
@@ -219,7 +243,8 @@ mod tests {
             table.copies.extend(own_mode.map(|(node, mode)| (node.clone(), Some(mode))));
 
             assert_eq!(
-                change_for(&learner, &BTreeSet::new(), &table).is_none(),
+                change_for(Learner { name: &learner, has_only_disk: false }, &BTreeSet::new(), &table)
+                    .is_none(),
                 stays,
                 "{default} {own_mode:?}"
             );

@@ -22,6 +22,7 @@ pub(crate) mod hot;
 mod in_flight;
 mod index_changes;
 mod local;
+pub(crate) mod member_disks;
 pub(crate) mod migrated_index;
 mod operations;
 mod overlay;

@@ -16,6 +16,7 @@ use super::disk_space::SharedVoterSpace;
 use super::durability::Unsynced;
 use super::hot::row_lock_service::LockService;
 use super::in_flight::{InFlight, Next};
+use super::member_disks::MemberDisks;
 use super::pending_effects::Rules;
 use super::replies::{EntryIndex, PendingOutcome, PendingReply, Unconfirmed};
 use super::request::{Committed, Request};
@@ -38,6 +39,7 @@ pub(crate) struct Sequencer {
     pub(crate) work: mpsc::Receiver<Work>,
     pub(crate) rules: Rules,
     pub(crate) voter_space: SharedVoterSpace,
+    pub(crate) member_disks: Arc<MemberDisks>,
     pub(crate) unconfirmed: mpsc::Sender<Unconfirmed>,
     pub(crate) runtimes: Runtimes,
     pub(crate) activity: Arc<Activity>,
@@ -291,7 +293,7 @@ impl Sequencer {
         }
         let (decider, effects) = (&mut state.decider, &mut open.batch.effects);
         decider.space.follow(*self.voter_space.lock(), &self.store);
-        decider.proposed_voters = copy_rules::proposed_voters(&self.raft, &open.view, &request);
+        decider.placement = copy_rules::placement(&self.raft, &self.member_disks, &open.view, &request);
         let first_effect = effects.len();
         let decided = copy_rules::check_voters(&self.raft, &open.view, &request)
             .and_then(|()| decider.decide(&open.view, open.entry, id.incarnation, &request, effects));

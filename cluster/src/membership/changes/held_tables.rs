@@ -9,10 +9,11 @@ use std::sync::{Arc, Weak};
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{MemberChange, View, feature_level};
 
+use super::presence::learn_disk;
 use crate::base::text::joined;
 use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::write::held_copies;
+use crate::engine::write::held_copies::{self, Learner};
 use crate::node::shared::NodeShared;
 
 pub(crate) struct HeldTables {
@@ -40,13 +41,16 @@ impl HeldTables {
         let schema = Arc::clone(replica.store.view().schema());
         self.decided.retain(|id, name| schema.table_by_id(*id).is_some_and(|table| table.def.name == *name));
 
+        let Some(has_only_disk) = has_only_disk(replica).await else { return false };
+        let learner = Learner { name: &node.name, has_only_disk };
+
         let mut is_done = true;
         for table in schema.tables() {
             // An older release reads a table that it restores at the node that it has asked.
             if self.decided.contains_key(&table.id) || table.def.name.check_not_reserved().is_err() {
                 continue;
             }
-            if let Some(change) = held_copies::change_for(&node.name, list, table)
+            if let Some(change) = held_copies::change_for(learner, list, table)
                 && let Err(error) = node.change_schema(change).await
             {
                 tracing::debug!(table = %table.def.name, %error, "a copy is not changed yet");
@@ -98,6 +102,21 @@ impl Reconcile for HeldTables {
         self.is_left_to_leader = stores_lists;
         Next::OnChange
     }
+}
+
+/// Whether this learner has a disk while no voter has a disk. `None` until the voters that decide it have answered.
+async fn has_only_disk(replica: &Replica) -> Option<bool> {
+    let disks = &replica.member_disks;
+    let voters = replica.raft()?.membership().voters;
+    for voter in replica.peers.members().iter().filter(|member| voters.contains(&member.id)) {
+        if disks.may_be_only_disk(replica.node(), &voters) {
+            learn_disk(replica, voter).await;
+        }
+    }
+
+    let may_have = disks.may_be_only_disk(replica.node(), &voters);
+    let is_certain = !may_have || voters.iter().all(|voter| disks.has_disk(*voter).is_some());
+    is_certain.then_some(may_have)
 }
 
 /// A warning if the node's list has names that no table has.

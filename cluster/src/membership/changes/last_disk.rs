@@ -11,12 +11,11 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, NodeId};
 
 use super::able::Able;
-use super::presence::presence_of;
+use super::presence::learn_disk;
 use super::voters::steps;
 use crate::engine::raft::RaftError;
 use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::rpc::client::KnownMember;
 
 /// Refuses new voters of which none runs with a disk, if a node with a disk would lose its vote.
 pub(super) fn check_voters(
@@ -79,14 +78,6 @@ impl Reconcile for DiskSurvey {
             }
         }
         Next::OnChange
-    }
-}
-
-async fn learn_disk(replica: &Replica, member: &KnownMember) {
-    if replica.member_disks.has_disk(member.id).is_none()
-        && let Some(presence) = presence_of(replica, member.id, &member.address).await
-    {
-        replica.member_disks.note(member.id, !presence.diskless);
     }
 }
 

@@ -48,6 +48,8 @@ pub(super) struct HeldTablesCheck {
     /// Whether a node has held a table of the first family in a mode of its own. From then on a learner may keep a
     /// renamed table, as possibly the last copy on a disk.
     has_seen_own_modes: bool,
+    /// Whether a machine has no disk. A learner then keeps a renamed table whenever that machine is the only voter.
+    has_diskless_machine: bool,
     /// Whether a learner was allowed to vote, or has started without its list.
     is_over: bool,
 }
@@ -56,6 +58,7 @@ impl HeldTablesCheck {
     /// Returns how many unlisted tables the learners are without.
     pub(super) fn look(&mut self, stage: &FleetState) -> Result<u64, String> {
         self.has_seen_own_modes |= stage.known.tables.iter().any(|table| has_own_modes(table));
+        self.has_diskless_machine |= stage.world.machines().iter().any(|machine| machine.is_diskless);
 
         let mut checked = 0;
         for host in stage.world.hold_only.keys() {
@@ -84,7 +87,8 @@ impl HeldTablesCheck {
 
             match view.table(table.id) {
                 None => checked += 1,
-                Some(_) if family == FAMILIES[0] && self.has_seen_own_modes => {}
+                Some(_)
+                    if family == FAMILIES[0] && (self.has_seen_own_modes || self.has_diskless_machine) => {}
                 Some(copy) => {
                     return Err(format!(
                         "{learner} holds the unlisted table {name}, with {} records",

@@ -1,6 +1,6 @@
 //! Which members have a data directory, as far as they have told this node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
@@ -18,6 +18,12 @@ impl MemberDisks {
     /// `None`: the member has not answered yet.
     pub(crate) fn has_disk(&self, node: NodeId) -> Option<bool> {
         self.0.lock().get(&node).copied()
+    }
+
+    /// Whether the learner may have a disk, while no voter is known to have a disk.
+    pub(crate) fn may_be_only_disk(&self, learner: NodeId, voters: &BTreeSet<NodeId>) -> bool {
+        self.has_disk(learner) != Some(false)
+            && voters.iter().all(|voter| self.has_disk(*voter) != Some(true))
     }
 
     /// Each restart of a diskless node leaves an id behind.
