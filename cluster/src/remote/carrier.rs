@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-use super::failure::Failure;
+use super::failure::{Failure, TAKES_NO_CLIENTS};
 use super::message::{Ask, Head, Reply, Seen};
 use super::tunnel;
 use crate::admin::handlers::response::with_sources;
@@ -184,7 +184,11 @@ fn lost(may_have_happened: bool, why: String) -> Failure {
 
 fn not_connected(error: ConnectError) -> Failure {
     let error = if let ConnectError::BackingOff { last, .. } = error { *last } else { error };
-    let why = with_sources(&error);
+    let mut why = with_sources(&error);
+    if matches!(error, ConnectError::NotOurProtocol { .. }) {
+        why +=
+            "; a seed is a node's own port, such as 7100, and the HTTP port takes `tabularaft_http::connect`";
+    }
     if error.is_retryable() { Failure::unavailable(why) } else { Failure::Remote(RemoteError::Refused(why)) }
 }
 
@@ -216,7 +220,42 @@ pub(super) fn most_telling(failures: Vec<Failure>) -> Failure {
         Failure::unavailable(if reasons.is_empty() {
             "the timeout has passed".to_owned()
         } else {
-            reasons.join("; ")
+            join_reasons(&reasons)
         })
     })
+}
+
+/// Nodes that are full for the same cause share one sentence.
+fn join_reasons(reasons: &[String]) -> String {
+    let mut sentences: Vec<(&str, Vec<&str>)> = Vec::new();
+    for reason in reasons {
+        let same = reason.split_once(TAKES_NO_CLIENTS).and_then(|(node, cause)| {
+            let (_, others) = sentences.iter_mut().find(|(first, _)| first.ends_with(cause))?;
+            Some((node, others))
+        });
+        match same {
+            Some((node, others)) => others.push(node),
+            None => sentences.push((reason, Vec::new())),
+        }
+    }
+
+    let sentences = sentences.into_iter().map(|(first, others)| match others.as_slice() {
+        [] => first.to_owned(),
+        _ => format!("{first}; the same holds for {}", others.join(", ")),
+    });
+    sentences.collect::<Vec<_>>().join("; ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_nodes_share_one_sentence() {
+        let full = |node: &str| format!("node {node}{TAKES_NO_CLIENTS}it is full");
+        assert_eq!(
+            join_reasons(&[full("a"), "d is away".to_owned(), full("b"), full("c")]),
+            "node a takes no more clients: it is full; the same holds for node b, node c; d is away"
+        );
+    }
 }

@@ -1,6 +1,7 @@
 //! Where remote tables come from: a client, or a member.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tabularaft_schema::{Record, TableName};
@@ -73,7 +74,8 @@ impl Client {
     /// `position` in `store-admin cluster status --json`. An id stays valid after a recovery.
     ///
     /// # Errors
-    /// As [`Client::connect`], and [`RemoteError::Refused`] with a list of the seeds if none is in that cluster.
+    /// As [`Client::connect`], and [`RemoteError::Refused`] with a list of the seeds if none is in that cluster. A node that has
+    /// left the cluster is refused too, unless `cluster` is the node's own new id.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -156,17 +158,20 @@ impl Client {
     }
 
     /// Gives a new token to this client, with all its clones, tables and subscriptions. The next request carries the token, and
-    /// fails if the token is not valid.
+    /// fails if the token is not valid. A request that is refused with the former token is sent again with the new token.
     ///
     /// # Errors
     /// [`RemoteError::Invalid`] if the client has no URL, or the text cannot be a token.
     pub fn set_token(&self, token: &str) -> Result<(), RemoteError> {
-        let Route::Url { tunnel, .. } = &self.link.route else {
+        let Route::Url { tunnel, token_changes, .. } = &self.link.route else {
             return Err(invalid(
                 "only a client with a URL takes a token; this client uses the cluster's secret",
             ));
         };
-        tunnel.set_token(token).map_err(|error| RemoteError::Invalid(error.message))
+        tunnel.set_token(token).map_err(|error| RemoteError::Invalid(error.message))?;
+        // Only now, so that a repeated request has the new token.
+        token_changes.fetch_add(1, Ordering::SeqCst);
+        Ok(())
     }
 
     /// The same client with another time limit for its transactions, and for the tables that it opens. The default is 10 s.
@@ -282,16 +287,28 @@ fn addresses(seeds: impl IntoIterator<Item = impl ToString>) -> Result<Vec<Arc<s
     let mut addresses = Vec::new();
     for seed in seeds {
         let seed = Arc::<str>::from(seed.to_string().trim());
-        check_address(&seed).map_err(|why| {
-            let hint = if seed.contains("://") { "; `tabularaft_http::connect` takes a URL" } else { "" };
-            RemoteError::Invalid(format!("seed {seed:?}: {why}{hint}"))
-        })?;
+        check_seed(&seed).map_err(|why| RemoteError::Invalid(format!("seed {seed:?}: {why}")))?;
         addresses.push(seed);
     }
     if addresses.is_empty() {
         return Err(invalid("a client needs the address of at least one member"));
     }
     Ok(addresses)
+}
+
+fn check_seed(seed: &str) -> Result<(), String> {
+    if seed.contains("://") {
+        return check_address(seed).map_err(|why| format!("{why}; `tabularaft_http::connect` takes a URL"));
+    }
+    if seed.contains(',') {
+        let seeds: Vec<_> = seed.split(',').map(str::trim).collect();
+        return Err(format!("a seed is one address; pass a list, such as {seeds:?}"));
+    }
+    if let Some((_, address)) = seed.rsplit_once('@') {
+        check_address(address)?;
+        return Err(format!("a seed has no node name; write HOST:PORT, such as {address}"));
+    }
+    check_address(seed)
 }
 
 /// # Remote tables

@@ -43,6 +43,8 @@ struct WatchedNode {
     noted_at: Instant,
     /// When the first request since the last answer was sent. It stays if the caller drops the request.
     unanswered_since: Option<Instant>,
+    /// Until when the connection stays open although the node is not the home.
+    kept_until: Instant,
     /// The pause before the next greeting, unless the node is fit.
     pause: Duration,
     backoff: Backoff,
@@ -121,6 +123,14 @@ impl NodeHealth {
             .filter(|home| self.nodes.get(home).is_some_and(|it| !it.is_wanted && !it.is_being_greeted))
     }
 
+    /// The nodes to which the client needs no connection. A client without a home keeps all, since it greets them often.
+    pub(super) fn unused(&self, now: Instant) -> Vec<Arc<str>> {
+        let Some(home) = self.home() else { return Vec::new() };
+        let others = self.nodes.iter().filter(|(address, _)| **address != home);
+        let unused = others.filter(|(_, node)| !node.is_being_greeted && node.kept_until <= now);
+        unused.map(|(address, _)| Arc::clone(address)).collect()
+    }
+
     pub(super) fn addresses(&self) -> Vec<Arc<str>> {
         self.nodes.keys().cloned().collect()
     }
@@ -135,9 +145,12 @@ impl NodeHealth {
     }
 
     /// Notes a request that should be answered soon. True if the watcher would sleep past that.
-    pub(super) fn note_request(&mut self, address: &str, now: Instant) -> bool {
+    pub(super) fn note_request(&mut self, address: &str, keeps_connection: bool, now: Instant) -> bool {
         if let Some(node) = self.nodes.get_mut(address) {
             node.unanswered_since.get_or_insert(now);
+            if keeps_connection {
+                node.kept_until = now + self.idle_pause;
+            }
         }
         self.asked_at = Some(now);
 
@@ -268,6 +281,7 @@ impl WatchedNode {
             condition: Condition::New,
             noted_at: now,
             unanswered_since: None,
+            kept_until: now,
             pause: Duration::ZERO,
             backoff: Backoff::new(PAUSE_MIN, pause_max),
             is_wanted: false,
@@ -345,11 +359,23 @@ mod tests {
         let now = runtime::now();
         let mut health = greeted(now, &["s", "a", "b"]);
         health.begin_greetings(now);
-        assert!(health.note_request("a", now), "the sleeping watcher is woken");
-        assert!(!health.note_request("a", now), "but only once");
+        assert!(health.note_request("a", true, now), "the sleeping watcher is woken");
+        assert!(!health.note_request("a", true, now), "but only once");
 
         assert_eq!(greet(&mut health, now + SUSPECTED_AFTER, &["s", "b"]), "a");
         assert_eq!(health.answering(false).concat(), "bs");
+    }
+
+    #[test]
+    fn a_client_uses_its_home_and_for_a_while_the_node_that_it_has_written_to() {
+        let now = runtime::now();
+        let mut health = greeted(now, &["s", "a", "b"]);
+        health.note_request("a", false, now);
+        assert_eq!(health.unused(now).concat(), "as");
+
+        health.note_request("a", true, now);
+        assert_eq!(health.unused(now).concat(), "s");
+        assert_eq!(health.unused(now + IDLE).concat(), "as");
     }
 
     #[test]

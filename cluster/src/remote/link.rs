@@ -1,6 +1,7 @@
 //! Brings a request to a node that serves it. A write is sent again only if it has certainly not happened.
 
 use std::future::pending;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -18,6 +19,7 @@ use super::watcher::Watcher;
 use crate::base::backoff::Backoff;
 use crate::base::host::Host;
 use crate::base::runtime;
+use crate::engine::error::RemoteError;
 use crate::node::shared::NodeShared;
 use crate::transport::TransportConfig;
 
@@ -46,6 +48,8 @@ pub(super) enum Route {
     Url {
         url: Arc<str>,
         tunnel: Box<dyn Tunnel>,
+        /// Rises after the tunnel has taken a new token.
+        token_changes: AtomicU64,
         /// Keeps the runtime of the idle connections.
         _host: Host,
     },
@@ -82,7 +86,13 @@ impl Link {
     }
 
     pub(super) fn to_url(url: &str, tunnel: Box<dyn Tunnel>) -> Arc<Self> {
-        Self::new(Route::Url { url: url.into(), tunnel, _host: Host::for_timers() }, Arc::default())
+        let route = Route::Url {
+            url: url.into(),
+            tunnel,
+            token_changes: AtomicU64::new(0),
+            _host: Host::for_timers(),
+        };
+        Self::new(route, Arc::default())
     }
 
     /// The node, if this is the link of a member.
@@ -193,7 +203,12 @@ impl Link {
                 break;
             }
             let until = if ask.changes() { deadline } else { deadline.min(now + *patience) };
+            let token_changes = self.token_changes();
             match self.attempt(&address, ask, until).await {
+                // The refusal may be of the former token, which a waiting poll still carries. The next round has the new token.
+                Err(Failure::Remote(RemoteError::Forbidden(_))) if self.token_changes() != token_changes => {
+                    failures.push(Failure::unavailable("the token has changed during the request"));
+                }
                 Err(failure) if failure.is_of_node() => failures.push(failure),
                 answered => return Some(answered),
             }
@@ -204,6 +219,14 @@ impl Link {
             tried.push(address);
         }
         None
+    }
+
+    fn token_changes(&self) -> u64 {
+        if let Route::Url { token_changes, .. } = &self.route {
+            token_changes.load(Ordering::SeqCst)
+        } else {
+            0
+        }
     }
 
     /// The nodes to try, the best first. A member writes only through its own proposer.
@@ -234,7 +257,9 @@ impl Link {
             runtime::unless(self.until_silent(address), exchange).await.ok_or_else(|| silent(address))?
         } else {
             if let Route::Watched(watcher) = &self.route {
-                watcher.note_request(address);
+                // A client that only reads asks the leader just to open its tables.
+                let keeps_connection = !matches!(ask, Ask::Open { .. } | Ask::Read(_));
+                watcher.note_request(address, keeps_connection);
             }
             exchange.await
         };

@@ -164,7 +164,8 @@ impl Survey {
     fn may_hide_members(&self, expected: Option<&str>) -> bool {
         self.greeted.first().is_some_and(|first| {
             first.has_left()
-                && first.is_alone_behind_forwarder()
+                // A node tells no voters through a URL.
+                && (first.is_alone_behind_forwarder() || first.reply.voters.is_empty())
                 && !expected.is_some_and(|id| first.has_id(id))
                 && self.greeted.iter().all(|seed| seed.cluster == first.cluster)
         })
@@ -214,6 +215,14 @@ impl Survey {
             let why = format!("{} has left its cluster, and the other seeds do not serve", chosen.address);
             let failures = std::iter::once(Failure::unavailable(why)).chain(self.failures.iter().cloned());
             return Err(Undecided::Yet(most_telling(failures.collect())));
+        }
+        // A node that has left keeps the name of its former cluster.
+        if let Some(expected) = expected.filter(|id| chosen.has_left() && !chosen.has_id(id)) {
+            return Err(Undecided::ForGood(Failure::Remote(RemoteError::Refused(format!(
+                "{} has left the cluster {expected:?}; connect to a member, or state the id {} to use this node alone",
+                chosen.address,
+                id_text(chosen.cluster)
+            )))));
         }
         Ok(chosen.cluster)
     }

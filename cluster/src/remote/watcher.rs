@@ -73,8 +73,8 @@ impl Watcher {
     }
 
     /// See [`NodeHealth::note_request`].
-    pub(super) fn note_request(&self, address: &str) {
-        if self.health().note_request(address, runtime::now()) {
+    pub(super) fn note_request(&self, address: &str, keeps_connection: bool) {
+        if self.health().note_request(address, keeps_connection, runtime::now()) {
             self.watched.wake.notify_one();
         }
     }
@@ -115,6 +115,10 @@ impl Watched {
         loop {
             let (due, next_look) = self.health.lock().begin_greetings(runtime::now());
             greetings.extend(due.into_iter().map(|due| Arc::clone(&self).greet(due)));
+
+            // Each connection takes one of its node's seats. A request in flight keeps its connection until it ends.
+            let unused = self.health.lock().unused(runtime::now());
+            unused.iter().for_each(|address| self.pool.forget_connections(address));
 
             let home = self.health.lock().resting_home();
             tokio::select! {

@@ -50,7 +50,10 @@ pub(crate) enum Target {
     Cluster,
     /// Any table of the caller.
     SomeTable,
+    /// The table that the caller has named.
     Table(TableName),
+    /// The present name of a table that the caller knows by its id. No refusal tells that name.
+    Opened(TableName),
     /// The table with this id, under its present name. The name that the request carries proves nothing.
     TableById(TableRef),
 }
@@ -122,10 +125,11 @@ impl Demand {
                 Target::Cluster => caller.require(node, *role, None, what)?,
                 Target::SomeTable => caller.require(node, *role, caller.scope.tables.first(), what)?,
                 Target::Table(name) => caller.require(node, *role, Some(name), what)?,
+                Target::Opened(name) => caller.require_opened(node, *role, Some(name), what)?,
                 Target::TableById(table) => {
                     let name = present_name(node, caller, table)?;
                     let needed = name.as_ref().map_or(*role, |name| role_to_read(name).max(*role));
-                    caller.require(node, needed, name.as_ref(), what)?;
+                    caller.require_opened(node, needed, name.as_ref(), what)?;
                 }
             }
         }

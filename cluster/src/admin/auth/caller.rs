@@ -37,13 +37,40 @@ impl Caller {
     }
 
     /// Fails unless the caller has this role, or a higher one, for the table; without a table, for the whole cluster.
-    /// `what` is for the log.
+    /// The error names the table, so the caller must have named it. `what` is for the log.
     pub(crate) fn require(
         &self,
         node: &NodeShared,
         needed: TokenRole,
         table: Option<&TableName>,
         what: &str,
+    ) -> Result<(), AdminError> {
+        self.check(node, needed, table, what, || {
+            table.map(|name| format!(", not for {name}")).unwrap_or_default()
+        })
+    }
+
+    /// As [`Self::require`], for a table that the caller knows by its id. The caller does not learn the table's present name.
+    pub(crate) fn require_opened(
+        &self,
+        node: &NodeShared,
+        needed: TokenRole,
+        table: Option<&TableName>,
+        what: &str,
+    ) -> Result<(), AdminError> {
+        self.check(node, needed, table, what, || {
+            "; if the table was renamed, open the table again by its name".to_owned()
+        })
+    }
+
+    /// `scope_detail` continues the sentence that lists the caller's tables.
+    fn check(
+        &self,
+        node: &NodeShared,
+        needed: TokenRole,
+        table: Option<&TableName>,
+        what: &str,
+        scope_detail: impl FnOnce() -> String,
     ) -> Result<(), AdminError> {
         let Self { who, from, role, scope, .. } = self;
         let why = if *role < needed {
@@ -53,8 +80,9 @@ impl Caller {
             )
         } else if !self.covers(table) {
             format!(
-                "{who} is only for the tables {}; `store-admin token create` makes another",
-                joined(&scope.tables, ", ")
+                "{who} is only for the tables {}{}; `store-admin token create` makes another token",
+                joined(&scope.tables, ", "),
+                scope_detail()
             )
         } else {
             return Ok(());

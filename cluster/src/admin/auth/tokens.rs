@@ -88,7 +88,7 @@ pub(crate) fn check_watched(node: &NodeShared, caller: &Caller, page: &WatchPage
     page.changes
         .iter()
         .filter_map(|change| change.table.as_ref())
-        .try_for_each(|table| caller.require(node, role_to_read(table), Some(table), "watch"))
+        .try_for_each(|table| caller.require_opened(node, role_to_read(table), Some(table), "watch"))
 }
 
 /// Whether the request makes a token that ends after the caller's.

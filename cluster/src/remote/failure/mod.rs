@@ -11,6 +11,9 @@ use crate::engine::error::fate::{Classified, Fate, Retry};
 use crate::engine::error::{ReadError, RemoteError, WriteError};
 use crate::engine::write::Rejection;
 
+/// Stands between the node and the cause in the refusal of a full node.
+pub(super) const TAKES_NO_CLIENTS: &str = " takes no more clients: ";
+
 /// Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Failure {
@@ -47,6 +50,13 @@ impl Failure {
 
     pub(super) fn invalid(why: impl ToString) -> Self {
         Self::Remote(RemoteError::Invalid(why.to_string()))
+    }
+
+    /// It may pass: a load balancer may lead to a voter next.
+    pub(super) fn no_copy(table: &str) -> Self {
+        Self::unavailable(format!(
+            "the node holds no copy of {table}; voters hold all tables, so give a client with a token the URL of a voter"
+        ))
     }
 
     pub(super) fn unexpected() -> Self {
@@ -104,7 +114,7 @@ impl From<ReadError> for Failure {
             ReadError::Store(why) => Self::Store(why),
             ReadError::Remote(error) => Self::Remote(error),
             ReadError::Unknown { why } => Self::Unknown(why),
-            ReadError::NoCopy(name) => Self::unavailable(format!("the node holds no copy of table {name}")),
+            ReadError::NoCopy(name) => Self::no_copy(&format!("table {name}")),
             other if other.is_retryable() => Self::unavailable(other),
             other => Self::invalid(other),
         }

@@ -106,7 +106,12 @@ impl Sender<'_> {
             Ask::Greet | Ask::Linearize => ("greet", Part::Pages, vec![(TokenRole::Read, Target::SomeTable)]),
             Ask::Open { name, known } => {
                 let present = to_open(view, name, *known).map_or(name, |table| &table.def.name);
-                ("open", Part::Pages, vec![self.right(schema, TokenRole::Read, present)?])
+                let right = if present == name {
+                    self.right(schema, TokenRole::Read, name)?
+                } else {
+                    self.right_to_opened(schema, present)?
+                };
+                ("open", Part::Pages, vec![right])
             }
             Ask::Declare { name, .. } => {
                 ("declare", Part::Pages, vec![self.right(schema, TokenRole::Read, name)?])
@@ -114,13 +119,13 @@ impl Sender<'_> {
             Ask::Read(read) => {
                 let table = schema.table_by_id(read.table.id).ok_or(Failure::Stale)?;
                 let mut rights = self.fence_rights(schema, read.fence.as_ref())?;
-                rights.push(self.right(schema, TokenRole::Read, &table.def.name)?);
+                rights.push(self.right_to_opened(schema, &table.def.name)?);
                 ("read", Part::Pages, rights)
             }
             Ask::Watch { table, fence, .. } => {
                 let mut rights = self.fence_rights(schema, fence.as_ref())?;
                 rights.push(match schema.table_by_id(table.id) {
-                    Some(table) => self.right(schema, TokenRole::Read, &table.def.name)?,
+                    Some(table) => self.right_to_opened(schema, &table.def.name)?,
                     // The last changes of a dropped table carry its name, and `check_answer` checks that name.
                     None => (TokenRole::Read, Target::SomeTable),
                 });
@@ -170,7 +175,13 @@ impl Sender<'_> {
         let (Self::Tunnel(_), Some(fence)) = (self, fence) else { return Ok(Vec::new()) };
         let table = schema.table_by_id(fence.table);
         let table = table.ok_or(Failure::Rejected(Rejection::NoSuchTable(fence.table.0)))?;
-        Ok(vec![self.right(schema, TokenRole::Read, &table.def.name)?])
+        Ok(vec![self.right_to_opened(schema, &table.def.name)?])
+    }
+
+    /// The right to read a table that the sender knows by its id.
+    fn right_to_opened(self, schema: &Schema, table: &TableName) -> Result<(TokenRole, Target), Failure> {
+        let (role, _) = self.right(schema, TokenRole::Read, table)?;
+        Ok((role, Target::Opened(table.clone())))
     }
 
     fn right(
@@ -212,7 +223,7 @@ impl Sender<'_> {
 
         for name in names {
             check_open_to_tokens(view.schema(), name)?;
-            caller.require(node, TokenRole::Read, Some(name), "read").map_err(not_admitted)?;
+            caller.require_opened(node, TokenRole::Read, Some(name), "read").map_err(not_admitted)?;
         }
         Ok(())
     }

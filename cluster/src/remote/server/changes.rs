@@ -55,7 +55,7 @@ pub(super) async fn watch(
         .map(|it| ready(view.table(it.id), &it.def.name).map(drop))
         .transpose()?;
     if there.is_none() && !replica.electorate().has(replica.node()) {
-        return Err(Failure::unavailable("the node holds no copy of the table"));
+        return Err(Failure::no_copy("the table"));
     }
     check_followed(&view, table.id)?;
     // A subscription resumes with a request that does not wait. Its later requests follow the table through a rename.

@@ -2,7 +2,7 @@
 
 use super::encode_refusal;
 use crate::node::shared::NodeShared;
-use crate::remote::failure::Failure;
+use crate::remote::failure::{Failure, TAKES_NO_CLIENTS};
 use crate::remote::message::Head;
 use crate::transport::{Reply, Seat};
 
@@ -13,7 +13,7 @@ const WATCH_TAG: u32 = 6;
 /// every release of the client reports, and after which the client tries another node.
 pub(crate) fn seat_client(node: &NodeShared, seat: &Seat, request: &[u8], mut reply: Reply) -> Option<Reply> {
     if let Err(why) = seat.admit_client() {
-        let failure = Failure::unavailable(format!("node {} takes no more clients: {why}", node.name));
+        let failure = Failure::unavailable(format!("node {}{TAKES_NO_CLIENTS}{why}", node.name));
         reply.send(encode_refusal(failure).into());
         return None;
     }

@@ -14,7 +14,7 @@ use tabularaft::remote::{Client, RemoteTable};
 use tabularaft::{Node, ReadError, RemoteError, WriteError};
 use tabularaft_http::Access;
 use tabularaft_tests::tables::DiscWord;
-use tabularaft_tests::{PATIENCE, TestCluster};
+use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 use super::support::{admin, one_node, token};
 
@@ -132,6 +132,42 @@ async fn the_handles_of_a_running_client_take_a_new_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_waiting_subscription_outlives_the_revocation_of_the_former_token() {
+    let (node, balancer, client, words) = balanced().await;
+    let mut changes = words.changes().await.unwrap();
+    let before = balancer.passed.load(Ordering::SeqCst);
+    let word = DiscWord::new("k", "w");
+    let rotating = async {
+        eventually("the poll is sent", PATIENCE, || balancer.passed.load(Ordering::SeqCst) > before).await;
+        client.set_token(&token(&node, TokenRole::Read).await).unwrap();
+        admin(&node).await.revoke_token("first").await.unwrap();
+        node.table::<DiscWord>().unwrap().insert(&word).await.unwrap();
+    };
+    let (change, ()) = tokio::join!(changes.next(), rotating);
+    assert_eq!(change.unwrap().unwrap().new, Some(word));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_url_port_or_token_is_told_the_way_out() {
+    let (node, http) = one_node().await;
+    let token = token(&node, TokenRole::Read).await;
+    let cases = [
+        (format!("{}/api/v1", http.url()), token.as_str(), "drop the path"),
+        (format!("http://{}", node.listen_address()), &token, "in place of its own port"),
+        (format!("https://{}", http.address), &token, "does not speak TLS"),
+        (http.url(), " ", "the token is empty"),
+    ];
+    let checks = cases.map(|(url, token, way_out)| async move {
+        let error = tabularaft_http::connect(&url, Some(token)).await.unwrap_err().to_string();
+        assert!(error.contains(way_out), "{error}");
+    });
+    futures::future::join_all(checks).await;
+
+    let error = Client::connect([&http.address], None).await.unwrap_err().to_string();
+    assert!(error.contains("a seed is a node's own port"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn what_a_client_with_a_url_cannot_do_is_refused() {
     let (node, http) = one_node().await;
     let token = token(&node, TokenRole::Read).await;
@@ -140,6 +176,7 @@ async fn what_a_client_with_a_url_cannot_do_is_refused() {
 
     let client = tabularaft_http::connect(&http.url(), Some(&token)).await.unwrap();
     assert!(client.check_secret().unwrap_err().to_string().contains("sharded tables need"));
+    assert!(client.set_token("").unwrap_err().to_string().contains("is empty"));
     assert!(client.set_token("two\nlines").unwrap_err().to_string().contains("one line"));
     assert!(Client::connect([http.url()], None).await.unwrap_err().to_string().contains("tabularaft_http"));
 }

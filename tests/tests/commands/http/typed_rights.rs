@@ -84,7 +84,7 @@ async fn the_validation_accepts_all_that_a_handle_sends_also_for_a_newer_table()
 async fn a_refusal_names_the_missing_right() {
     let (_node, client) = shop().await;
     let other = client.table::<DiscWord>().await.unwrap_err().to_string();
-    assert!(other.contains("token shop is only for the tables cart"), "{other}");
+    assert!(other.contains("token shop is only for the tables cart, not for disc_word"), "{other}");
     let expansion = client.create_table::<NotedCart>().await.unwrap_err().to_string();
     assert!(expansion.contains("this needs the role admin"), "{expansion}");
 }

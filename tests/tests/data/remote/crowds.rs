@@ -136,3 +136,31 @@ async fn a_position_of_the_cluster_whose_backup_was_restored_is_of_another_clust
         assert_eq!(remote.after(position).await.unwrap_err(), SubscribeError::OtherCluster(position));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_only_reads_takes_one_seat_so_each_voter_adds_room() {
+    let mut nodes = vec![builder("n1").clients_max(1).start().await.unwrap()];
+    for name in ["n2", "n3"] {
+        let joining = builder(name).clients_max(1).join(nodes[0].listen_address().to_string());
+        nodes.push(joining.start().await.unwrap());
+    }
+    nodes[0].create_table::<RamWord>().await.unwrap();
+    let seeds: Vec<_> = nodes.iter().map(Node::listen_address).collect();
+
+    let mut readers = Vec::new();
+    for count in 1..=3 {
+        let client = Client::connect(&seeds, None).await.unwrap().with_timeout(PATIENCE);
+        let words = client.table::<RamWord>().await.unwrap();
+        assert_eq!(words.count().await, Ok(0));
+        readers.push(words);
+        eventually("each client has one seat", PATIENCE, || {
+            nodes.iter().filter(|node| node.metrics().clients == 1).count() == count
+        })
+        .await;
+    }
+
+    // The leader is full for two of them.
+    for (number, words) in readers.iter().enumerate() {
+        words.insert(&RamWord::new(number, "w")).await.unwrap();
+    }
+}

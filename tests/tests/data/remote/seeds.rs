@@ -129,3 +129,20 @@ async fn a_seed_whose_cluster_another_seed_has_recovered_from_is_ignored() {
     let client = Client::connect_to_cluster(&former_id, &seeds, None).await.unwrap();
     assert_writes_to(&client, cluster[2].node(), "former").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_left_is_not_in_the_cluster_of_its_former_name() {
+    let (departed, _member) = departed_and_member().await;
+    let balancer = balance(repeat(departed.listen_address())).await;
+    for seed in [departed.listen_address().to_string(), balancer] {
+        says(Client::connect_to_cluster("tabularaft", [&seed], None).await, "has left the cluster");
+        let client = Client::connect_to_cluster(&id_of(&departed), [&seed], None).await.unwrap();
+        assert_writes_to(&client, &departed, &seed).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_seed_with_a_node_name_or_several_addresses_is_told_the_right_form() {
+    says(Client::connect(["n1@127.0.0.1:1"], None).await, "such as 127.0.0.1:1");
+    says(Client::connect(["127.0.0.1:1,127.0.0.1:2"], None).await, "pass a list");
+}

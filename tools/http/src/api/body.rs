@@ -20,8 +20,12 @@ pub(super) async fn read(session: &Session, body: axum::body::Body) -> Answer<Bo
     let is_reader = session.role() < TokenRole::Write;
     let limit = if is_reader { READER_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
     let too_large = || {
-        let way_out = if is_reader { "; records are written with a token of the role write" } else { "" };
-        Problem::too_large(format!("the body has more than {limit} bytes{way_out}"))
+        let way_out = if is_reader {
+            "send fewer keys at a time, or use a token of the role write"
+        } else {
+            "send less at a time"
+        };
+        Problem::too_large(format!("the body has more than {limit} bytes; {way_out}"))
     };
     let late = |why: &str| {
         Problem::new(StatusCode::REQUEST_TIMEOUT, "not-ready", format!("{why}; nothing was written"))

@@ -1,5 +1,6 @@
 //! Connections to `POST /api/v1/admin` at one URL. Redirects are not followed, so a token reaches no other host.
 
+use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use tabularaft::admin::AdminError;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
 use super::connections::Stream;
 use super::tls::provider;
@@ -85,11 +86,7 @@ impl Endpoint {
         let _ = stream.set_nodelay(true);
         let Some(tls) = &self.tls else { return Ok(Box::new(stream)) };
         let secured = tls.connect(ServerName::try_from(self.host().to_owned())?, stream).await;
-        Ok(Box::new(
-            secured.map_err(|error| {
-                format!("{error}; SSL_CERT_FILE names a file with the authorities to trust")
-            })?,
-        ))
+        Ok(Box::new(secured.map_err(explain_tls)?))
     }
 
     /// After an error the request may have arrived.
@@ -107,7 +104,7 @@ impl Endpoint {
 
         let OpenConnection { sender, driver } = connection;
         let receiving = async {
-            let (head, body) = sender.send_request(post).await?.into_parts();
+            let (head, body) = sender.send_request(post).await.map_err(explain_http)?.into_parts();
             Ok((head.status, Limited::new(body, REPLY_BYTES_MAX).collect().await?.to_bytes()))
         };
         // When the connection ends, the first arm gets what has arrived, or the error.
@@ -121,8 +118,40 @@ impl Endpoint {
     pub(super) fn message_in(&self, status: StatusCode, body: &[u8]) -> Result<String, String> {
         let document: Value = serde_json::from_slice(body).unwrap_or_default();
         let message = document.pointer("/error/message").and_then(Value::as_str).map(str::to_owned);
-        message.ok_or_else(|| format!("{} answers with status {status}, and not as a node does", self.url))
+
+        // Only a hint, since a program may have mounted the node's routes under this very path.
+        let is_api_path = status == StatusCode::NOT_FOUND && self.url.path().contains("/api/v1");
+        let hint = if is_api_path {
+            "; drop the path /api/v1 from the URL, since the client adds that path"
+        } else {
+            ""
+        };
+        message
+            .map(|message| message + hint)
+            .ok_or_else(|| format!("{} answers with status {status}, and not as a node does{hint}", self.url))
     }
+}
+
+fn explain_tls(error: io::Error) -> Failure {
+    let way_out = match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(_)) => {
+            "SSL_CERT_FILE names a file with the authorities to trust"
+        }
+        Some(rustls::Error::InvalidMessage(_)) => {
+            "the port does not speak TLS; use the node's HTTP port, with http:// if the node has no certificate"
+        }
+        _ => return error.into(),
+    };
+    format!("{error}; {way_out}").into()
+}
+
+fn explain_http(error: hyper::Error) -> Failure {
+    if !error.is_parse() {
+        return error.into();
+    }
+    "the answer is not HTTP; use the node's HTTP port, such as 7180, in place of its own port, with https:// if the node \
+     has a certificate"
+        .into()
 }
 
 impl OpenConnection {

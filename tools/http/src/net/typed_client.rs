@@ -77,7 +77,8 @@ pub async fn connect_to_cluster(
 
 impl HttpTunnel {
     fn open(url: &str, token: Option<&str>) -> Result<Box<Self>, RemoteError> {
-        let endpoint = Endpoint::new(check_url(url).map_err(RemoteError::Invalid)?, token.map(str::trim));
+        let token = token.map(trim_token).transpose().map_err(|error| RemoteError::Invalid(error.message))?;
+        let endpoint = Endpoint::new(check_url(url).map_err(RemoteError::Invalid)?, token);
         let endpoint = endpoint.map_err(|error| RemoteError::Invalid(error.message))?;
         if token.is_none() && !endpoint.is_loopback() {
             let why = format!("{url} needs a token; `store-admin token create NAME --role write` makes one");
@@ -112,13 +113,16 @@ impl HttpTunnel {
 
     /// For any status but 200.
     fn refusal(&self, status: StatusCode, body: &[u8]) -> AdminError {
-        let (Ok(message) | Err(message)) = self.endpoint.message_in(status, body);
+        let told = self.endpoint.message_in(status, body);
+        let is_of_node = told.is_ok();
+        let (Ok(message) | Err(message)) = told;
         let kind = match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => AdminErrorKind::Forbidden,
             StatusCode::TOO_MANY_REQUESTS if message.contains("wrong tokens") => AdminErrorKind::Forbidden,
             StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT => AdminErrorKind::NotReady,
             // Some proxies answer 503 also when the node's connection breaks after the request.
             StatusCode::SERVICE_UNAVAILABLE if is_nodes_not_ready(body) => AdminErrorKind::NotReady,
+            StatusCode::PAYLOAD_TOO_LARGE if is_of_node => AdminErrorKind::Invalid,
             StatusCode::PAYLOAD_TOO_LARGE => {
                 return AdminError::invalid(format!(
                     "{message}; split the request, or raise a proxy's limit"
@@ -128,6 +132,15 @@ impl HttpTunnel {
             _ => AdminErrorKind::Unknown,
         };
         AdminError::new(kind, message)
+    }
+}
+
+fn trim_token(token: &str) -> Result<&str, AdminError> {
+    match token.trim() {
+        "" => Err(AdminError::invalid(
+            "the token is empty; pass the text that `store-admin token create` has printed",
+        )),
+        token => Ok(token),
     }
 }
 
@@ -165,6 +178,6 @@ impl Tunnel for HttpTunnel {
     }
 
     fn set_token(&self, token: &str) -> Result<(), AdminError> {
-        self.endpoint.set_token(token.trim())
+        self.endpoint.set_token(trim_token(token)?)
     }
 }
