@@ -19,6 +19,8 @@
 // The API pages list methods in this order. The empty lines keep rustfmt from sorting.
 mod write_table;
 
+#[cfg(test)]
+mod bag_tests;
 pub(crate) mod conflict;
 mod error;
 mod node;

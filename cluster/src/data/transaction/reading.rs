@@ -7,8 +7,11 @@ use std::iter::Peekable;
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
+use tabularaft_schema::TableKind;
 use tabularaft_store::maps::excludes_all;
-use tabularaft_store::{IndexBounds, RowRef, StoredRecord, TableRange, TableView};
+use tabularaft_store::{
+    IndexBounds, RowRef, StoredRecord, TableRange, TableView, bag_storage_key, key_of_storage_key,
+};
 
 use super::reads::Range;
 use super::state::TxState;
@@ -184,14 +187,21 @@ impl<'t> Reading<'t> {
 
     fn merge(&self, span: &Span) -> Visits<'_> {
         let (own, wiped) = self.own(span);
+        let is_by_content = !own.is_empty() && self.is_bag_with_former_records();
         Visits {
             copy: self.copy,
+            replaced: is_by_content.then(|| own.iter().map(|(key, _)| key.clone()).collect()),
             stored: self.copy.in_key_order(span.bounds.as_bytes(), span.reverse, None).peekable(),
             own: own.into_iter().peekable(),
             state: self.state,
             wiped,
             reverse: span.reverse,
         }
+    }
+
+    /// Whether a record may lie under another storage key than a write of it has, and another record under that one.
+    pub(super) fn is_bag_with_former_records(&self) -> bool {
+        self.copy.def().kind == TableKind::Bag && self.copy.upgrade().is_some()
     }
 
     /// What the transaction has done within the span so far, in the span's order, and the keys of a bag that it
@@ -209,6 +219,11 @@ impl<'t> Reading<'t> {
     }
 }
 
+/// The storage key by which a transaction's writes name a stored record of a bag. `record` is in the present shape.
+pub(super) fn written_key(copy: &TableView, storage_key: &[u8], record: &[u8]) -> Bytes {
+    bag_storage_key(key_of_storage_key(copy.def(), storage_key), record)
+}
+
 /// A record that a scan finds.
 enum ScannedRecord<'v> {
     Stored(StoredRecord<'v>),
@@ -222,10 +237,17 @@ struct Visits<'v> {
     own: Peekable<std::vec::IntoIter<(Bytes, Own)>>,
     state: Option<&'v RefCell<TxState>>,
     wiped: BTreeSet<Bytes>,
+    /// The keys of `own`, in a bag with records of former versions: there they hide stored records by their content.
+    replaced: Option<BTreeSet<Bytes>>,
     reverse: bool,
 }
 
 impl<'v> Visits<'v> {
+    fn is_replaced(&self, stored: &StoredRecord<'_>) -> Result<bool, ReadError> {
+        let Some(replaced) = &self.replaced else { return Ok(false) };
+        Ok(replaced.contains(&written_key(self.copy, stored.key(), &self.copy.record_bytes(stored)?)))
+    }
+
     fn take(&mut self) -> Result<Option<ScannedRecord<'v>>, ReadError> {
         loop {
             let order = match (self.stored.peek(), self.own.peek()) {
@@ -237,10 +259,12 @@ impl<'v> Visits<'v> {
             };
             let stored = if order.is_le() { self.stored.next().transpose()? } else { None };
             let stored = stored.filter(|stored| !self.wiped.contains(self.copy.record_key(stored)));
-            if order.is_lt() {
+            if order.is_lt() || (order.is_eq() && self.replaced.is_some()) {
                 match stored {
-                    Some(stored) => return Ok(Some(ScannedRecord::Stored(stored))),
-                    None => continue,
+                    Some(stored) if !self.is_replaced(&stored)? => {
+                        return Ok(Some(ScannedRecord::Stored(stored)));
+                    }
+                    _ => continue,
                 }
             }
             let Some((key, own)) = self.own.next() else { continue };

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tabularaft_schema::IndexValues;
 use tabularaft_store::{IndexEntry, IndexView, key_of_storage_key};
 
-use super::reading::{Next, Reached, Reading, Span};
+use super::reading::{Next, Reached, Reading, Span, written_key};
 use crate::engine::error::ReadError;
 use crate::engine::write::Space;
 
@@ -61,7 +61,7 @@ impl Reading<'_> {
         let (changes, wiped) = self.own(&Span::ALL);
         let touched: BTreeSet<Bytes> = changes.into_iter().map(|(key, _)| key).collect();
         let is_own = |entry: &IndexEntry<'_>| {
-            touched.contains(entry.storage_key())
+            self.is_touched(&touched, entry.storage_key())
                 || wiped.contains(key_of_storage_key(self.copy.def(), entry.storage_key()))
         };
         let mut stored = index.entries(&span.bounds, span.reverse).filter(|entry| !is_own(entry)).peekable();
@@ -85,6 +85,16 @@ impl Reading<'_> {
                 return Ok(Some(entry));
             }
         }
+    }
+
+    /// Whether the record that the view has under a storage key is among those that the transaction has written.
+    fn is_touched(&self, touched: &BTreeSet<Bytes>, storage_key: &[u8]) -> bool {
+        if touched.is_empty() || !self.is_bag_with_former_records() {
+            return touched.contains(storage_key);
+        }
+        // A record that cannot be read stays, so that the reader gets its error.
+        let key = self.stored(storage_key, |record, _| written_key(self.copy, storage_key, record));
+        key.ok().flatten().is_some_and(|key| touched.contains(&key))
     }
 
     /// Visits a record of the view; the transaction records that it was read.

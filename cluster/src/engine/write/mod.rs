@@ -7,6 +7,9 @@
 
 pub(crate) mod as_checked;
 mod bag_forms;
+#[cfg(test)]
+mod bag_move_tests;
+mod bag_moves;
 pub(crate) mod copy_rules;
 mod decide;
 #[cfg(test)]

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableKind};
 use tabularaft_store::{Effect, LogIndex, MemberChange, OpResult, TableView, bag_storage_key};
 
+use super::bag_moves::make_room;
 use super::pending_effects::PendingEffects;
 use super::quota::check_values;
 use super::record_version::{
@@ -78,7 +79,11 @@ fn put(
     let storage_key = match copy.def().kind {
         TableKind::Bag => match bag_records(pending, copy, key, value)?.first() {
             Some((_, version)) => return Ok(OpResult::Version(*version)),
-            None => bag_storage_key(key, &stored),
+            None => {
+                let storage_key = bag_storage_key(key, &stored);
+                make_room(pending, copy, &storage_key)?;
+                storage_key
+            }
         },
         _ => key.clone(),
     };

@@ -194,6 +194,11 @@ impl<'a> PendingEffects<'a> {
         self.effects.push(effect);
     }
 
+    /// What the effects so far take in an entry, at most.
+    pub(super) fn effect_bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Rejects a request as soon as its changes exceed what fits into an entry.
     pub(super) fn check_bytes(&self) -> Result<(), Rejection> {
         let (bytes, limit) = (self.bytes, self.rules.effects_bytes_max);
@@ -256,32 +261,40 @@ impl<'a> PendingEffects<'a> {
         self.push(Effect::Clear { table: copy.id(), version });
     }
 
-    /// Replaces a record of `bytes_before` bytes by its migrated form, which keeps version and owner. If the table
-    /// already holds that form (`is_there`), the record is only deleted.
-    pub(super) fn rewrite(
+    /// The first half of a rewrite: takes away the former form of a record, which has `bytes_before` bytes.
+    pub(super) fn remove_former(&mut self, copy: &TableView, record: &Rewritten, bytes_before: usize) {
+        self.grow_unchecked(copy, Growth::between(record.key.len(), Some(bytes_before), None));
+        if record.to != record.key {
+            self.rows.insert((copy.id(), record.key.clone()), None);
+            self.push(Effect::Delete { table: copy.id(), key: record.key.clone(), version: record.version });
+        }
+    }
+
+    /// The second half: writes the migrated form, which keeps version and owner. Any other record at the new storage
+    /// key is taken for an equal one, so a record that only has the same bytes in a former version must be removed first.
+    pub(super) fn put_migrated(
         &mut self,
         copy: &TableView,
         record: &Rewritten,
-        bytes_before: usize,
         owner: Option<Incarnation>,
-        is_there: bool,
-    ) {
+    ) -> Result<(), Rejection> {
+        if record.to != record.key && self.version(copy, &record.to)?.is_some() {
+            return Ok(());
+        }
         let (table, version) = (copy.id(), record.version);
+        let (key, value) = (record.to.clone(), record.value.clone());
+        self.grow_unchecked(copy, Growth::between(key.len(), None, Some(value.len())));
+        self.bags.note(copy, &key, &value);
+        self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone() }));
+        self.push(Effect::Put { table, key, value, version, owner });
+        Ok(())
+    }
+
+    /// Counts a rewrite, which may take a table beyond its limit.
+    fn grow_unchecked(&mut self, copy: &TableView, step: Growth) {
         if is_limited(copy) {
-            let gone = Growth::between(record.key.len(), Some(bytes_before), None);
-            let come = Growth::between(record.to.len(), None, (!is_there).then_some(record.value.len()));
-            let growth = self.growth.entry(table).or_default();
-            *growth = growth.and(gone).and(come);
-        }
-        if is_there || record.to != record.key {
-            self.rows.insert((table, record.key.clone()), None);
-            self.push(Effect::Delete { table, key: record.key.clone(), version });
-        }
-        if !is_there {
-            let (key, value) = (record.to.clone(), record.value.clone());
-            self.bags.note(copy, &key, &value);
-            self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone() }));
-            self.push(Effect::Put { table, key, value, version, owner });
+            let growth = self.growth.entry(copy.id()).or_default();
+            *growth = growth.and(step);
         }
     }
 

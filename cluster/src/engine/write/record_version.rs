@@ -7,6 +7,7 @@ use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{Layout, TableId, TableKind, TableName};
 use tabularaft_store::{OpResult, Row, TableView, bag_storage_key};
 
+use super::bag_moves::{RecordMove, chain_bytes_max, move_record};
 use super::overlay::PendingRow;
 use super::pending_effects::PendingEffects;
 use super::rejection::{Rejection, name, not_applicable};
@@ -180,14 +181,17 @@ pub(super) fn rewrite(
     }
     let mut count = 0;
     for record in records {
+        // Another chain of moves might not fit into the entry. The next pass finds the records that are left.
+        if pending.effect_bytes() > chain_bytes_max(pending) / 2 {
+            break;
+        }
         if pending.is_changed_since_view(table, &record.key) {
             continue;
         }
         let row = copy.get(&record.key).map_err(|error| not_applicable(copy.def(), error))?;
         let is_it = |row: &Row| row.version() == record.version && row.record_version() != record_version;
         let Some(row) = row.filter(is_it) else { continue };
-        let is_there = record.to != record.key && pending.version(copy, &record.to)?.is_some();
-        pending.rewrite(copy, record, row.value().len(), row.owner(), is_there);
+        move_record(pending, copy, RecordMove::new(record.clone(), &row))?;
         count += 1;
     }
     Ok(OpResult::Count(count))
