@@ -109,6 +109,12 @@ pub enum Mutation {
     SequenceRewound,
     /// A restored or recovered cluster hands out versions that an earlier history has used.
     VersionsRepeated,
+    /// A page continues inside a bag's key while the records are rewritten, and a move does not prove its copy.
+    BagCursorTrusted,
+    /// A restored or recovered shard serves its slots without a reconciliation.
+    RestoredShardTrusted,
+    /// A move keeps the target's definitions and stray records, and does not prove its copy.
+    TargetTrusted,
 }
 
 struct Simulation {
@@ -118,6 +124,7 @@ struct Simulation {
     /// By the node's id.
     faults: BTreeSet<(NodeFault, u64)>,
     has_caches: bool,
+    has_slow_rewrites: bool,
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
@@ -157,6 +164,7 @@ mod control {
             mutation: None,
             faults: Default::default(),
             has_caches: true,
+            has_slow_rewrites: false,
         }));
     }
 
@@ -196,6 +204,11 @@ mod control {
         running(|simulation| simulation.has_caches = false);
     }
 
+    /// From now on the rewrite after a struct change takes few records at a time, as if the tables were large.
+    pub fn slow_rewrites() {
+        running(|simulation| simulation.has_slow_rewrites = true);
+    }
+
     /// Sets the time of day that nodes on this thread see, in milliseconds since 1970. It may jump.
     pub fn set_unix_ms(unix_ms: u64) {
         running(|simulation| simulation.unix_ms = unix_ms);
@@ -203,7 +216,9 @@ mod control {
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
-pub use control::{begin, clear, disable_caches, end, inject, mutate, mutate_process, set_unix_ms};
+pub use control::{
+    begin, clear, disable_caches, end, inject, mutate, mutate_process, set_unix_ms, slow_rewrites,
+};
 #[cfg(any(test, feature = "test-hooks"))]
 use control::{process_has, running};
 
@@ -227,6 +242,10 @@ pub(crate) fn store_defaults(node: NodeName) -> StoreOptions {
     let defaults = StoreOptions::new(node);
     let has_cache = running(|simulation| simulation.has_caches).unwrap_or(true);
     if has_cache { defaults } else { StoreOptions { cache_bytes: 0, ..defaults } }
+}
+
+pub(crate) fn has_slow_rewrites() -> bool {
+    running(|simulation| simulation.has_slow_rewrites).unwrap_or(false)
 }
 
 /// Waits while the node has the fault, which only happens in a simulation.

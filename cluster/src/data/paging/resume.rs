@@ -13,6 +13,7 @@ use std::ops::Bound;
 use tabularaft_schema::{FieldType, TableDef, TableKind};
 use tabularaft_store::{IndexBounds, StoredRecord, TableView, bag_storage_key, key_of_storage_key};
 
+use crate::base::simulation::{self, Mutation};
 use crate::engine::error::ReadError;
 
 /// The end of a bag's storage key.
@@ -48,7 +49,10 @@ fn shape_checksum(def: &TableDef) -> [u8; 4] {
 
 /// Whether some storage keys may have yet to change. Local content is never rewritten.
 pub(super) fn is_bag_in_rewrite(copy: &TableView) -> bool {
-    copy.def().kind == TableKind::Bag && copy.upgrade().is_some() && !copy.def().options.local_content
+    copy.def().kind == TableKind::Bag
+        && copy.upgrade().is_some()
+        && !copy.def().options.local_content
+        && !simulation::has(Mutation::BagCursorTrusted)
 }
 
 /// The storage key that a record of a bag has once it is rewritten. `record` is in the present shape.
@@ -117,7 +121,7 @@ impl Resume {
             reverse,
             is_in_rewrite: is_bag_in_rewrite(copy),
         };
-        if is_bag && !copy.def().options.local_content {
+        if is_bag && !copy.def().options.local_content && !simulation::has(Mutation::BagCursorTrusted) {
             resume.follow_shape(copy, stamp)?;
         }
         Ok(resume)

@@ -12,7 +12,7 @@ use tabularaft_store::{StoreError, StoredRecord, TableView, View, bag_storage_ke
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
-use crate::base::runtime;
+use crate::base::{runtime, simulation};
 use crate::engine::write::{Op, Request, Rewritten};
 
 /// Between two batches, so that callers' writes are not delayed for long.
@@ -21,6 +21,11 @@ const BATCH_RECORDS: usize = 500;
 const BATCH_BYTES: usize = 128 * 1024;
 /// How many records one batch scans at most.
 const LOOKED_AT_MAX: usize = 50_000;
+
+/// How many records a batch has at most, and the pause after the batch in milliseconds.
+fn pace() -> (usize, u64) {
+    if simulation::has_slow_rewrites() { (4, 20) } else { (BATCH_RECORDS, PAUSE_MS) }
+}
 
 /// Some records to be rewritten, and the key after which the scan continues.
 struct Batch {
@@ -62,16 +67,17 @@ async fn rewrite(
     let Some(copy) = view.table(id).filter(|copy| copy.is_ready()) else { return Ok(()) };
     let (name, record_version) = (copy.def().name.clone(), copy.def().shape.version);
     let (mut cursor, mut found) = (None, false);
+    let (records_max, pause_ms) = pace();
     loop {
         let (held, after) = (Arc::clone(&view), cursor.take());
-        let batch = runtime::blocking(move || batch(&held, id, after.as_deref()));
+        let batch = runtime::blocking(move || batch(&held, id, after.as_deref(), records_max));
         let Batch { records, next } = batch.await??;
         if !records.is_empty() {
             found = true;
             let count = records.len() as u64;
             replica.write_patiently(Request::one(Op::Rewrite { table: id, record_version, records })).await?;
             replica.rewriting.add(id, count);
-            runtime::sleep(runtime::ms(PAUSE_MS)).await;
+            runtime::sleep(runtime::ms(pause_ms)).await;
         }
         match next {
             Some(next) => cursor = Some(next),
@@ -94,7 +100,7 @@ async fn rewrite(
     Ok(())
 }
 
-fn batch(view: &View, id: TableId, after: Option<&[u8]>) -> Result<Batch, StoreError> {
+fn batch(view: &View, id: TableId, after: Option<&[u8]>, records_max: usize) -> Result<Batch, StoreError> {
     let Some(copy) = view.table(id) else { return Ok(Batch { records: Vec::new(), next: None }) };
     let (mut records, mut bytes) = (Vec::new(), 0);
     for (looked_at, stored) in (1..).zip(copy.rows_after(after)) {
@@ -104,7 +110,7 @@ fn batch(view: &View, id: TableId, after: Option<&[u8]>) -> Result<Batch, StoreE
             bytes += record.bytes();
             records.push(record);
         }
-        if records.len() >= BATCH_RECORDS || bytes >= BATCH_BYTES || looked_at >= LOOKED_AT_MAX {
+        if records.len() >= records_max || bytes >= BATCH_BYTES || looked_at >= LOOKED_AT_MAX {
             return Ok(Batch { records, next: Some(stored.key().to_vec()) });
         }
     }
