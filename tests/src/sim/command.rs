@@ -14,14 +14,15 @@ use super::discovering::trials::{Figures, TRIALS, Trial};
 use super::event_counts::EventCounts;
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
-use super::{durability, log_output, restores, shards};
+use super::{durability, log_output, restores, shard_losses, shards};
 
 type TrialWithBug = fn(u64, Option<Mutation>) -> Result<Figures, String>;
 
 /// The trials that have bugs of their own to find.
-const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 3] = [
+const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 4] = [
     (&durability::BUGS, durability::run_with),
     (&shards::BUGS, shards::run_with),
+    (&shard_losses::BUGS, shard_losses::run_with),
     (&restores::BUGS, restores::run_with),
 ];
 
@@ -42,7 +43,7 @@ struct Wish {
     /// from the first of --seeds
     #[arg(long, value_name = "BUG", num_args = 0..=1, value_parser = |name: &str| mutation_named(name).ok_or("no such bug"))]
     mutations: Option<Vec<Mutation>>,
-    /// Runs the seeds as this trial of durability, of restores, of nodes with a discovery, or of services
+    /// Runs the seeds as this trial of durability, of restores, of shards, of nodes with a discovery, or of services
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(TRIALS.iter().map(|(name, _)| *name)))]
     trial: Option<String>,
     /// Runs busy clients and all kinds of faults, without the random operator

@@ -15,6 +15,7 @@
 //! | `data_dirs.rs` | data directories that are restored, copied, or without an identity |
 //! | `durability.rs` | what synced and written transactions survive |
 //! | `restores/` | deployments, restores and recoveries, against a ledger outside the clusters |
+//! | `shards/`, `shard_losses/` | sharded tables under moves and faults; under restores, losses and full volumes |
 //! | `scenarios/` | tests of chosen sequences of faults |
 //! | `discovering/` | nodes with a discovery: trials and tests of formation, membership, downing and drain |
 //! | `command.rs`, `history.rs` | the command line, and the histories that it writes |
@@ -46,6 +47,7 @@ mod restores;
 mod run;
 #[cfg(test)]
 mod scenarios;
+mod shard_losses;
 mod shards;
 mod watchdog;
 

@@ -50,6 +50,7 @@ pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
         .chain(OPERATOR_MUTATIONS)
         .chain(super::durability::BUGS)
         .chain(super::shards::BUGS)
+        .chain(super::shard_losses::BUGS)
         .chain(super::restores::BUGS)
         .chain(WEAKENED.map(|(bug, ..)| bug))
 }

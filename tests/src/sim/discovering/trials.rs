@@ -15,8 +15,9 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 12] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 13] = [
     ("shards", crate::sim::shards::run),
+    ("shard-losses", crate::sim::shard_losses::run),
     ("durability", crate::sim::durability::run),
     ("restores", crate::sim::restores::run),
     ("formation", formation),

@@ -3,21 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The number of the write that gave a record its value. No two writes have the same stamp.
-pub(super) type Stamp = u64;
+pub(in crate::sim) type Stamp = u64;
 
 /// The rules by which a table deletes, refuses or forgets records.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(super) struct Rules {
-    pub(super) ttl_ms: Option<u64>,
+pub(in crate::sim) struct Rules {
+    pub(in crate::sim) ttl_ms: Option<u64>,
     /// Whether a record is deleted at the time in its field `ends`.
-    pub(super) by_field: bool,
-    pub(super) records_max: Option<u64>,
+    pub(in crate::sim) by_field: bool,
+    pub(in crate::sim) records_max: Option<u64>,
     /// Whether the records end with the last process that holds them.
-    pub(super) is_ram: bool,
+    pub(in crate::sim) is_ram: bool,
 }
 
 impl Rules {
-    pub(super) const NONE: Self = Self { ttl_ms: None, by_field: false, records_max: None, is_ram: false };
+    pub(in crate::sim) const NONE: Self =
+        Self { ttl_ms: None, by_field: false, records_max: None, is_ram: false };
 }
 
 /// A write, a deletion or a restore of one key.
@@ -34,75 +35,80 @@ struct Change {
 
 /// What the last audit has found, and what was requested since.
 #[derive(Debug, Clone, Default)]
-pub(super) struct History {
+pub(in crate::sim) struct History {
     changes: BTreeMap<u64, Vec<Change>>,
     /// The replacements of the whole table. Each removes the keys for which it has no change of its own.
     replacements: Vec<Change>,
     /// When the last audit ended. What the audit has found counts as acknowledged then.
     audited_ms: u64,
-    pub(super) rules: Rules,
+    pub(in crate::sim) rules: Rules,
     /// Since when `rules` are certainly replaced.
     rules_ended_ms: Option<u64>,
     /// The rules that the operator or a running program has asked for.
     authorized: Vec<Rules>,
     /// Whether a process has ended while no other node was ready. That may empty a ram table.
-    pub(super) has_lost_memory: bool,
+    pub(in crate::sim) has_lost_memory: bool,
     /// The ids that must not come again.
-    pub(super) ids: BTreeSet<u64>,
+    pub(in crate::sim) ids: BTreeSet<u64>,
     audited_ids: BTreeSet<u64>,
 }
 
 /// What an audit has read.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Found {
-    pub(super) stamps: BTreeMap<u64, Stamp>,
-    pub(super) rules: Rules,
+pub(in crate::sim) struct Found {
+    pub(in crate::sim) stamps: BTreeMap<u64, Stamp>,
+    pub(in crate::sim) rules: Rules,
     /// The keys that were ever given an end which has passed.
-    pub(super) ended: BTreeSet<u64>,
-    pub(super) now_ms: u64,
+    pub(in crate::sim) ended: BTreeSet<u64>,
+    pub(in crate::sim) now_ms: u64,
 }
 
 impl History {
-    pub(super) fn send(&mut self, request: u64, key: u64, stamp: Option<Stamp>, now_ms: u64) {
+    pub(in crate::sim) fn send(&mut self, request: u64, key: u64, stamp: Option<Stamp>, now_ms: u64) {
         let change = Change { request, stamp, sent_ms: now_ms, acknowledged_ms: None };
         self.changes.entry(key).or_default().push(change);
     }
 
-    pub(super) fn send_replacement(&mut self, request: u64, now_ms: u64) {
+    pub(in crate::sim) fn send_replacement(&mut self, request: u64, now_ms: u64) {
         self.replacements.push(Change { request, stamp: None, sent_ms: now_ms, acknowledged_ms: None });
     }
 
-    pub(super) fn acknowledge(&mut self, request: u64, now_ms: u64) {
+    pub(in crate::sim) fn acknowledge(&mut self, request: u64, now_ms: u64) {
         let all = self.changes.values_mut().flatten().chain(&mut self.replacements);
         for change in all.filter(|change| change.request == request) {
             change.acknowledged_ms = Some(now_ms);
         }
     }
 
-    pub(super) fn reject(&mut self, request: u64) {
+    pub(in crate::sim) fn reject(&mut self, request: u64) {
         for changes in self.changes.values_mut() {
             changes.retain(|change| change.request != request);
         }
     }
 
-    pub(super) fn authorize(&mut self, rules: Rules) {
+    pub(in crate::sim) fn authorize(&mut self, rules: Rules) {
         self.authorized.push(rules);
     }
 
-    pub(super) fn end_rules(&mut self, now_ms: u64) {
+    pub(in crate::sim) fn end_rules(&mut self, now_ms: u64) {
         self.rules_ended_ms = Some(now_ms);
+    }
+
+    /// The changes that were acknowledged from this time on may be missing.
+    pub(in crate::sim) fn doubt_since(&mut self, since_ms: u64) {
+        for change in self.changes.values_mut().flatten() {
+            change.acknowledged_ms.take_if(|done_ms| *done_ms >= since_ms);
+        }
     }
 
     /// A survivor may lack everything that happened after the last audit.
     pub(super) fn doubt_since_audit(&mut self) {
-        for change in self.changes.values_mut().flatten().filter(|change| change.request != AUDITED) {
-            change.acknowledged_ms = None;
-        }
+        self.doubt_since(0);
         self.ids.clone_from(&self.audited_ids);
     }
 
     /// Checks an audit, and continues from what the audit has found. Returns the number of records that have expired.
-    pub(super) fn audit(&mut self, found: &Found) -> Result<u64, String> {
+    pub(in crate::sim) fn audit(&mut self, found: &Found) -> Result<u64, String> {
         self.check_rules(found.rules)?;
 
         let keys: BTreeSet<u64> = self.changes.keys().chain(found.stamps.keys()).copied().collect();

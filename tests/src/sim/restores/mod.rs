@@ -17,12 +17,12 @@ mod builds;
 mod clients;
 mod deployments;
 mod foundings;
-mod history;
+pub(super) mod history;
 mod ledger;
 mod operator;
 mod program;
-mod recoveries;
-mod site;
+pub(super) mod recoveries;
+pub(super) mod site;
 mod trial;
 
 pub(super) use trial::{BUGS, run, run_with};

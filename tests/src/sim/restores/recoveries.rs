@@ -73,7 +73,7 @@ impl Operator {
 }
 
 /// A recovery blocks until its log is written, so it needs real threads. No node runs meanwhile.
-fn recover_offline(machine: &Machine) -> Result<(), RecoverError> {
+pub(in crate::sim) fn recover_offline(machine: &Machine) -> Result<(), RecoverError> {
     let is_alive = Arc::new(AtomicBool::new(true));
     let disk = Arc::new(machine.disk.mount(Arc::clone(&is_alive)));
     let survivor = Survivor::open_on(Path::new("/data"), disk, Arc::new(OsThreads), machine.boot_id())?;

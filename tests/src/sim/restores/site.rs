@@ -42,7 +42,7 @@ pub(super) struct Site {
     pub(super) trace: Vec<String>,
 }
 
-fn config() -> NodeConfig {
+pub(in crate::sim) fn config() -> NodeConfig {
     NodeConfig {
         heartbeat_ms: 75,
         election_ms: 300,

@@ -1,0 +1,313 @@
+//! The machines of all clusters, their crashes and losses, and the observer who tells the oracle who serves each slot.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::ops::Range;
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use parking_lot::Mutex;
+use tabularaft::store::View;
+use tabularaft::{Node, NodeConfig};
+use tabularaft_shards::run_mover;
+
+use super::callers::Outside;
+use super::inspection::{Inspector, StoredCatalog};
+use super::ledger::{Histories, OWNERS};
+use super::ownership::{Name, Ownership};
+use super::records::slot_of_owner;
+use crate::sim::network::Host;
+use crate::sim::random::Random;
+use crate::sim::restores;
+use crate::sim::world::World;
+
+/// The clusters that a run may have. Each has three machines of its own, and one more for drills.
+pub(super) const NAMES: [Name; 4] = ["a", "b", "c", "home"];
+const MACHINES_PER_NAME: usize = 4;
+/// The machine of the callers and the operator. It never fails.
+pub(super) const OUTSIDE: Host = NAMES.len() * MACHINES_PER_NAME;
+const PATIENCE_MS: u64 = 40_000;
+
+/// A cluster of the production.
+#[derive(Default)]
+pub(super) struct Cluster {
+    pub(super) hosts: Vec<Host>,
+    /// The state of the backup or the survivor that it was made from, until the next audit.
+    pub(super) origin: Option<Histories>,
+    inspector: Inspector,
+}
+
+pub(super) struct Site {
+    pub(super) world: World,
+    pub(super) random: Random,
+    pub(super) outside: Arc<Mutex<Outside>>,
+    /// `"a"` if the home is a shard too.
+    pub(super) home: Name,
+    pub(super) clusters: BTreeMap<Name, Cluster>,
+    pub(super) ownership: Ownership,
+    pub(super) catalog: StoredCatalog,
+    /// Where the records come from that the operator is giving to slots without a holder.
+    pub(super) filling: Option<Histories>,
+    /// The newest feature level that the nodes understand.
+    level: u8,
+    /// The processes that offer a mover.
+    movers: BTreeSet<(Host, u64)>,
+    pub(super) trace: Vec<String>,
+}
+
+/// The machines on which a cluster of this name may run in production.
+pub(super) fn machines_of(name: Name) -> Range<Host> {
+    let first =
+        NAMES.iter().position(|known| *known == name).expect("the name is listed") * MACHINES_PER_NAME;
+    first..first + MACHINES_PER_NAME - 1
+}
+
+pub(super) fn drill_machine_of(name: Name) -> Host {
+    machines_of(name).end
+}
+
+/// The mover waits this long for a lost shard, and simulated time costs real time.
+fn config() -> NodeConfig {
+    NodeConfig { write_timeout_ms: 1_000, ..restores::site::config() }
+}
+
+impl Site {
+    pub(super) fn new(seed: u64, home: Name, level: u8) -> Self {
+        let mut world = World::new(seed, OUTSIDE + 1, config());
+        world.machine(OUTSIDE).is_diskless = true;
+        Self {
+            world,
+            random: Random::new(seed, "site"),
+            outside: Arc::default(),
+            home,
+            clusters: BTreeMap::new(),
+            ownership: Ownership::new((0..OWNERS).map(|owner| (owner, slot_of_owner(owner))).collect()),
+            catalog: StoredCatalog::default(),
+            filling: None,
+            level,
+            movers: BTreeSet::new(),
+            trace: Vec::new(),
+        }
+    }
+
+    pub(super) fn note(&mut self, what: impl Display) {
+        tracing::info!(target: "tabularaft::operator", "{what}");
+        self.trace.push(format!("{:>7} ms  {what}", self.world.now_ms()));
+    }
+
+    pub(super) fn hosts(&self, name: Name) -> Vec<Host> {
+        self.clusters.get(name).map(|cluster| cluster.hosts.clone()).unwrap_or_default()
+    }
+
+    pub(super) fn any_host(&mut self, name: Name) -> Host {
+        let hosts = self.hosts(name);
+        *self.random.pick(&hosts).expect("the cluster runs")
+    }
+
+    pub(super) fn addresses(&self, hosts: &[Host]) -> Vec<String> {
+        let machines = hosts.iter().filter_map(|host| self.world.machines().get(*host));
+        machines.map(|machine| machine.address.to_string()).collect()
+    }
+
+    pub(super) fn seeds(&self, name: Name) -> Vec<String> {
+        self.addresses(&self.hosts(name))
+    }
+
+    pub(super) fn view_at(&self, host: Host) -> Option<Arc<View>> {
+        self.world.machines().get(host)?.with_node(Node::store_view)?
+    }
+
+    /// The newest state that a node of the cluster has.
+    pub(super) fn view(&self, name: Name) -> Option<Arc<View>> {
+        let views = self.clusters.get(name)?.hosts.iter().filter_map(|host| self.view_at(*host));
+        views.max_by_key(|view| view.applied_index())
+    }
+
+    /// Starts a node on its machine's disk. On an empty disk the node joins `peer`, or founds a cluster.
+    pub(super) fn start(&mut self, host: Host, peer: Option<Host>) {
+        let level = self.level;
+        let peer = peer.map(|peer| self.world.machine(peer).address.to_string());
+        self.world.machine(host).start(u64::MAX, |builder| {
+            let builder = builder.config(config()).understands_level(level);
+            match peer {
+                Some(peer) => builder.join(peer),
+                None => builder,
+            }
+        });
+    }
+
+    /// Waits until these nodes are ready, in clusters with this many voters.
+    pub(super) fn await_ready(&mut self, hosts: &[Host], voters: usize) -> Result<(), String> {
+        let is_sound = |node: &Node| node.is_ready() && node.voters().len() == voters;
+        self.wait("the nodes are ready voters", |site| {
+            let mut machines = hosts.iter().filter_map(|host| site.world.machines().get(*host));
+            machines.all(|machine| machine.with_node(is_sound) == Some(true))
+        })
+    }
+
+    /// From now on, these running nodes are the cluster of this name.
+    pub(super) fn enlist(&mut self, name: Name, hosts: Vec<Host>, origin: Option<Histories>) {
+        self.clusters.insert(name, Cluster { hosts, origin, ..Cluster::default() });
+    }
+
+    /// Founds an empty cluster of one node, perhaps at the address of a lost node.
+    pub(super) fn found(&mut self, name: Name) -> Result<(), String> {
+        let host = self.random_machine_of(name);
+        self.start(host, None);
+        self.enlist(name, vec![host], None);
+        self.await_ready(&[host], 1)
+    }
+
+    pub(super) fn random_machine_of(&mut self, name: Name) -> Host {
+        let machines = machines_of(name);
+        machines.start + self.random.below(machines.len() as u64) as Host
+    }
+
+    /// Kills and restarts one node of a cluster, or all of its nodes.
+    pub(super) fn crash(&mut self, name: Name) -> Result<(), String> {
+        let hosts = self.hosts(name);
+        let victims = if self.random.once_in(3) { hosts.clone() } else { vec![self.any_host(name)] };
+        let loses_power = self.random.once_in(4);
+        self.note(format!(
+            "crash of {name} on the machines {victims:?}, with a loss of power: {loses_power}"
+        ));
+        self.outside.lock().count("crashes", 1);
+        if victims == hosts {
+            for owner in self.ownership.owners_in_memory_of(name) {
+                self.outside.lock().ledger.histories.lose_memory(owner);
+            }
+        }
+
+        for &host in &victims {
+            if loses_power {
+                self.world.machine(host).lose_power();
+                self.world.machine(host).power_up();
+            }
+            self.world.machine(host).kill();
+            self.start(host, None);
+        }
+        self.await_ready(&hosts, hosts.len())
+    }
+
+    /// Ends a cluster for good.
+    pub(super) fn lose(&mut self, name: Name) {
+        self.note(format!("cluster {name} is lost"));
+        for host in self.hosts(name) {
+            self.erase(host);
+        }
+        self.clusters.remove(name);
+        for (owner, moved_ms) in self.ownership.lose(name) {
+            self.outside.lock().ledger.lose(owner, moved_ms);
+        }
+    }
+
+    pub(super) fn erase(&mut self, host: Host) {
+        self.world.machine(host).kill();
+        self.world.machine(host).disk.wipe();
+    }
+
+    fn tick(&mut self) -> Result<(), String> {
+        self.world.tick();
+        self.outside.lock().unix_ms = self.world.unix_ms();
+
+        // All clusters first: the source of a move and its target may have changed within one tick.
+        let mut has_changed = false;
+        for name in NAMES {
+            has_changed |= self.inspect(name);
+        }
+        if has_changed { self.follow_servers() } else { Ok(()) }
+    }
+
+    /// Returns whether the cluster's slots or its list of shards may have changed.
+    fn inspect(&mut self, name: Name) -> bool {
+        let Some(view) = self.view(name) else { return false };
+        let Some(Cluster { inspector, .. }) = self.clusters.get_mut(name) else { return false };
+        if !inspector.advance(&view) {
+            return false;
+        }
+
+        let holding = inspector.changed_holding(&view);
+        let catalog = inspector.changed_catalog(&view);
+        let has_changed = holding.is_some() || catalog.is_some();
+        self.ownership.holdings.extend(holding.map(|holding| (name, holding)));
+        if let Some(catalog) = catalog {
+            self.ownership.listed.extend(catalog.cluster_ids());
+            self.catalog = catalog;
+        }
+        if name == self.home {
+            self.hosts(name).into_iter().for_each(|host| self.offer_mover(host));
+        }
+        has_changed
+    }
+
+    /// Spawns the mover once the node has a catalog. An earlier mover would sleep for a second before it looked again.
+    pub(super) fn offer_mover(&mut self, host: Host) {
+        let has_catalog =
+            self.view_at(host).is_some_and(|view| view.schema().table("shards.catalog").is_some());
+        let machine = self.world.machine(host);
+        if has_catalog && self.movers.insert((host, machine.starts)) {
+            drop(machine.spawn(run_mover));
+        }
+    }
+
+    fn follow_servers(&mut self) -> Result<(), String> {
+        let mut served = Vec::new();
+        for (owner, name) in self.ownership.update(self.world.now_ms())? {
+            let origin = self.filling.as_ref().or_else(|| self.clusters.get(name)?.origin.as_ref());
+            let was_lost = self.outside.lock().ledger.serve(owner, origin);
+            let what = match (was_lost, origin) {
+                (false, _) => "owners that moved",
+                (true, None) => "lost owners that a survivor had",
+                (true, Some(_)) => "lost owners that went back in time",
+            };
+            self.outside.lock().count(what, 1);
+            served.push(format!("{owner} at {name}"));
+        }
+        if !served.is_empty() {
+            self.note(format!("owners are served: {}", served.join(", ")));
+        }
+        Ok(())
+    }
+
+    pub(super) fn pass(&mut self, ms: u64) -> Result<(), String> {
+        (0..ms).try_for_each(|_| self.tick())
+    }
+
+    pub(super) fn pass_up_to(&mut self, ms_max: u64) -> Result<(), String> {
+        let ms = self.random.between(1, ms_max);
+        self.pass(ms)
+    }
+
+    /// Returns whether the condition holds in time.
+    pub(super) fn wait_up_to(&mut self, ms_max: u64, is_so: impl Fn(&Self) -> bool) -> Result<bool, String> {
+        let deadline_ms = self.world.now_ms() + ms_max;
+        while !is_so(self) && self.world.now_ms() < deadline_ms {
+            self.tick()?;
+        }
+        Ok(is_so(self))
+    }
+
+    pub(super) fn wait(&mut self, what: &str, is_so: impl Fn(&Self) -> bool) -> Result<(), String> {
+        if self.wait_up_to(PATIENCE_MS, is_so)? {
+            return Ok(());
+        }
+        let errors: Vec<_> = self.world.machines().iter().filter_map(|it| it.start_error()).collect();
+        Err(format!("waited in vain until {what}; the failed starts are {errors:?}"))
+    }
+
+    /// Runs a task at a node, and lets time pass until the task ends.
+    pub(super) fn run<T, F>(
+        &mut self,
+        host: Host,
+        what: &str,
+        task: impl FnOnce(Node) -> F,
+    ) -> Result<T, String>
+    where
+        T: Send + 'static,
+        F: Future<Output = T> + Send + 'static,
+    {
+        let task = self.world.machine(host).spawn(task).ok_or_else(|| format!("{what}: no node runs"))?;
+        self.wait(&format!("this ends: {what}"), |_| task.is_finished())?;
+        task.now_or_never().and_then(Result::ok).ok_or_else(|| format!("{what}: the task has panicked"))
+    }
+}

@@ -1,0 +1,149 @@
+//! One run: a few random events, each under writes, and each followed by its way out and an audit.
+
+use tabularaft::simulation::{self, Mutation};
+
+use super::operator::Operator;
+use super::site::Site;
+use crate::sim::discovering::trials::Figures;
+use crate::sim::random::Random;
+
+/// The bugs that this trial finds.
+pub(in crate::sim) const BUGS: [Mutation; 3] =
+    [Mutation::BagCursorTrusted, Mutation::RestoredShardTrusted, Mutation::TargetTrusted];
+
+const EVENTS_PER_RUN: usize = 3;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Event {
+    DisturbMove,
+    AddShard,
+    ChangeStructs,
+    SetTable,
+    RestoreStrays,
+    FillVolume,
+    Drill,
+    LoseOne,
+    LoseTwo,
+}
+
+impl Event {
+    /// Each as often as it is listed.
+    const CHOICES: [Self; 14] = [
+        Self::DisturbMove,
+        Self::DisturbMove,
+        Self::AddShard,
+        Self::ChangeStructs,
+        Self::ChangeStructs,
+        Self::SetTable,
+        Self::RestoreStrays,
+        Self::FillVolume,
+        Self::Drill,
+        Self::LoseOne,
+        Self::LoseOne,
+        Self::LoseOne,
+        Self::LoseTwo,
+        Self::LoseTwo,
+    ];
+}
+
+pub(in crate::sim) fn run(seed: u64) -> Result<Figures, String> {
+    run_with(seed, None)
+}
+
+pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, String> {
+    let mut random = Random::new(seed, "events");
+    let events = [(); EVENTS_PER_RUN].map(|()| *random.pick(&Event::CHOICES).expect("there are events"));
+    run_events(seed, bug, &events)
+}
+
+fn run_events(seed: u64, bug: Option<Mutation>, events: &[Event]) -> Result<Figures, String> {
+    let mut random = Random::new(seed, "clusters");
+    let home = if random.once_in(2) { "a" } else { "home" };
+    let level = if random.once_in(4) { 3 } else { 4 };
+    let trio = random.pick(&[home, "b"]).copied().filter(|_| random.once_in(5));
+    let mut operator = Operator::new(Site::new(seed, home, level));
+    simulation::mutate(bug);
+    simulation::slow_rewrites();
+
+    operator.site.note(format!("the home is {home}, the level is {level}, and three voters are in {trio:?}"));
+    let outcome = operator.begin(trio).and_then(|()| operator.carry_out_all(events));
+
+    let site = &operator.site;
+    let now_ms = site.world.now_ms();
+    outcome.map_err(|why| format!("at {now_ms} ms of seed {seed}: {why}\n{}", site.trace.join("\n")))?;
+    let mut figures = site.outside.lock().counts.clone();
+    figures.insert("simulated ms", now_ms);
+    Ok(figures)
+}
+
+impl Operator {
+    fn carry_out_all(&mut self, events: &[Event]) -> Result<(), String> {
+        self.site.outside.lock().is_writing = true;
+        for &event in events {
+            // Copies that are taken now will be older than this event's changes.
+            for name in self.cluster_names() {
+                if self.site.random.once_in(3) {
+                    self.save(name)?;
+                }
+            }
+            let has_sessions = self.site.outside.lock().has_sessions;
+            if !has_sessions && (event == Event::SetTable || !self.site.random.once_in(3)) {
+                self.create_sessions()?;
+            }
+
+            self.site.note(format!("== {event:?}"));
+            self.carry_out(event)?;
+            self.audit()?;
+        }
+        Ok(())
+    }
+
+    fn carry_out(&mut self, event: Event) -> Result<(), String> {
+        match event {
+            Event::AddShard if !self.shards.contains(&"c") => self.add_third_shard(),
+            Event::AddShard | Event::DisturbMove => self.disturb_move(),
+            Event::ChangeStructs => self.change_structs(),
+            Event::SetTable => self.set_table(),
+            Event::RestoreStrays => self.restore_strays(),
+            Event::FillVolume => self.fill_volume(),
+            Event::Drill => self.drill(),
+            Event::LoseOne => self.lose_clusters(1),
+            Event::LoseTwo => self.lose_clusters(2),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
+    fn shards_keep_the_ledger_true_through_each_event() {
+        let mut events = Event::CHOICES.to_vec();
+        events.dedup();
+        for (seed, events) in (0..).zip(events.chunks(EVENTS_PER_RUN)) {
+            if let Err(why) = run_events(seed, None, events) {
+                panic!("{why}");
+            }
+        }
+    }
+
+    /// Each bug meets only the event that shows it, which keeps the search short.
+    #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
+    fn the_trial_of_shard_losses_finds_its_bugs() {
+        for (bug, event, symptom) in [
+            (Mutation::BagCursorTrusted, Event::ChangeStructs, "is missing"),
+            (Mutation::RestoredShardTrusted, Event::LoseOne, "both serve"),
+            (Mutation::TargetTrusted, Event::RestoreStrays, "overwritten, deleted or never written"),
+            (Mutation::TargetTrusted, Event::SetTable, "a rule is in force"),
+        ] {
+            let finds = |seed: u64| {
+                run_events(seed, Some(bug), &[event]).is_err_and(|why| why.contains(symptom))
+                    && run_events(seed, None, &[event]).is_ok()
+            };
+            assert!((0..100).any(finds), "{bug:?} in {event:?}");
+        }
+    }
+}
