@@ -9,6 +9,7 @@ mod interface;
 mod levels;
 mod migration;
 mod mixed;
+mod moving_shards;
 mod rolling;
 mod samples;
 mod stored;
