@@ -119,8 +119,12 @@ impl Client {
     #[doc(hidden)]
     pub fn beside(&self, seeds: &[String], cluster: Option<u128>) -> Result<Self, RemoteError> {
         let config = self.transport()?.clone();
-        let link = Link::to_seeds(addresses(seeds)?, config, cluster);
-        Ok(Self { link, timeout: self.timeout, own_secret: None })
+        Ok(self.over_link(Link::to_seeds(addresses(seeds)?, config, cluster)))
+    }
+
+    /// A client with this time limit, whose link uses the secret of this client.
+    pub(super) fn over_link(&self, link: Arc<Link>) -> Self {
+        Self { link, timeout: self.timeout, own_secret: None }
     }
 
     /// Fails for a client with a URL, which cannot reach shards.
@@ -129,7 +133,7 @@ impl Client {
         self.transport().map(drop)
     }
 
-    fn transport(&self) -> Result<&TransportConfig, RemoteError> {
+    pub(super) fn transport(&self) -> Result<&TransportConfig, RemoteError> {
         match &self.link.route {
             Route::Member(node) => Ok(&node.transport),
             Route::Watched(watcher) => Ok(&watcher.config),
@@ -283,7 +287,9 @@ fn invalid(why: &str) -> RemoteError {
     RemoteError::Invalid(why.to_owned())
 }
 
-fn addresses(seeds: impl IntoIterator<Item = impl ToString>) -> Result<Vec<Arc<str>>, RemoteError> {
+pub(super) fn addresses(
+    seeds: impl IntoIterator<Item = impl ToString>,
+) -> Result<Vec<Arc<str>>, RemoteError> {
     let mut addresses = Vec::new();
     for seed in seeds {
         let seed = Arc::<str>::from(seed.to_string().trim());

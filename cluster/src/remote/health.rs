@@ -99,6 +99,10 @@ impl NodeHealth {
         addresses
     }
 
+    pub(super) fn voters(&self) -> &[Arc<str>] {
+        &self.voters
+    }
+
     pub(super) fn answers(&self, address: &str) -> bool {
         self.nodes.get(address).is_some_and(WatchedNode::answers)
     }

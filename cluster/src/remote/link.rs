@@ -25,6 +25,8 @@ use crate::transport::TransportConfig;
 
 /// How often a URL is tried before a node's refusal counts: a load balancer may lead to a node that serves.
 const URL_TRIES: u32 = 3;
+/// After one node has lacked the history of a poll: how long the nodes that are busy or away get to show that they have it.
+const OTHER_HISTORY_WAIT: Duration = Duration::from_secs(5);
 /// How often a member's waiting poll checks what the failure detector says of its voter.
 const DETECTOR_LOOK: Duration = Duration::from_secs(1);
 
@@ -34,6 +36,8 @@ pub(super) struct Link {
     /// The newest state that an answer has shown. Each request carries it, so no node of another cluster serves the link, and no
     /// read goes back in time. Outside of a member, `None` until the cluster is chosen.
     seen: SharedSeen,
+    /// Whether the link takes a cluster that was recovered for another cluster. Otherwise it follows the recovery.
+    is_pinned: bool,
     /// Held while the cluster is chosen.
     choosing: tokio::sync::Mutex<()>,
 }
@@ -60,7 +64,7 @@ pub(super) type Answered = Result<(Outcome, Seen), Failure>;
 
 impl Link {
     fn new(route: Route, seen: SharedSeen) -> Arc<Self> {
-        Arc::new(Self { route, seen, choosing: tokio::sync::Mutex::default() })
+        Arc::new(Self { route, seen, is_pinned: false, choosing: tokio::sync::Mutex::default() })
     }
 
     /// The one link of this node.
@@ -82,7 +86,31 @@ impl Link {
         cluster: Option<u128>,
     ) -> Arc<Self> {
         let seen = Arc::new(Mutex::new(cluster.map(|cluster| (0, Position::default(), cluster))));
-        Self::new(Route::Watched(Box::new(Watcher::new(seeds, config, Arc::clone(&seen)))), seen)
+        Self::watched(seeds, config, seen, false)
+    }
+
+    pub(super) fn pinned(seeds: Vec<Arc<str>>, config: TransportConfig, cluster: u128) -> Arc<Self> {
+        let seen = Arc::new(Mutex::new(Some((0, Position::default(), cluster))));
+        Self::watched(seeds, config, seen, true)
+    }
+
+    /// A link to the same cluster, which shares what this link has seen.
+    pub(super) fn at_seeds(&self, seeds: Vec<Arc<str>>, config: TransportConfig) -> Arc<Self> {
+        Self::watched(seeds, config, Arc::clone(&self.seen), self.is_pinned)
+    }
+
+    fn watched(
+        seeds: Vec<Arc<str>>,
+        config: TransportConfig,
+        seen: SharedSeen,
+        is_pinned: bool,
+    ) -> Arc<Self> {
+        let route = Route::Watched(Box::new(Watcher::new(seeds, config, Arc::clone(&seen))));
+        Arc::new(Self { route, seen, is_pinned, choosing: tokio::sync::Mutex::default() })
+    }
+
+    pub(super) fn newest_seen(&self) -> Option<Seen> {
+        *self.seen.lock()
     }
 
     pub(super) fn to_url(url: &str, tunnel: Box<dyn Tunnel>) -> Arc<Self> {
@@ -153,6 +181,7 @@ impl Link {
             let mut patience = wait + ATTEMPT;
             let mut failures = Vec::new();
             let mut rounds = 0;
+            let mut deadline = deadline;
             loop {
                 let earlier = failures.len();
                 if let Some(answered) = self.ask_each(ask, deadline, &mut patience, &mut failures).await {
@@ -169,6 +198,9 @@ impl Link {
                 };
 
                 let latest = failures.get(earlier..).unwrap_or_default();
+                if latest.iter().any(|failure| matches!(failure, Failure::Compacted { .. })) {
+                    deadline = deadline.min(runtime::after(OTHER_HISTORY_WAIT));
+                }
                 let pause = backoff.pause();
                 if (is_hopeless(latest) && !has_untried_node) || runtime::after(pause) >= deadline {
                     return Err(most_telling(failures));
@@ -323,6 +355,11 @@ impl Link {
 
     fn take(&self, Reply { at, outcome, .. }: Reply) -> Answered {
         let mut seen = self.seen.lock();
+        let is_lost = matches!(outcome, Err(Failure::Remote(RemoteError::PositionLost)));
+        if self.is_pinned && is_lost && at.zip(*seen).is_some_and(|(at, seen)| at.2 != seen.2) {
+            return Err(Failure::Remote(RemoteError::OtherCluster));
+        }
+
         *seen = at.max(*seen);
         Ok((outcome?, at.unwrap_or_default()))
     }
@@ -330,12 +367,25 @@ impl Link {
 
 /// Whether another round over the same nodes would end as this one has. A round may have found no node to try.
 fn is_hopeless(round: &[Failure]) -> bool {
-    round.iter().any(|failure| matches!(failure, Failure::Compacted { .. }))
-        || (!round.is_empty() && !round.iter().any(Failure::may_pass))
+    !round.is_empty() && !round.iter().any(Failure::may_pass)
 }
 
 fn other_voters(node: &NodeShared) -> Vec<Arc<str>> {
     let Some(replica) = node.replica() else { return Vec::new() };
     let others = server::voters(node, &replica).into_iter().filter(|address| *address != replica.advertise);
     others.map(Arc::from).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use tabularaft_store::LogIndex;
+
+    use super::*;
+
+    #[test]
+    fn a_node_without_the_history_is_not_the_last_word_while_another_node_is_busy() {
+        let compacted = Failure::Compacted { wanted: LogIndex(1), oldest: LogIndex(5) };
+        assert!(!is_hopeless(&[compacted.clone(), silent("n2:1")]));
+        assert!(is_hopeless(&[compacted.clone(), compacted]));
+    }
 }

@@ -7,10 +7,12 @@ mod table;
 mod attempt;
 mod carrier;
 mod client;
+mod content;
 mod failure;
 mod health;
 mod link;
 pub(crate) mod message;
+mod operating;
 mod query;
 #[doc(hidden)]
 pub mod raw;

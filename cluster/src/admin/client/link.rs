@@ -29,10 +29,12 @@ pub trait Link: Send + Sync + 'static {
 }
 
 /// A connection to the node's own port.
-pub(super) struct Direct {
+pub(crate) struct Direct {
     address: String,
     config: TransportConfig,
     timeout: Duration,
+    /// The id of the cluster that the node must be in. A node that leaves its cluster closes its connections.
+    cluster: Option<u128>,
     connection: Mutex<Connection>,
 }
 
@@ -62,7 +64,36 @@ impl Direct {
             ..TransportConfig::default()
         };
         let connection = Mutex::new(open(address, &config).await?);
-        Ok(Self { address: address.into(), config, timeout, connection })
+        Ok(Self { address: address.into(), config, timeout, cluster: None, connection })
+    }
+
+    /// Fails, now and at each later connection, unless the node is in the cluster with this id.
+    pub(crate) async fn connect_to_cluster(
+        address: &str,
+        config: TransportConfig,
+        timeout: Duration,
+        cluster: u128,
+    ) -> Result<Self, AdminError> {
+        let connection = open(address, &config).await?;
+        let unchecked = Mutex::new(connection.clone());
+        let link =
+            Self { address: address.into(), config, timeout, cluster: Some(cluster), connection: unchecked };
+        link.check_cluster(&connection, runtime::after(timeout)).await?;
+        Ok(link)
+    }
+
+    async fn check_cluster(&self, connection: &Connection, deadline: Instant) -> Result<(), AdminError> {
+        let Some(cluster) = self.cluster else { return Ok(()) };
+        let request = AdminRequest::Membership;
+        let answer = connection.call(encode_call(&request), deadline).await;
+        let answer = answer.map_err(|error| Lost::after(self.timeout, error).into_error(&request))?;
+        match self.open_answer(&answer)? {
+            AdminReply::Membership(membership) if membership.position.cluster_id() == cluster => Ok(()),
+            _ => Err(AdminError::unreachable(format!(
+                "the node at {} is in another cluster by now",
+                self.address
+            ))),
+        }
     }
 
     /// One attempt, over a new connection if the old one has ended.
@@ -70,7 +101,9 @@ impl Direct {
         let connection = {
             let mut current = self.connection.lock().await;
             if current.is_closed() {
-                *current = open(&self.address, &self.config).await.map_err(Lost::NotConnected)?;
+                let opened = open(&self.address, &self.config).await.map_err(Lost::NotConnected)?;
+                Box::pin(self.check_cluster(&opened, deadline)).await.map_err(Lost::NotConnected)?;
+                *current = opened;
             }
             current.clone()
         };
