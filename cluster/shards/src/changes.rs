@@ -1,24 +1,22 @@
-//! Creating the shards, adding and removing one, and asking for moves.
+//! Creating the shards, adding and removing one, and giving one other seeds.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::path::PathBuf;
 
-use futures::future::try_join_all;
 use tabularaft::remote::Client;
-use tabularaft::remote::raw::{self, SLOTS};
-use tabularaft::{ReadError, Rejection, Versioned, WriteError};
+use tabularaft::remote::raw::SLOTS;
+use tabularaft::{Rejection, WriteError};
 
-use crate::definitions::movable;
 use crate::error::{ShardError, refused};
-use crate::plan::balanced;
-use crate::records::{Catalog, Holding, Import, Listed, Move, ONLY, Report};
+use crate::home::{create_tables, listing_of};
+use crate::reconcile::{ReconcileOptions, ReconcileReport};
+use crate::records::{Catalog, Holding, Import, Listed, ONLY, no_shard, only_record};
 use crate::routing::Shard;
 use crate::shards::Shards;
 
 const SHARDS_MAX: usize = 64;
 const NAME_BYTES_MAX: usize = 64;
 
-/// # Shards and moves
+/// # Creating, adding and removing shards
 impl Shards {
     /// Makes this cluster the home of these shards, each a name and the addresses of some members of a cluster.
     ///
@@ -33,23 +31,13 @@ impl Shards {
             return refused("name at least one shard");
         }
         home.check_secret()?;
-        let id = cluster_of(home).await?;
-        let mut wanted = Catalog {
-            key: ONLY,
-            id,
-            is_complete: false,
-            shards: BTreeMap::new(),
-            tables: BTreeMap::new(),
-            dropped: BTreeMap::new(),
-            epoch: 1,
-            attempt: None,
-            moves: Vec::new(),
-        };
+        let own = listing_of(home).await?;
+        let mut wanted =
+            Catalog { key: ONLY, id: own.cluster.clone(), epoch: 1, home: Some(own), ..Catalog::default() };
         for (name, seeds) in shards {
             list(home, &mut wanted, &name, seeds).await?;
         }
-        home.create_table::<Report>().await?;
-        home.create_table::<Catalog>().await?;
+        create_tables(home).await?;
         let created = Self::of(home).await?;
         // The catalog comes first, so that two creations cannot hand out the slots in different ways.
         let mut catalog = match created.router.catalogs.insert_new(&wanted).await {
@@ -57,7 +45,7 @@ impl Shards {
             Err(WriteError::Rejected(Rejection::KeyExists { .. })) => created.router.catalog().await?,
             Err(error) => return Err(error.into()),
         };
-        if catalog.record.shards != wanted.shards {
+        if catalog.record.clusters() != wanted.clusters() {
             return refused(
                 "this cluster is the home of other shards already; `store-admin shards add` adds one",
             );
@@ -70,198 +58,184 @@ impl Shards {
                 claim(shard, &wanted, &slots)
                     .await
                     .map_err(|error| error.after_earlier_steps().at(&shard.name))?;
+                catalog.record.note_slots(&shard.name, slots);
             }
             catalog.record.is_complete = true;
             created.save(&catalog).await.map_err(ShardError::after_earlier_steps)?;
+            created.publish().await;
         }
         Ok(created)
     }
 
     /// Adds a cluster as a shard without slots. [`rebalance`](Self::rebalance) gives it some.
     ///
+    /// A cluster that has been this shard, and still has slots or records, is [reconciled](Self::reconcile) instead: it
+    /// keeps the slots that no other shard has got since.
+    ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn add(&self, name: &str, seeds: Vec<String>) -> Result<(), ShardError> {
-        let mut catalog = self.idle_catalog().await?;
+        self.add_or_adopt(name, seeds, None).await.map(log_report)
+    }
+
+    /// As [`add`](Self::add), with the export folder and the report of its reconciliation.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; the same call completes it.
+    #[doc(hidden)]
+    pub async fn add_or_adopt(
+        &self,
+        name: &str,
+        seeds: Vec<String>,
+        export_folder: Option<PathBuf>,
+    ) -> Result<Option<ReconcileReport>, ShardError> {
+        let (stored, is_current) = self.stored_catalog().await?;
+        if is_current && !stored.record.unreconciled.iter().any(|other| other == name) {
+            stored.record.check_idle()?;
+            check_new(&stored.record, name)?;
+        }
+        let has_past = has_past(&self.router.home, &stored.record, name, &seeds)
+            .await
+            .map_err(|error| error.at(name))?;
+        if has_past == Some(true) || (has_past.is_some() && !is_current) {
+            return self.reconcile_with(name, seeds, export_folder).await.map(Some);
+        }
+
+        // Unreconciled shards do not stand in the way: the last of them can be given up only beside another shard.
+        let mut catalog = self.catalog().await?;
+        catalog.record.check_idle()?;
         let shard = list(&self.router.home, &mut catalog.record, name, seeds).await?;
         for table in catalog.record.tables.keys() {
             shard.check_unused(table).await?;
         }
         claim(&shard, &catalog.record, &[]).await.map_err(|error| error.at(name))?;
-        self.save(&catalog).await.map_err(ShardError::after_earlier_steps)
+
+        catalog.record.note_slots(name, []);
+        catalog.record.retired.retain(|retired| retired.listed.cluster != shard.listed.cluster);
+        self.save(&catalog).await.map_err(ShardError::after_earlier_steps)?;
+        self.publish().await;
+        Ok(None)
     }
 
-    /// Gives a shard other addresses, as when its nodes have been replaced, or its cluster was restored from a backup.
+    /// Gives a shard other addresses, as when its nodes have been replaced.
+    ///
+    /// If the shard's cluster or the home was restored or recovered, the shards are [reconciled](Self::reconcile). Records
+    /// that have to be exported then stay, and no slot moves until a reconciliation with an export folder.
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn set_seeds(&self, name: &str, seeds: Vec<String>) -> Result<(), ShardError> {
-        let mut catalog = self.catalog().await?;
-        let client = self.router.home.beside(&seeds, None)?;
-        let cluster = cluster_of(&client).await?;
-        if holding_of(&client)
-            .await?
-            .is_none_or(|holding| holding.home != catalog.record.id || holding.name != name)
-        {
-            return refused(format!("the cluster at these addresses is not the shard {name:?}"));
-        }
-        let listed = catalog.record.shard(name)?;
-        *listed = Listed { cluster, seeds, ..*listed };
-        self.save(&catalog).await
+        self.set_seeds_or_replace(name, seeds, None).await.map(log_report)
     }
 
-    /// Removes a shard that holds no slot. Its cluster keeps running.
+    /// As [`set_seeds`](Self::set_seeds), with the export folder and the report of its reconciliation.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; the same call completes it.
+    #[doc(hidden)]
+    pub async fn set_seeds_or_replace(
+        &self,
+        name: &str,
+        seeds: Vec<String>,
+        export_folder: Option<PathBuf>,
+    ) -> Result<Option<ReconcileReport>, ShardError> {
+        let present = listing_of(&self.router.home.beside(&seeds, None)?).await;
+        let present = present.map_err(|error| ShardError::from(error).at(name))?;
+        let (mut catalog, is_current) = self.stored_catalog().await?;
+        if is_current {
+            let is_reconciled = !catalog.record.unreconciled.iter().any(|other| other == name);
+            let listed = catalog.record.shard(name)?;
+            if is_reconciled && listed.cluster == present.cluster {
+                listed.seeds = seeds;
+                listed.add_seeds(present.seeds);
+                self.save(&catalog).await?;
+                self.publish().await;
+                return Ok(None);
+            }
+        }
+        self.reconcile_with(name, seeds, export_folder).await.map(Some)
+    }
+
+    async fn reconcile_with(
+        &self,
+        name: &str,
+        seeds: Vec<String>,
+        export_folder: Option<PathBuf>,
+    ) -> Result<ReconcileReport, ShardError> {
+        let seeds = [(name.to_owned(), seeds)].into();
+        Box::pin(self.reconcile(&ReconcileOptions { seeds, export_folder, ..ReconcileOptions::default() }))
+            .await
+    }
+
+    /// Removes a shard that holds no slot. Its cluster keeps running. [`ReconcileOptions::give_up`] removes a lost shard
+    /// with slots.
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn remove(&self, name: &str) -> Result<(), ShardError> {
         let mut catalog = self.idle_catalog().await?;
-        let shard = self.router.shard(name)?;
-        catalog.record.shards.remove(name);
-        // The others are asked, so the shard itself may be gone.
-        let left =
-            usize::from(SLOTS).saturating_sub(self.held(&catalog.record).await?.values().map(Vec::len).sum());
-        if left > 0 {
+        catalog.record.shards.remove(name).ok_or_else(|| no_shard(name))?;
+        let survey = self.survey().await;
+        let own = survey.answered.get(name);
+        let held = own.map_or(0, |route| route.known.holding.held().count());
+        if held > 0 {
             return refused(format!(
-                "shard {name} holds {left} slots; `store-admin shards drain {name}` moves them away"
+                "shard {name} holds {held} slots; `store-admin shards drain {name}` moves them away"
             ));
         }
+        if let Some(why) = survey.silent.get(name) {
+            let is_in_doubt =
+                |slot: &u16| survey.holders(*slot).is_empty() && catalog.record.can_hold(name, *slot);
+            let doubtful = (0..SLOTS).filter(is_in_doubt).count();
+            if doubtful > 0 {
+                return refused(format!(
+                    "shard {name} may hold {doubtful} slots, and does not answer ({why}); if it is lost for good, \
+                     `store-admin shards remove {name} --force` gives its records up"
+                ));
+            }
+        }
+
         self.save(&catalog).await?;
-        let release = async { Ok::<_, ShardError>(shard.holdings().await?.delete(ONLY).await?) };
-        if let Err(error) = release.await {
-            tracing::warn!(name, %error, "a removed shard was not told");
+        self.publish().await;
+        if let Some(route) = own {
+            let release = async { Ok::<_, ShardError>(route.shard.holdings().await?.delete(ONLY).await?) };
+            if let Err(error) = release.await {
+                tracing::warn!(name, %error, "a removed shard was not told");
+            }
         }
         Ok(())
     }
+}
 
-    /// The moves after which all shards hold equally many slots, and those that drain none. It changes nothing.
-    ///
-    /// # Cancel safety
-    /// Safe: dropping the future changes nothing.
-    pub async fn plan(&self, drain: Option<&str>) -> Result<Vec<Move>, ShardError> {
-        Ok(self.planned(drain).await?.record.moves)
-    }
-
-    /// Asks the [mover](crate::run_mover) for the moves of [`plan`](Self::plan), and returns them.
-    ///
-    /// # Cancel safety
-    /// If the future is dropped, a part may be done; the same call completes it.
-    pub async fn rebalance(&self) -> Result<Vec<Move>, ShardError> {
-        self.begin(self.planned(None).await?).await
-    }
-
-    /// As [`rebalance`](Self::rebalance), but this shard gives up all its slots, and gets none later.
-    ///
-    /// # Cancel safety
-    /// If the future is dropped, a part may be done; the same call completes it.
-    pub async fn drain(&self, name: &str) -> Result<Vec<Move>, ShardError> {
-        self.begin(self.planned(Some(name)).await?).await
-    }
-
-    /// Asks the mover to bring these slots to a shard.
-    ///
-    /// # Cancel safety
-    /// If the future is dropped, a part may be done; the same call completes it.
-    pub async fn move_slots(&self, slots: &[u16], to: &str) -> Result<Vec<Move>, ShardError> {
-        if let Some(slot) = slots.iter().find(|slot| **slot >= SLOTS) {
-            return refused(format!("there is no slot {slot}: they are numbered from 0 to {}", SLOTS - 1));
-        }
-        let mut catalog = self.idle_catalog().await?;
-        catalog.record.shard(to)?.is_draining = false;
-        for (from, mut held) in self.held(&catalog.record).await? {
-            held.retain(|slot| slots.contains(slot));
-            if from != to && !held.is_empty() {
-                catalog.record.moves.push(Move { from, to: to.to_owned(), slots: held });
-            }
-        }
-        self.begin(catalog).await
-    }
-
-    /// Drops the moves that have not ended, and ends each drain. The mover undoes the one that runs, unless its slots have arrived.
-    ///
-    /// # Cancel safety
-    /// If the future is dropped, a part may be done; the same call completes it.
-    pub async fn cancel(&self) -> Result<(), ShardError> {
-        let cancel = |catalog: &mut Catalog| {
-            catalog.moves.clear();
-            catalog.shards.values_mut().for_each(|listed| listed.is_draining = false);
-        };
-        self.router.catalogs.modify(ONLY, cancel).await?;
-        Ok(())
-    }
-
-    /// Waits, without a time limit, until no move is left.
-    ///
-    /// # Cancel safety
-    /// Safe: dropping the future changes nothing.
-    pub async fn moved(&self) -> Result<(), ShardError> {
-        loop {
-            match self.idle_catalog().await {
-                Err(error) if error.is_retryable() => tokio::time::sleep(Duration::from_millis(50)).await,
-                idle => return idle.map(drop),
-            }
-        }
-    }
-
-    /// No shard changes its slots until this catalog does.
-    pub(crate) async fn idle_catalog(&self) -> Result<Versioned<Catalog>, ShardError> {
-        let catalog = self.catalog().await?;
-        catalog.record.check_idle().map(|()| catalog)
-    }
-
-    async fn held(&self, catalog: &Catalog) -> Result<BTreeMap<String, Vec<u16>>, ShardError> {
-        let held = |name: String| async {
-            let known = self.router.shard(&name)?.read().await?;
-            Ok::<_, ShardError>((name, known.holding.held().collect()))
-        };
-        let asked: Vec<_> = catalog.shards.keys().cloned().map(held).collect();
-        Ok(try_join_all(asked).await?.into_iter().collect())
-    }
-
-    async fn planned(&self, drain: Option<&str>) -> Result<Versioned<Catalog>, ShardError> {
-        let mut catalog = self.idle_catalog().await?;
-        if let Some(name) = drain {
-            catalog.record.shard(name)?.is_draining = true;
-        }
-        let shards = &catalog.record.shards;
-        if shards.values().all(|listed| listed.is_draining) {
-            return refused("no other shard could take the slots; `store-admin shards add` adds one");
-        }
-        catalog.record.moves = balanced(self.held(&catalog.record).await?, |name| {
-            shards.get(name).is_some_and(|listed| listed.is_draining)
-        });
-        Ok(catalog)
-    }
-
-    async fn begin(&self, catalog: Versioned<Catalog>) -> Result<Vec<Move>, ShardError> {
-        for Move { from, to, .. } in &catalog.record.moves {
-            for table in catalog.record.tables.keys() {
-                movable(&*self.router.shard(from)?, &*self.router.shard(to)?, table).await?;
-            }
-        }
-        self.save(&catalog).await?;
-        Ok(catalog.record.moves)
+fn log_report(report: Option<ReconcileReport>) {
+    if let Some(report) = report.filter(|report| !report.unreconciled.is_empty()) {
+        tracing::warn!(shards = ?report.unreconciled, notes = ?report.notes, "the shards need another reconciliation");
     }
 }
 
-async fn cluster_of(client: &Client) -> Result<String, ShardError> {
-    Ok(format!("{:032x}", raw::linearize(client).await?.cluster_id()))
-}
-
-async fn holding_of(client: &Client) -> Result<Option<Holding>, ReadError> {
-    match client.table::<Holding>().await {
-        Err(ReadError::NoSuchTable(_)) => Ok(None),
-        table => table?.get(ONLY).await,
-    }
-}
-
-/// Checks a new shard, and adds it to this copy of the catalog.
-async fn list(
+/// Whether the cluster has slots or records; `None` if it has never been this shard.
+async fn has_past(
     home: &Client,
-    catalog: &mut Catalog,
+    catalog: &Catalog,
     name: &str,
-    seeds: Vec<String>,
-) -> Result<Shard, ShardError> {
+    seeds: &[String],
+) -> Result<Option<bool>, ShardError> {
+    let client = home.beside(seeds, None)?;
+    let cluster = listing_of(&client).await?.id();
+    let holding = only_record::<Holding>(&client).await?;
+    let Some(holding) = holding.filter(|it| it.home == catalog.id && it.name == name) else {
+        return Ok(None);
+    };
+
+    let shard = Shard::new(home, name, Listed::new(cluster, seeds.to_vec()))?;
+    let mut has_past = holding.held().next().is_some();
+    for table in catalog.tables.keys() {
+        has_past = has_past || shard.count(table, None).await? > 0;
+    }
+    Ok(Some(has_past))
+}
+
+fn check_new(catalog: &Catalog, name: &str) -> Result<(), ShardError> {
     if !(1..=NAME_BYTES_MAX).contains(&name.len())
         || !name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it))
     {
@@ -275,17 +249,30 @@ async fn list(
     if catalog.shards.len() >= SHARDS_MAX {
         return refused(format!("there can be at most {SHARDS_MAX} shards"));
     }
+    Ok(())
+}
+
+/// Checks a new shard, and adds it to this copy of the catalog.
+async fn list(
+    home: &Client,
+    catalog: &mut Catalog,
+    name: &str,
+    seeds: Vec<String>,
+) -> Result<Shard, ShardError> {
+    check_new(catalog, name)?;
     let client = home.beside(&seeds, None)?;
-    let cluster = cluster_of(&client).await.map_err(|error| error.at(name))?;
-    if let Some((other, _)) = catalog.shards.iter().find(|(_, listed)| listed.cluster == cluster) {
+    let present = listing_of(&client).await.map_err(|error| ShardError::from(error).at(name))?;
+    if let Some((other, _)) = catalog.shards.iter().find(|(_, listed)| listed.cluster == present.cluster) {
         return refused(format!(
             "the cluster of {name} is the shard {other} already; each shard is a cluster of its own"
         ));
     }
-    if let Some(holding) = holding_of(&client).await? {
+    if let Some(holding) = only_record::<Holding>(&client).await? {
         check_claim(&holding, catalog, name)?;
     }
-    let listed = Listed { cluster, seeds, is_draining: false };
+
+    let mut listed = Listed::new(present.id(), seeds);
+    listed.add_seeds(present.seeds);
     catalog.shards.insert(name.to_owned(), listed.clone());
     Shard::new(home, name, listed)
 }
@@ -298,7 +285,8 @@ fn check_claim(holding: &Holding, catalog: &Catalog, name: &str) -> Result<(), S
     {
         true => Ok(()),
         false => refused(format!(
-            "the cluster of {name} is the shard {} of the home cluster {} already; use an empty cluster",
+            "the cluster of {name} is the shard {} of the home cluster {} already; use an empty cluster, or \
+             `store-admin shards rebuild` if that home is lost",
             holding.name, holding.home
         )),
     }
@@ -320,7 +308,14 @@ async fn claim(shard: &Shard, catalog: &Catalog, slots: &[u16]) -> Result<(), Sh
     holding.set(slots, catalog.epoch);
     match shard.holdings().await?.insert_new(&holding).await {
         Err(WriteError::Rejected(Rejection::KeyExists { .. })) => {
-            check_claim(&shard.read().await?.holding, catalog, &shard.name)
+            check_claim(&shard.read().await?.holding, catalog, &shard.name)?;
+            // It may have been removed in the middle of a move to it.
+            let ended = shard.change(|holding| {
+                if holding.held().next().is_none() {
+                    holding.decide(catalog.epoch);
+                }
+            });
+            ended.await.map(drop)
         }
         claimed => Ok(claimed.map(drop)?),
     }

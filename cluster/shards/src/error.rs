@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use tabularaft::admin::AdminError;
 use tabularaft::remote::raw::{Applied, Classified, Fate, Retry};
 use tabularaft::{
     BackupError, BackupFailure, ReadError, RemoteError, SubscribeError, TableError, TransactionError,
@@ -130,6 +131,7 @@ macro_rules! impl_causes {
     )+};
 }
 impl_causes!(
+    AdminError,
     BackupError,
     BackupFailure,
     ReadError,

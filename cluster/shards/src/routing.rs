@@ -2,29 +2,43 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
+use tabularaft::admin::AdminClient;
 use tabularaft::remote::raw::{self, Fence, RawTable, Selection, Slotted, UntypedTable as _};
 use tabularaft::remote::{Client, RemoteTable};
-use tabularaft::store::IndexBounds;
+use tabularaft::store::{IndexBounds, RESTORING_PREFIX};
 use tabularaft::{Backoff, ReadError, Rejection, RemoteError, Versioned, WriteError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
 use crate::error::{ShardError, refused};
-use crate::records::{Catalog, Holding, Listed, ONLY, no_shard, stored_name};
+use crate::home::{is_current, no_shards, not_reconciled};
+use crate::records::{
+    Catalog, Holding, Listed, ONLY, PART_SUFFIX, UNHELD_ADVICE, no_shard, stored_name, takeovers,
+};
 
 /// The pauses between two looks at a shard while a slot is not served.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// A client reads the catalog again before it uses routes that are older, so that it leaves a shard that was given up.
+pub(crate) const CATALOG_AGE_MAX: Duration = Duration::from_secs(1);
+/// Tables keep working without their home: a request waits only so long for the catalog, and then none does for a while.
+const CATALOG_PATIENCE: Duration = Duration::from_millis(300);
+const CATALOG_PAUSE: Duration = Duration::from_secs(5);
+/// How long the shards are asked for a slot that none of them has according to the catalog.
+const UNHELD_PATIENCE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Shard {
     pub(crate) name: String,
     pub(crate) listed: Listed,
     pub(crate) client: Client,
+    /// The epoch of the catalog that lists it.
+    home_epoch: AtomicU64,
     table: OnceCell<RemoteTable<Holding>>,
     known: Mutex<Option<Arc<Known>>>,
     /// When the last look began. Callers that wait here share the next look.
@@ -46,17 +60,47 @@ pub(crate) struct Route {
 }
 
 impl Shard {
+    /// It speaks only to the cluster with the listed id, whichever home that cluster obeys.
     pub(crate) fn new(home: &Client, name: &str, listed: Listed) -> Result<Self, ShardError> {
-        let client = home.beside(&listed.seeds, u128::from_str_radix(&listed.cluster, 16).ok())?;
-        Ok(Self {
+        Ok(Self::over(home.pinned(&listed.seeds, listed.id())?, name, listed))
+    }
+
+    fn over(client: Client, name: &str, listed: Listed) -> Self {
+        Self {
             name: name.to_owned(),
             listed,
             client,
+            home_epoch: AtomicU64::new(u64::MAX),
             table: OnceCell::new(),
             known: Mutex::default(),
             looked: Default::default(),
             problem: Mutex::default(),
-        })
+        }
+    }
+
+    /// A connection for administrative requests, which has checked the id of the cluster.
+    pub(crate) async fn admin(&self) -> Result<AdminClient, ShardError> {
+        self.client.admin().await.map_err(|error| self.explain(error))
+    }
+
+    /// The tables of which it has a part.
+    pub(crate) async fn part_names(&self) -> Result<Vec<String>, ShardError> {
+        let tables = self.admin().await?.tables().await;
+        let tables = tables.map_err(|error| ShardError::from(error).at(&self.name))?;
+        let names = tables.iter().map(|table| table.name.as_str());
+        let parts = names.filter(|name| !name.starts_with(RESTORING_PREFIX));
+        Ok(parts.filter_map(|name| name.strip_suffix(PART_SUFFIX)).map(str::to_owned).collect())
+    }
+
+    fn explain(&self, error: ReadError) -> ShardError {
+        let name = &self.name;
+        match error {
+            ReadError::Remote(RemoteError::OtherCluster) => ShardError::Refused(format!(
+                "the nodes at the seeds of shard {name} are in a cluster with another id; after a restore or a recovery run \
+                 `store-admin shards reconcile`, and name other nodes with `shards set-seeds {name}=HOST:PORT`"
+            )),
+            other => ShardError::from(other).at(name),
+        }
     }
 
     pub(crate) async fn holdings(&self) -> Result<&RemoteTable<Holding>, ReadError> {
@@ -67,7 +111,7 @@ impl Shard {
     pub(crate) async fn part(&self, table: &str) -> Result<Option<RawTable>, ShardError> {
         match RawTable::open(&self.client, &stored_name(table)?, None).await {
             Err(ReadError::NoSuchTable(_)) => Ok(None),
-            part => part.map(Some).map_err(|error| ShardError::from(error).at(&self.name)),
+            part => part.map(Some).map_err(|error| self.explain(error)),
         }
     }
 
@@ -91,17 +135,37 @@ impl Shard {
         }
     }
 
-    /// What the shard holds now. That needs its quorum.
+    /// What the shard holds now. That needs its quorum. A home that another home has replaced is refused.
     pub(crate) async fn read(&self) -> Result<Arc<Known>, ShardError> {
-        let read = async {
-            let table = self.holdings().await?;
-            table.linearize().await?;
-            let Some(Versioned { record, version }) = table.get_versioned(ONLY).await? else {
-                return refused(format!("the cluster of {} is no shard any more", self.name));
-            };
-            Ok(Arc::new(Known { holding: record, version, fence: raw::fence(table, ONLY, version) }))
+        let known = self.read_for_routing().await?;
+        if takeovers(known.holding.decided) > takeovers(self.home_epoch.load(Ordering::Relaxed)) {
+            return refused(format!(
+                "another home cluster has taken over shard {}; use that home, or stop it and run `store-admin shards \
+                 reconcile` here",
+                self.name
+            ));
+        }
+        Ok(known)
+    }
+
+    /// The running clients of a lost home keep their tables, also when another home takes over.
+    async fn read_for_routing(&self) -> Result<Arc<Known>, ShardError> {
+        let read = match self.read_once().await {
+            // The client has followed the cluster to its present state.
+            Err(ReadError::Remote(RemoteError::PositionLost)) => self.read_once().await,
+            read => read,
         };
-        read.await.map_err(|error| error.at(&self.name))
+        match read.map_err(|error| self.explain(error))? {
+            Some(known) => Ok(Arc::new(known)),
+            None => refused(format!("the cluster of {} is no shard any more", self.name)),
+        }
+    }
+
+    async fn read_once(&self) -> Result<Option<Known>, ReadError> {
+        let table = self.holdings().await?;
+        table.linearize().await?;
+        let Some(Versioned { record, version }) = table.get_versioned(ONLY).await? else { return Ok(None) };
+        Ok(Some(Known { holding: record, version, fence: raw::fence(table, ONLY, version) }))
     }
 
     /// Changes the shard's record, and returns it. `change` may run several times.
@@ -129,10 +193,12 @@ impl Shard {
         }
         let began = Instant::now();
         *self.problem.lock() = Some(format!("shard {} has no quorum, or does not answer", self.name));
-        let read = self.read().await;
+        let read = self.read_for_routing().await;
         *self.problem.lock() = read.as_ref().err().map(ToString::to_string);
-        if let Ok(known) = read {
-            *self.known.lock() = Some(known);
+        match read {
+            Ok(known) => *self.known.lock() = Some(known),
+            Err(ShardError::Refused(_)) => *self.known.lock() = None,
+            Err(_) => {}
         }
         *looked = Some(began);
     }
@@ -148,30 +214,96 @@ impl Route {
 pub(crate) struct Router {
     pub(crate) home: Client,
     pub(crate) catalogs: RemoteTable<Catalog>,
+    /// The newest catalog that was read. It is locked before `shards`.
+    followed: Mutex<Option<Versioned<Catalog>>>,
     shards: Mutex<BTreeMap<String, Arc<Shard>>>,
+    /// Until then a request does not wait for the catalog.
+    trusted_until: Mutex<Instant>,
+    /// Requests that wait here share one read of the catalog.
+    rereading: tokio::sync::Mutex<()>,
 }
 
 impl Router {
     pub(crate) fn new(home: Client, catalogs: RemoteTable<Catalog>) -> Self {
-        Self { home, catalogs, shards: Mutex::default() }
+        Self {
+            home,
+            catalogs,
+            followed: Mutex::default(),
+            shards: Mutex::default(),
+            trusted_until: Mutex::new(Instant::now()),
+            rereading: Default::default(),
+        }
     }
 
-    /// Reads the catalog at any node of the home cluster, and follows its shards.
+    /// Reads the catalog at any node of the home cluster, and follows its shards. A home that was restored or recovered is
+    /// refused, so it contacts no shard.
     pub(crate) async fn catalog(&self) -> Result<Versioned<Catalog>, ShardError> {
-        let catalog = self.catalogs.get_versioned(ONLY).await?.ok_or_else(no_shards)?;
-        let listed = &catalog.record.shards;
-        let mut shards = self.shards.lock();
-        shards.retain(|name, shard| {
-            listed
-                .get(name)
-                .is_some_and(|it| it.cluster == shard.listed.cluster && it.seeds == shard.listed.seeds)
-        });
-        for (name, listed) in listed {
-            if !shards.contains_key(name) {
-                shards.insert(name.clone(), Arc::new(Shard::new(&self.home, name, listed.clone())?));
-            }
+        match self.stored_catalog().await? {
+            (catalog, true) => Ok(catalog),
+            (_, false) => Err(not_reconciled()),
         }
-        Ok(catalog)
+    }
+
+    /// The catalog, and whether this cluster may use it. Only then does the router follow its shards.
+    pub(crate) async fn stored_catalog(&self) -> Result<(Versioned<Catalog>, bool), ShardError> {
+        let began = Instant::now();
+        let read = match self.catalogs.get_versioned(ONLY).await {
+            // The client has followed the cluster to its present state.
+            Err(ReadError::Remote(RemoteError::PositionLost)) => self.catalogs.get_versioned(ONLY).await,
+            read => read,
+        };
+        let catalog = read?.ok_or_else(no_shards)?;
+        if !self.home.position().is_some_and(|at| is_current(&catalog, at)) {
+            return Ok((catalog, false));
+        }
+
+        let mut followed = self.followed.lock();
+        // A concurrent read may have found a newer catalog.
+        if followed.as_ref().is_none_or(|newest| newest.version < catalog.version) {
+            let was_pinned = followed.as_ref().is_some_and(|before| before.record.home.is_some());
+            self.follow(&catalog.record, was_pinned)?;
+            *followed = Some(catalog.clone());
+        }
+        *self.trusted_until.lock() = began + CATALOG_AGE_MAX;
+        Ok((catalog, true))
+    }
+
+    fn follow(&self, catalog: &Catalog, was_pinned: bool) -> Result<(), ShardError> {
+        let mut shards = self.shards.lock();
+        shards.retain(|name, _| catalog.shards.contains_key(name));
+        for (name, listed) in &catalog.shards {
+            let is_pinned = catalog.home.is_some();
+            let same =
+                shards.get(name).filter(|it| it.listed.cluster == listed.cluster && is_pinned == was_pinned);
+            let client = match same {
+                Some(shard) if shard.listed.seeds == listed.seeds => {
+                    shard.home_epoch.store(catalog.epoch, Ordering::Relaxed);
+                    continue;
+                }
+                Some(shard) => shard.client.at_seeds(&listed.seeds)?,
+                None if is_pinned => self.home.pinned(&listed.seeds, listed.id())?,
+                // Release 0.1.2 has followed its shards through their recoveries, and never listed their new ids.
+                None => self.home.beside(&listed.seeds, Some(listed.id()))?,
+            };
+            let shard = Shard::over(client, name, listed.clone());
+            shard.home_epoch.store(catalog.epoch, Ordering::Relaxed);
+            shards.insert(name.clone(), Arc::new(shard));
+        }
+        Ok(())
+    }
+
+    fn is_trusted(&self) -> bool {
+        Instant::now() < *self.trusted_until.lock()
+    }
+
+    async fn reread_catalog(&self) {
+        let _rereading = self.rereading.lock().await;
+        if self.is_trusted() {
+            return;
+        }
+        if !matches!(tokio::time::timeout(CATALOG_PATIENCE, self.catalog()).await, Ok(Ok(_))) {
+            *self.trusted_until.lock() = Instant::now() + CATALOG_PAUSE;
+        }
     }
 
     pub(crate) fn shards(&self) -> Vec<Arc<Shard>> {
@@ -189,25 +321,42 @@ impl Router {
             Some((shard, shard.known.lock().as_ref().filter(|known| known.holding.epoch(slot) > 0).cloned()?))
         });
         let (shard, known) = holders.max_by_key(|(_, known)| known.holding.epoch(slot))?;
-        known.holding.sealed.binary_search(&slot).is_err().then(|| Route { shard: Arc::clone(shard), known })
+        (!known.holding.is_sealed(slot)).then(|| Route { shard: Arc::clone(shard), known })
     }
 
     pub(crate) async fn route(&self, slot: u16, deadline: Instant) -> Result<Route, RemoteError> {
+        if !self.is_trusted() {
+            Box::pin(self.reread_catalog()).await;
+        }
         if let Some(route) = self.known(slot) {
             return Ok(route);
         }
-        Box::pin(self.search(slot, deadline, |_| true)).await.ok_or_else(|| {
-            let problems: Vec<_> = self
-                .shards()
-                .iter()
-                .filter_map(|shard| shard.problem.lock().clone())
-                .map(|why| why + "; ")
-                .collect();
-            RemoteError::Unavailable(format!(
-                "no shard serves slot {slot}; {}`store-admin shards status` says more",
-                problems.concat()
-            ))
-        })
+
+        let is_unheld = self.is_listed_as_unheld(slot);
+        let deadline = if is_unheld { deadline.min(Instant::now() + UNHELD_PATIENCE) } else { deadline };
+        let found = Box::pin(self.search(slot, deadline, |_| true)).await;
+        found.ok_or_else(|| RemoteError::Unavailable(self.why_unserved(slot)))
+    }
+
+    fn is_listed_as_unheld(&self, slot: u16) -> bool {
+        let followed = self.followed.lock();
+        let catalog = followed.as_ref().map(|catalog| &catalog.record);
+        catalog.is_some_and(|catalog| catalog.shards.keys().all(|name| !catalog.can_hold(name, slot)))
+    }
+
+    fn why_unserved(&self, slot: u16) -> String {
+        let shards = self.shards();
+        let mut reasons: Vec<_> = shards.iter().filter_map(|shard| shard.problem.lock().clone()).collect();
+        let lacks_slot =
+            |shard: &Arc<Shard>| shard.known.lock().as_ref().is_some_and(|it| it.holding.epoch(slot) == 0);
+        if self.is_listed_as_unheld(slot) || (reasons.is_empty() && shards.iter().all(lacks_slot)) {
+            return format!("no shard serves slot {slot}, which has no holder; {}", UNHELD_ADVICE);
+        }
+
+        let unreconciled = self.followed.lock().as_ref().and_then(|it| it.record.check_reconciled().err());
+        reasons.extend(unreconciled.map(|why| why.to_string()));
+        reasons.push("`store-admin shards status` says more".to_owned());
+        format!("no shard serves slot {slot}; {}", reasons.join("; "))
     }
 
     /// Asks the home cluster and each shard, again and again, until an accepted shard serves the slot. None waits for another.
@@ -245,10 +394,4 @@ impl Router {
             looks.push(look(done, Some(backoff.pause())));
         }
     }
-}
-
-pub(crate) fn no_shards() -> ShardError {
-    ShardError::Refused(
-        "this cluster is the home of no shards; ask a node of the home cluster, or make it one with `store-admin shards create`".to_owned(),
-    )
 }

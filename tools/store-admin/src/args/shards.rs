@@ -7,11 +7,11 @@ use clap::{Args, Subcommand};
 use tabularaft::TableName;
 use tabularaft_shards::SLOTS;
 
-use super::YesFlag;
 use super::values::address;
+use super::{RefillArgs, ShardsRestoreArgs, YesFlag};
 
 /// A shard's name, and its seeds.
-type ShardArg = (String, Vec<String>);
+pub(crate) type ShardArg = (String, Vec<String>);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ShardsCommand {
@@ -27,11 +27,16 @@ pub(crate) enum ShardsCommand {
     /// Adds a running cluster as a new, empty shard.
     ///
     /// The new shard has no slots, and gets no records until you run `shards rebalance`.
+    ///
+    /// A cluster that has been this shard before, such as a shard that was given up and has returned, is
+    /// adopted as by `shards reconcile`. That shard keeps the slots that no other shard has got since.
     Add(OneShard),
     /// Changes the addresses at which a shard is reached.
     ///
-    /// Use this command after the shard's nodes were replaced, or after the shard was restored into a new
-    /// cluster. No records are moved.
+    /// Use this command after the shard's nodes were replaced all at once. Otherwise the addresses follow the
+    /// shard's voters by themselves.
+    ///
+    /// If the shard or the home was restored or recovered, the command also does what `shards reconcile` does.
     SetSeeds(OneShard),
     /// Creates a sharded table on every shard.
     ///
@@ -69,6 +74,13 @@ pub(crate) enum ShardsCommand {
         /// Print the result as one JSON document, for scripts
         #[arg(long)]
         json: bool,
+        /// Exit with 1 if the status shows a fault.
+        ///
+        /// The faults are an unreachable shard, sealed slots, a stuck move, slots with no holder or with two,
+        /// a cluster that must be reconciled, and a home cluster without a quorum. A move that is making
+        /// progress is no fault.
+        #[arg(long)]
+        require_ready: bool,
     },
     /// Spreads the slots evenly over the shards (resharding).
     ///
@@ -109,44 +121,104 @@ pub(crate) enum ShardsCommand {
     /// Slots that have already moved stay on their new shard. The running move is undone, unless its slots
     /// have arrived.
     Cancel,
-    /// Removes a shard that has no slots.
+    /// Removes a shard that has no slots, or gives up a lost shard.
     ///
     /// Run `shards drain` first. The shard's cluster keeps running until you stop its nodes.
     Remove {
         /// The shard to remove
         name: String,
+        /// Give up a shard that is lost for good, with its records.
+        ///
+        /// This also ends a move to or from the shard, and drops all other moves. The shard's slots have no
+        /// holder afterwards, until `shards refill` or `shards assign`. The command is refused while the shard
+        /// answers. If the shard returns later, the home cluster seals its slots.
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        export: ExportFlag,
+        #[command(flatten)]
+        confirmed: YesFlag,
+    },
+    /// Settles which shard holds each slot, after a restore or a recovery.
+    ///
+    /// A shard or a home that was restored or recovered serves no slot and moves no slot until you run this
+    /// command. If several shards claim a slot, the shard that got the slot last keeps it. The other shards
+    /// export their records of that slot to a file, and then delete the records. All moves are dropped.
+    ///
+    /// A slot is withheld while a shard that may hold the slot does not answer. Run the command again when that
+    /// shard answers, or give the shard up with `shards remove --force`.
+    ///
+    /// The command is refused while a replaced shard or the former home still answers. In a restore drill,
+    /// name a restored copy of every shard; the live clusters then stay as they are.
+    Reconcile {
+        /// Each shard that has new addresses, with the addresses of some of its members
+        #[arg(value_name = "NAME=HOST:PORT,…", value_parser = shard)]
+        shards: Vec<ShardArg>,
+        #[command(flatten)]
+        args: ReconcileArgs,
+    },
+    /// Makes this cluster the home of shards whose home is lost.
+    ///
+    /// Each shard has a copy of the list of shards and tables, so one shard is enough. Shards that were last
+    /// used with release 0.1.2 have no such copy: name all of them. The command then does what `shards
+    /// reconcile` does, and is refused while the former home still answers.
+    Rebuild {
+        /// One or more shards, each with the addresses of some of its members
+        #[arg(required = true, value_name = "NAME=HOST:PORT,…", value_parser = shard)]
+        shards: Vec<ShardArg>,
+        #[command(flatten)]
+        args: ReconcileArgs,
+    },
+    /// Gives the slots that no shard holds to a shard, without records.
+    ///
+    /// Slots have no holder after `shards remove --force`, or after a shard was restored from a backup that is
+    /// older than a move to that shard. Their reads and writes fail until you assign them. To get their
+    /// records back from a backup, use `shards refill` instead.
+    Assign {
+        /// Slots and ranges of slots, such as `0-99,512`.
+        ///
+        /// The default is all slots without a holder.
+        #[arg(value_delimiter = ',', value_parser = slots)]
+        slots: Vec<RangeInclusive<u16>>,
+        /// The shard that gets the slots
+        #[arg(long, value_name = "NAME")]
+        to: String,
+        #[command(flatten)]
+        confirmed: YesFlag,
     },
     /// Checks that the shards are consistent.
     ///
     /// The command checks that each slot belongs to exactly one shard, that each record is on the shard of
-    /// its slot, that all shards define each table alike, and that the copies within each shard are equal.
-    /// The exit code is 1 if a check fails.
+    /// its slot, that all shards define each table alike, that the home cluster knows each table, and that the
+    /// copies within each shard are equal. The exit code is 1 if a check fails.
     Verify,
     /// Backs up all sharded tables to a new folder.
     ///
-    /// The folder gets one file for each shard. Each shard is backed up at a different moment, so the backup
-    /// is not one snapshot across shards. The command fails if slots move meanwhile. Ordinary tables need
-    /// `store-admin backup`.
+    /// The folder gets one file for each shard, and a manifest. Each shard is backed up at a different moment,
+    /// so the backup is not one snapshot across shards. Writes and moves continue meanwhile. The command fails
+    /// if a shard does not answer. Ordinary tables need `store-admin backup`.
+    ///
+    /// A home cluster with `node run --backup-to` takes such backups on its schedule.
     Backup {
         /// The folder to create on this machine, which must not exist yet
         folder: PathBuf,
     },
-    /// Restores sharded tables from a `shards backup` folder.
+    /// Restores sharded tables from a backup of all shards.
     ///
     /// The command creates the missing tables, and writes each record to its present shard, so the number of
     /// shards may differ from the backup's. By default the command is refused if a table already has records.
+    /// After the loss of only some shards, use `shards refill`.
     ///
     /// The restore is not atomic. After a failure, run the command again with --merge.
-    Restore {
-        /// The folder that `shards backup` has written
-        folder: PathBuf,
-        /// Also restore into tables that have records.
-        ///
-        /// A restored record overwrites the present record with the same key, even if the present record is
-        /// newer.
-        #[arg(long)]
-        merge: bool,
-    },
+    Restore(ShardsRestoreArgs),
+    /// Fills the slots of a lost shard from a backup of all shards.
+    ///
+    /// First give the lost shard up with `shards remove --force`. The command writes the backup's records of
+    /// the slots that no shard holds, and then gives those slots to the chosen shard. Until then the slots
+    /// take no reads and no writes. No record of another slot changes.
+    ///
+    /// Slots may have moved since the backup. After a failure, run the same command again.
+    Refill(RefillArgs),
 }
 
 #[derive(Debug, Args)]
@@ -154,6 +226,30 @@ pub(crate) struct OneShard {
     /// The shard's name, with the addresses of some of its members
     #[arg(value_name = "NAME=HOST:PORT,…", value_parser = shard)]
     pub(crate) shard: ShardArg,
+    #[command(flatten)]
+    pub(crate) export: ExportFlag,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ReconcileArgs {
+    /// The partition key of a table that neither the home nor a shard has noted, such as `order=customer`.
+    ///
+    /// Shards of release 0.1.2 note no partition keys. The command finds a key from the records where it can,
+    /// and otherwise asks for this flag. Repeat the flag for several tables.
+    #[arg(long, value_name = "TABLE=FIELDS", value_parser = partition_key)]
+    pub(crate) partition_key: Vec<(String, Vec<String>)>,
+    #[command(flatten)]
+    pub(crate) export: ExportFlag,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ExportFlag {
+    /// The folder on this machine for the records that a reconciliation deletes.
+    ///
+    /// A shard that has records of slots which it does not hold gets a backup file there. To read the records
+    /// of table `user`, run `store-admin restore FILE --table user.part --into user.part=user_old`.
+    #[arg(long, value_name = "FOLDER", default_value = ".")]
+    pub(crate) export_to: PathBuf,
 }
 
 #[derive(Debug, Args)]
@@ -176,7 +272,13 @@ fn shard(text: &str) -> Result<ShardArg, String> {
     Ok((name.to_owned(), seeds.split(',').map(|seed| address(seed.trim())).collect::<Result<_, _>>()?))
 }
 
-fn slots(text: &str) -> Result<RangeInclusive<u16>, String> {
+fn partition_key(text: &str) -> Result<(String, Vec<String>), String> {
+    let (table, fields) =
+        text.split_once('=').ok_or("write the table's name, `=`, and the fields with commas between them")?;
+    Ok((table.to_owned(), fields.split(',').map(|field| field.trim().to_owned()).collect()))
+}
+
+pub(super) fn slots(text: &str) -> Result<RangeInclusive<u16>, String> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let both =
         first.parse().ok().zip(last.parse().ok()).filter(|(first, last)| first <= last && *last < SLOTS);

@@ -1,17 +1,16 @@
 //! `shards`
 
-use std::path::Path;
 use std::time::Duration;
 
 use tabularaft::Progress;
-use tabularaft_shards::{ShardStatus, Shards};
+use tabularaft_shards::{ShardError, ShardStatus, Shards};
 
-use super::unless_interrupted;
-use crate::args::{GlobalArgs, PlanArgs, ShardsCommand};
+use super::{shards_backup, shards_reconcile, shards_status, unless_interrupted};
+use crate::args::{GlobalArgs, OneShard, PlanArgs, ShardsCommand};
 use crate::failure::{Failure, Outcome};
 use crate::output::Bar;
 use crate::output::{self, shards as text};
-use crate::session::{OpenTable, connect, read_secret};
+use crate::session::OpenTable;
 use crate::sharded::home;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -19,24 +18,19 @@ const LOOK_EVERY: Duration = Duration::from_millis(250);
 pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome {
     use ShardsCommand as Do;
     let home = home(global).await?;
-    let shards = match &command {
-        Do::Create { shards } => Shards::create(&home, shards.clone()).await?,
+    let shards = match command {
+        Do::Rebuild { shards, args } => return shards_reconcile::rebuild(&home, shards, args).await,
+        Do::Create { ref shards } => Shards::create(&home, shards.clone()).await?,
         _ => Shards::open(&home).await?,
     };
     let done = |what: String| output::print(&(what + "\n"));
     match command {
-        Do::Create { .. } => output::print(&text::status(&shards.status().await?)),
-        Do::Status { json } => output::show(json, &shards.status().await?, text::status),
-        Do::Add(one) => {
-            shards.add(&one.shard.0, one.shard.1).await?;
-            done(format!("added shard {}; `store-admin shards rebalance` gives it slots", one.shard.0))
-        }
-        Do::SetSeeds(one) => {
-            shards.set_seeds(&one.shard.0, one.shard.1).await?;
-            done(format!("changed the seeds of shard {}", one.shard.0))
-        }
+        Do::Create { .. } | Do::Rebuild { .. } => output::print(&text::status(&shards.status().await?)),
+        Do::Status { json, require_ready } => shards_status::run(&shards, json, require_ready).await,
+        Do::Add(one) => add(&shards, one).await,
+        Do::SetSeeds(one) => set_seeds(&shards, one).await,
         Do::CreateTable { table, partition_key, like } => {
-            let like = OpenTable::on(connect(global).await?, like.as_ref().unwrap_or(&table)).await?;
+            let like = OpenTable::open(global, like.as_ref().unwrap_or(&table)).await?;
             let fields: Vec<_> = partition_key.iter().map(String::as_str).collect();
             shards.define(&table, like.shape(), &fields, true).await?;
             done(format!("the sharded table is {table}.sharded"))
@@ -59,14 +53,40 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
             shards.cancel().await?;
             done("the moves are dropped; one that runs is undone, unless its slots have arrived".to_owned())
         }
-        Do::Remove { name } => {
+        Do::Remove { name, force: true, export, confirmed } => {
+            shards_reconcile::give_up(&shards, &name, export.export_to, confirmed).await
+        }
+        Do::Remove { name, .. } => {
             shards.remove(&name).await?;
             done(format!("removed shard {name}"))
         }
-        Do::Verify => verify(global, &shards).await,
-        Do::Backup { folder } => unless_interrupted(backup(global, &shards, &folder)).await,
-        Do::Restore { folder, merge } => restore(global, &shards, &folder, merge).await,
+        Do::Reconcile { shards: named, args } => shards_reconcile::reconcile(&shards, named, args).await,
+        Do::Assign { slots, to, confirmed } => {
+            shards_reconcile::assign(&shards, slots.into_iter().flatten().collect(), &to, confirmed).await
+        }
+        Do::Verify => verify(&shards).await,
+        Do::Backup { folder } => unless_interrupted(shards_backup::backup(global, &shards, &folder)).await,
+        Do::Restore(args) => shards_backup::restore(global, &shards, &args).await,
+        Do::Refill(args) => shards_backup::refill(global, &shards, &args).await,
     }
+}
+
+async fn add(shards: &Shards, OneShard { shard: (name, seeds), export }: OneShard) -> Outcome {
+    match shards.add_or_adopt(&name, seeds, Some(export.export_to)).await? {
+        None => {
+            output::print(&format!("added shard {name}; `store-admin shards rebalance` gives it slots\n"))
+        }
+        Some(report) => {
+            output::print(&format!("adopted shard {name}\n"))?;
+            shards_reconcile::show(&report)
+        }
+    }
+}
+
+async fn set_seeds(shards: &Shards, OneShard { shard: (name, seeds), export }: OneShard) -> Outcome {
+    let report = shards.set_seeds_or_replace(&name, seeds, Some(export.export_to)).await?;
+    output::print(&format!("changed the seeds of shard {name}\n"))?;
+    report.as_ref().map_or(Ok(()), shards_reconcile::show)
 }
 
 async fn balance(global: &GlobalArgs, shards: &Shards, drain: Option<&str>, args: &PlanArgs) -> Outcome {
@@ -92,6 +112,11 @@ async fn balance(global: &GlobalArgs, shards: &Shards, drain: Option<&str>, args
 
 /// Shows the progress, and each reason for which the move waits. The moves continue without this command.
 async fn wait(global: &GlobalArgs, shards: &Shards) -> Outcome {
+    // The status of a home that is not reconciled shows no moves. A home without a quorum is waited for.
+    if let Err(refusal @ ShardError::Refused(_)) = shards.epoch().await {
+        return Err(refusal.into());
+    }
+
     let mut bar = Bar::new("move", global.progress);
     let mut said = None;
     loop {
@@ -116,38 +141,10 @@ async fn wait(global: &GlobalArgs, shards: &Shards) -> Outcome {
     Ok(())
 }
 
-async fn backup(global: &GlobalArgs, shards: &Shards, folder: &Path) -> Outcome {
-    let mut bar = Bar::new("backup", global.progress);
-    let taken = shards.backup(folder, read_secret(global)?, |shard, amount| {
-        bar.phase(&format!("backup of shard {shard}"));
-        bar.show(amount);
-    });
-    let taken = taken.await;
-    bar.finish();
-    output::print(&format!("wrote {} to {}\n", output::records(taken?.records), folder.display()))
-}
-
-async fn restore(global: &GlobalArgs, shards: &Shards, folder: &Path, merges: bool) -> Outcome {
-    let mut bar = Bar::new("restore", global.progress);
-    let restored = shards.restore(folder, merges, |amount| bar.show(amount)).await;
-    bar.finish();
-    let report = restored.map_err(|error| {
-        let advice = if error.may_have_happened() { "; --merge completes the restore" } else { "" };
-        Failure::new(format_args!("{error}{advice}"))
-    })?;
-
-    report.warnings.iter().for_each(|warning| output::warn(warning));
-    output::print(&format!(
-        "restored {} of {}\n",
-        output::records(report.records),
-        output::tables(report.tables)
-    ))
-}
-
-async fn verify(global: &GlobalArgs, shards: &Shards) -> Outcome {
+async fn verify(shards: &Shards) -> Outcome {
     let mut faults = shards.verify().await?;
     for shard in shards.status().await?.shards {
-        let report = shards.admin_client(&shard, read_secret(global)?).await?.verify(|_| {}).await?;
+        let report = shards.admin_of(&shard.name).await?.verify(|_| {}).await?;
         faults.extend(
             report
                 .tables

@@ -1,0 +1,381 @@
+//! Carries a reconciliation out. It may be interrupted after any write.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tabularaft::remote::Client;
+use tabularaft::remote::raw::SLOTS;
+
+use super::decision::{Verdict, decide};
+use super::export::{Leftovers, export};
+use super::inquiry::Inquiry;
+use super::options::{ReconcileOptions, ReconcileReport};
+use super::probe::Found;
+use crate::directory::write_directory;
+use crate::error::ShardError;
+use crate::missing_parts::create_missing_parts;
+use crate::purge::purge_table;
+use crate::records::{Catalog, Holding, Import, Listed, ONLY, Retired, epoch_of_takeover, takeovers};
+use crate::routing::{CATALOG_AGE_MAX, Known, Shard};
+use crate::shards::Shards;
+
+/// The home stops looking for the oldest retired clusters beyond these.
+const RETIRED_MAX: usize = 16;
+/// A sealed claim with this epoch loses to every shard that serves the slot.
+const LOWEST_EPOCH: u64 = 1;
+/// How often the catalog is read again because a mover has written it.
+const SAVE_TRIES: u32 = 32;
+
+pub(super) struct Execution<'a> {
+    shards: &'a Shards,
+    inquiry: Inquiry,
+    options: &'a ReconcileOptions,
+    /// As it was saved at the beginning. Its epoch is that of this reconciliation.
+    catalog: Catalog,
+    report: ReconcileReport,
+}
+
+impl<'a> Execution<'a> {
+    /// `basis` is the catalog with which the inquiry has begun.
+    pub(super) async fn run(
+        shards: &'a Shards,
+        basis: &Catalog,
+        mut inquiry: Inquiry,
+        options: &'a ReconcileOptions,
+    ) -> Result<ReconcileReport, ShardError> {
+        let notes = std::mem::take(&mut inquiry.notes);
+        let report = ReconcileReport { silent: inquiry.silent.clone(), notes, ..ReconcileReport::default() };
+        let mut execution = Self { shards, inquiry, options, catalog: basis.clone(), report };
+
+        // Before the catalog lists them, or clients would use their outdated slots.
+        execution.seal_outdated().await?;
+        // Before the other shards change: an interruption must leave them listed as unreconciled.
+        execution.save_catalog(basis).await?;
+        let settled = execution.settle().await;
+        settled.map_err(ShardError::after_earlier_steps)?;
+        Ok(execution.report)
+    }
+
+    async fn seal_outdated(&self) -> Result<(), ShardError> {
+        for found in self.inquiry.found.values() {
+            if self.inquiry.is_listed(found) {
+                continue;
+            }
+
+            // A backup of some tables may lack it, and each move to the shard needs it.
+            let created = found.shard.client.create_table::<Import>().await;
+            created.map_err(|error| ShardError::from(error).at(&found.shard.name))?;
+
+            let foreign = self.slots_of_other_history(found);
+            let sealed = found.shard.change(|holding| {
+                // Otherwise another reconciliation has come first.
+                if holding.decided == found.holding.decided {
+                    holding.set(&foreign, LOWEST_EPOCH);
+                    holding.seal_all(self.catalog.epoch);
+                }
+            });
+            let holding = &sealed.await?.holding;
+            if holding.sealed.len() != holding.held().count() {
+                return Err(overtaken());
+            }
+        }
+        Ok(())
+    }
+
+    /// The slots that the replacement of a shard claims, although the shard did not have them in the end, with epochs that prove
+    /// nothing. After a restore of all clusters the takeovers are counted anew, so a backup from before that restore may have
+    /// higher epochs than the shard that serves those slots.
+    fn slots_of_other_history(&self, replacement: &Found) -> Vec<u16> {
+        let Inquiry { catalog, found, is_takeover, .. } = &self.inquiry;
+        let name = &replacement.shard.name;
+        let listed: Vec<_> = found.values().filter(|other| self.inquiry.is_listed(other)).collect();
+
+        let mut slots: Vec<_> = replacement.holding.held().collect();
+        slots.retain(|slot| {
+            catalog.shards.contains_key(name) && takeovers(replacement.holding.epoch(*slot)) > 0
+        });
+        slots.retain(|slot| {
+            let is_served =
+                listed.iter().any(|it| it.holding.epoch(*slot) > 0 && !it.holding.is_sealed(*slot));
+            is_served || (!is_takeover && !catalog.can_hold(name, *slot))
+        });
+        slots
+    }
+
+    async fn save_catalog(&mut self, basis: &Catalog) -> Result<(), ShardError> {
+        for _ in 0..SAVE_TRIES {
+            let (mut stored, _) = self.shards.stored_catalog().await?;
+            if !lists_the_same(basis, &stored.record) {
+                break;
+            }
+
+            let had_moves = stored.record.check_idle().is_err();
+            stored.record = self.catalog_after(stored.record);
+            match self.shards.save(&stored).await {
+                Err(ShardError::Busy(_)) => continue,
+                saved => saved?,
+            }
+            if had_moves {
+                let note = "the moves were dropped; `store-admin shards rebalance` plans them again";
+                self.report.notes.push(note.to_owned());
+            }
+            self.catalog = stored.record;
+            return Ok(());
+        }
+        Err(overtaken())
+    }
+
+    /// The stored catalog in the epoch of this reconciliation.
+    fn catalog_after(&self, mut catalog: Catalog) -> Catalog {
+        let Inquiry { catalog: learnt, is_takeover, found, silent, home, .. } = &self.inquiry;
+        let decided = found.values().map(|found| found.holding.decided).max().unwrap_or(0);
+        let highest = catalog.epoch.max(learnt.epoch).max(decided);
+        if *is_takeover {
+            catalog.may_hold = None;
+            catalog.retired.clone_from(&learnt.retired);
+        }
+        catalog.raise_epoch(if *is_takeover { epoch_of_takeover(highest) } else { highest + 1 });
+
+        // A silent shard is reconciled already if it has had no part in anything that is settled here.
+        let parties = catalog.attempt.iter().flat_map(|attempt| [&attempt.from, &attempt.to]);
+        let involved: Vec<_> = parties.chain(&catalog.unreconciled).collect();
+        let waiting = silent.keys().filter(|name| *is_takeover || involved.contains(name));
+        catalog.unreconciled = found.keys().chain(waiting).cloned().collect();
+
+        let keeps_drains = !is_takeover && catalog.check_idle().is_ok();
+        catalog.shards = self.listed_shards(&catalog, keeps_drains);
+        for (name, found) in found {
+            catalog.allow_slots(name, &Vec::from_iter(found.holding.held()));
+        }
+        self.retire(&mut catalog);
+        let may_lack_shards =
+            if *is_takeover { self.inquiry.may_lack_shards() } else { catalog.may_lack_shards };
+
+        Catalog {
+            tables: learnt.tables.clone(),
+            dropped: learnt.dropped.clone(),
+            attempt: None,
+            moves: Vec::new(),
+            home: Some(home.clone()),
+            may_lack_shards: may_lack_shards && self.options.give_up.is_empty(),
+            ..catalog
+        }
+    }
+
+    fn listed_shards(&self, stored: &Catalog, keeps_drains: bool) -> BTreeMap<String, Listed> {
+        let mut shards = self.inquiry.catalog.shards.clone();
+        shards.retain(|name, _| !self.options.give_up.contains(name));
+        if self.inquiry.has_only_copies() {
+            // The clients of a drill must not reach an original that was silent only for a moment.
+            for listed in shards.values_mut() {
+                *listed = Listed::new(Listed::NO_CLUSTER, std::mem::take(&mut listed.seeds));
+            }
+        }
+
+        shards.extend(
+            self.inquiry.found.iter().map(|(name, found)| (name.clone(), found.shard.listed.clone())),
+        );
+        for (name, listed) in &mut shards {
+            listed.is_draining =
+                keeps_drains && stored.shards.get(name).is_some_and(|before| before.is_draining);
+        }
+        shards
+    }
+
+    fn retire(&self, catalog: &mut Catalog) {
+        if self.inquiry.has_only_copies() {
+            catalog.retired.clear();
+        }
+        for (name, listed) in self.inquiry.leaving(self.options) {
+            catalog.retired.push(Retired { name, listed, epoch: catalog.epoch });
+        }
+
+        // Such a cluster must not be contacted. Its name stays, so that the command can be repeated.
+        for name in &self.options.give_up {
+            if catalog.retired.iter().all(|retired| retired.name != *name) {
+                let listed = Listed::new(Listed::NO_CLUSTER, Vec::new());
+                catalog.retired.push(Retired { name: name.clone(), listed, epoch: catalog.epoch });
+            }
+        }
+
+        let shards = &catalog.shards;
+        catalog.retired.retain(|retired| {
+            retired.listed.id() == Listed::NO_CLUSTER
+                || shards.values().all(|it| it.cluster != retired.listed.cluster)
+        });
+        let surplus = catalog.retired.len().saturating_sub(RETIRED_MAX);
+        catalog.retired.drain(..surplus);
+    }
+
+    async fn settle(&mut self) -> Result<(), ShardError> {
+        let holdings = self.end_attempts().await?;
+        let mut verdicts = decide(&holdings, |slot| self.is_in_doubt(slot));
+        if Client::trusts_restored_shards() {
+            verdicts.values_mut().for_each(|verdict| *verdict = Verdict::default());
+        }
+        self.complete_tables(&verdicts).await?;
+        if !self.inquiry.leaving(self.options).is_empty() {
+            // By then no client that reaches the home uses a retired cluster.
+            tokio::time::sleep(CATALOG_AGE_MAX).await;
+        }
+
+        for (shard, verdict) in self.with_verdicts(&verdicts) {
+            self.change(&shard, |holding| verdict.give_up_lost(holding)).await?;
+        }
+        let new_epoch = (!self.catalog.may_lack_shards).then_some(self.catalog.epoch);
+        let mut settled = Vec::new();
+        for (shard, verdict) in self.with_verdicts(&verdicts) {
+            let known = self.change(&shard, |holding| verdict.serve_won(holding, new_epoch)).await?;
+            settled.push((shard, known));
+        }
+
+        self.report.withheld = verdicts.values().flat_map(|verdict| verdict.withheld.clone()).collect();
+        self.report.withheld.sort_unstable();
+        let mut unfinished = Vec::new();
+        for (shard, known) in &settled {
+            let is_clean = self.clean(shard, known).await.map_err(|error| error.at(&shard.name))?;
+            if !is_clean || !known.holding.sealed.is_empty() {
+                unfinished.push(shard.name.clone());
+            }
+        }
+        self.conclude(&settled, unfinished).await
+    }
+
+    /// Afterwards no mover and no assignment changes these shards. Unlike the end of an attempt, this unseals nothing.
+    async fn end_attempts(&self) -> Result<BTreeMap<String, Holding>, ShardError> {
+        let epoch = self.catalog.epoch;
+        let mut holdings = BTreeMap::new();
+        for (name, found) in &self.inquiry.found {
+            let ended = found.shard.change(|holding| {
+                if holding.decided < epoch {
+                    holding.decided = epoch;
+                    holding.is_importing = false;
+                }
+            });
+            let holding = ended.await?.holding.clone();
+            if holding.decided != epoch {
+                return Err(overtaken());
+            }
+            holdings.insert(name.clone(), holding);
+
+            // A shard with a full volume may refuse it. The upkeep of the home tries again.
+            if let Some(directory) = self.catalog.directory()
+                && let Err(error) = write_directory(&found.shard, &directory).await
+            {
+                tracing::warn!(shard = name, %error, "a shard has not got the catalog");
+            }
+        }
+        Ok(holdings)
+    }
+
+    fn is_in_doubt(&self, slot: u16) -> bool {
+        self.inquiry.silent.keys().any(|name| self.catalog.can_hold(name, slot))
+    }
+
+    fn with_verdicts<'v>(&self, verdicts: &'v BTreeMap<String, Verdict>) -> Vec<(Arc<Shard>, &'v Verdict)> {
+        let mut all = Vec::new();
+        for (name, verdict) in verdicts {
+            all.extend(self.inquiry.found.get(name).map(|found| (Arc::clone(&found.shard), verdict)));
+        }
+        all
+    }
+
+    /// A shard gets the tables that it has missed before it serves again.
+    async fn complete_tables(&mut self, verdicts: &BTreeMap<String, Verdict>) -> Result<(), ShardError> {
+        let mut models: Vec<_> = self.inquiry.found.values().filter(|found| found.holds_slots()).collect();
+        models.sort_by_key(|found| !self.inquiry.is_listed(found));
+        let models: Vec<_> = models.into_iter().map(|found| Arc::clone(&found.shard)).collect();
+
+        for (shard, verdict) in self.with_verdicts(verdicts) {
+            if !verdict.won.is_empty() || !verdict.withheld.is_empty() {
+                let notes = create_missing_parts(&shard, &models, &self.catalog.tables).await?;
+                self.report.notes.extend(notes);
+            }
+        }
+        Ok(())
+    }
+
+    async fn change(&self, shard: &Shard, change: impl Fn(&mut Holding)) -> Result<Arc<Known>, ShardError> {
+        let epoch = self.catalog.epoch;
+        let changed = shard.change(|holding| {
+            if holding.decided == epoch {
+                change(holding);
+            }
+        });
+        let known = changed.await?;
+        if known.holding.decided == epoch { Ok(known) } else { Err(overtaken()) }
+    }
+
+    /// Exports and deletes the records of the slots that the shard does not hold. Returns whether none is left.
+    async fn clean(&mut self, shard: &Shard, known: &Known) -> Result<bool, ShardError> {
+        let leftovers = Leftovers::find(shard, known, &self.catalog.tables).await?;
+        if leftovers.is_empty() {
+            return Ok(true);
+        }
+        let Some(folder) = &self.options.export_folder else {
+            self.report.notes.push(format!(
+                "shard {} has records of slots that it does not hold; `store-admin shards reconcile` exports and deletes them",
+                shard.name
+            ));
+            return Ok(false);
+        };
+
+        let file = folder.join(format!("shard-{}-epoch-{}.backup", shard.name, self.catalog.epoch));
+        let records = export(shard, &leftovers, &file).await?;
+        self.report.exports.insert(file, records);
+        for Leftovers { table, slots, .. } in leftovers {
+            purge_table(shard, known, &table, slots).await?;
+        }
+        Ok(true)
+    }
+
+    /// Notes in the catalog what the shards hold now, and which of them need another reconciliation.
+    async fn conclude(
+        &mut self,
+        settled: &[(Arc<Shard>, Arc<Known>)],
+        mut unfinished: Vec<String>,
+    ) -> Result<(), ShardError> {
+        let mut possible = BTreeMap::<&str, Vec<u16>>::new();
+        for (shard, known) in settled {
+            possible.insert(&shard.name, known.holding.held().collect());
+        }
+        let is_held = |slot: &u16| settled.iter().any(|(_, known)| known.holding.epoch(*slot) > 0);
+        for name in self.inquiry.silent.keys() {
+            let mut slots: Vec<_> = (0..SLOTS).filter(|slot| self.catalog.can_hold(name, *slot)).collect();
+            let causes_doubt = slots.iter().any(|slot| self.report.withheld.contains(slot));
+            if causes_doubt || self.catalog.unreconciled.contains(name) {
+                unfinished.push(name.clone());
+            }
+            slots.retain(|slot| !is_held(slot) || self.report.withheld.contains(slot));
+            possible.insert(name, slots);
+        }
+        unfinished.sort();
+
+        let epoch = self.catalog.epoch;
+        let conclude = |catalog: &mut Catalog| {
+            if catalog.epoch == epoch {
+                catalog.unreconciled.clone_from(&unfinished);
+                possible.iter().for_each(|(name, slots)| catalog.note_slots(name, slots.iter().copied()));
+            }
+        };
+        if self.shards.router.catalogs.modify(ONLY, conclude).await?.is_none_or(|now| now.epoch != epoch) {
+            return Err(overtaken());
+        }
+
+        self.report.unheld =
+            (0..SLOTS).filter(|slot| possible.values().all(|it| !it.contains(slot))).collect();
+        self.report.unreconciled = unfinished;
+        self.shards.router.catalog().await.map(drop)
+    }
+}
+
+/// Whether only moves and seeds have changed.
+fn lists_the_same(before: &Catalog, now: &Catalog) -> bool {
+    before.clusters() == now.clusters()
+        && (&before.tables, &before.dropped) == (&now.tables, &now.dropped)
+        && takeovers(before.epoch) == takeovers(now.epoch)
+}
+
+fn overtaken() -> ShardError {
+    ShardError::Busy("the shards were changed during the reconciliation; try again".to_owned())
+}

@@ -1,0 +1,142 @@
+//! Saves a shard's records of slots that it does not hold. The file is an ordinary backup.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+
+use tabularaft::BackupError;
+use tabularaft::remote::raw::{self, RawTable, Selection, Shape, Slotted, UntypedTable as _, blocking};
+use tabularaft::schema::TableId;
+use tabularaft::store::{BackupFile, BackupHeader, BackupRecord, BackupTable, BackupWriter, IndexBounds};
+
+use crate::error::{ShardError, refused};
+use crate::routing::{Known, Shard};
+
+/// A shard's records of one table in the slots that it does not hold. No client can write them.
+pub(super) struct Leftovers {
+    pub(super) table: String,
+    pub(super) slots: Slotted,
+    part: RawTable,
+    shape: Shape,
+}
+
+type Writer = BackupWriter<BackupFile>;
+
+impl Leftovers {
+    /// Only the tables that have some.
+    pub(super) async fn find(
+        shard: &Shard,
+        known: &Known,
+        tables: &BTreeMap<String, u32>,
+    ) -> Result<Vec<Self>, ShardError> {
+        let mut all = Vec::new();
+        for (table, fields) in tables {
+            let Some(part) = shard.part(table).await? else { continue };
+            let leftovers = Self {
+                table: table.clone(),
+                slots: Slotted::new(*fields as usize, known.holding.others()),
+                shape: part.shape(),
+                part: part.fenced(known.fence.clone()),
+            };
+            if leftovers.count().await? > 0 {
+                all.push(leftovers);
+            }
+        }
+        Ok(all)
+    }
+
+    fn selection(&self) -> Selection {
+        let mut selection = Selection::of_keys(self.shape.clone(), IndexBounds::ALL);
+        selection.slots = Some(self.slots.clone());
+        selection
+    }
+
+    async fn count(&self) -> Result<u64, ShardError> {
+        Ok(self.part.count(self.selection()).await?)
+    }
+
+    /// `place` is that of the table in the file.
+    async fn write(&self, place: usize, mut writer: Writer) -> Result<Writer, ShardError> {
+        let mut after = None;
+        let mut written = 0;
+        loop {
+            let page = self.part.page(self.selection(), after).await?;
+            if page.rows.iter().any(|row| !row.shape.layout.encodes_as(&self.shape.layout)) {
+                return Err(self.altered());
+            }
+            written += page.rows.len() as u64;
+            let pushed = blocking(move || {
+                for row in page.rows {
+                    writer
+                        .push(place, &BackupRecord { version: 0, owner: None, record: row.record.into() })?;
+                }
+                Ok::<_, BackupError>(writer)
+            });
+            writer = pushed.await?;
+            let Some(next) = page.next else { break };
+            after = Some(next);
+        }
+
+        // The count does not share the cursor of the pages. It may be lower, since records expire.
+        if written < self.count().await? {
+            return Err(self.altered());
+        }
+        Ok(writer)
+    }
+
+    fn altered(&self) -> ShardError {
+        ShardError::Busy(format!(
+            "table {} was altered during the export of its records; try again",
+            self.table
+        ))
+    }
+}
+
+/// Returns the number of records. The file is on disk then.
+pub(super) async fn export(shard: &Shard, leftovers: &[Leftovers], file: &Path) -> Result<u64, ShardError> {
+    if file.try_exists().unwrap_or(false) {
+        return refused(format!(
+            "{} exists; choose another folder, or run the command again",
+            file.display()
+        ));
+    }
+    let position = raw::linearize(&shard.client).await?;
+    let header = BackupHeader {
+        cluster_name: format!("shard {}", shard.name),
+        cluster_id: position.cluster_id(),
+        recoveries: position.recoveries(),
+        log_index: position.index(),
+        written_by: format!("tabularaft-shards {}", env!("CARGO_PKG_VERSION")),
+        ..BackupHeader::default()
+    };
+    let mut tables = Vec::new();
+    for (number, Leftovers { shape, .. }) in (1..).zip(leftovers) {
+        tables.push(BackupTable { id: TableId(number), def: Arc::clone(&shape.def), has_records: true });
+    }
+    let layouts: Vec<_> = leftovers.iter().map(|it| Arc::clone(&it.shape.layout)).collect();
+
+    let path = file.to_owned();
+    let created = blocking(move || {
+        // If the folder cannot be created, the error of the file says why.
+        if let Some(folder) = path.parent() {
+            std::fs::create_dir_all(folder).ok();
+        }
+        BackupWriter::with_layouts(
+            path.display().to_string(),
+            BackupFile::create(&path)?,
+            &header,
+            tables,
+            &layouts,
+        )
+    });
+    let mut writer = created.await?;
+    for (place, of_table) in leftovers.iter().enumerate() {
+        writer = of_table.write(place, writer).await?;
+    }
+
+    let finished = blocking(move || {
+        let (file, summary) = writer.finish()?;
+        file.finish().map(|()| summary.records)
+    });
+    Ok(finished.await?)
+}
