@@ -1,26 +1,16 @@
-//! Sharded tables on clusters of one node. The simulation has the faults.
+//! Reads, writes and moves of sharded tables, and what is refused.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tabularaft::Record;
 use tabularaft::schema::TableOption;
-use tabularaft::{Node, Record};
 use tabularaft_shards::{Event, Shards, Version, run_mover};
-use tabularaft_tests::PATIENCE;
 use tabularaft_tests::tables::RamWord;
 
+use super::{Room, Seat, seeds, start};
 use crate::remote::errors::says;
 use crate::transactions::taken_keys::refusal;
-
-#[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
-#[record(table = "shard_seat", copy = "ram", index(name = "guest", unique, fields(room, guest)))]
-struct Seat {
-    #[key]
-    room: u64,
-    #[key]
-    number: u64,
-    guest: u64,
-}
 
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
 #[record(table = "shard_seat", copy = "ram", version = 2, index(name = "guest", unique, fields(room, guest)))]
@@ -34,34 +24,10 @@ struct NotedSeat {
 }
 
 #[derive(Record, Serialize, Deserialize)]
-#[record(table = "shard_room", copy = "disc")]
-struct Room {
-    #[key]
-    id: u64,
-    swaps: u64,
-}
-
-#[derive(Record, Serialize, Deserialize)]
 #[record(table = "shard_presence", copy = "ram", owned)]
 struct Presence {
     #[key]
     id: u64,
-}
-
-fn seeds(node: &Node) -> Vec<String> {
-    vec![node.listen_address().to_string()]
-}
-
-/// The home, and the shards `a` and `b`, of which `a` holds all slots. No mover runs.
-async fn start() -> ([Node; 3], Shards) {
-    let node = async || Node::builder("n@localhost").diskless().listen("127.0.0.1:0").start().await.unwrap();
-    let nodes = [node().await, node().await, node().await];
-    let shards =
-        Shards::create(&nodes[0].client().with_timeout(PATIENCE), [("a", seeds(&nodes[1]))]).await.unwrap();
-    shards.create_table::<Seat>(&["room"]).await.unwrap();
-    shards.create_table::<Room>(&["id"]).await.unwrap();
-    shards.add("b", seeds(&nodes[2])).await.unwrap();
-    (nodes, shards)
 }
 
 #[tokio::test(flavor = "multi_thread")]
