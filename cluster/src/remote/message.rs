@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{TableId, TableName};
-use tabularaft_store::{IndexBounds, Position};
+use tabularaft_store::{ContentDigest, IndexBounds, Position};
 
 use super::failure::Failure;
 use super::selection::Selection;
@@ -143,6 +143,11 @@ pub(super) enum Found {
     Keys(Vec<Option<(Bytes, u64)>>),
     Page(Page<Placed>),
     Count(u64),
+    /// Only for a count whose selection wants it. `bytes` are those of the keys and the records.
+    Digest {
+        content: ContentDigest,
+        bytes: u64,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]

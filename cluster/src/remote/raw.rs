@@ -6,9 +6,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{FieldUpdate, Key, KeyFor, Record, TableKind, TableName};
+use tabularaft_schema::{FieldUpdate, Key, KeyFor, Record, TableId, TableKind, TableName};
 use tabularaft_store::{IndexBounds, OpResult};
 
+pub use super::content::Content;
 use super::failure::Failure;
 pub use super::message::Fence;
 use super::message::{Ask, Outcome, What};
@@ -132,6 +133,26 @@ pub fn owns_early() -> bool {
     simulation::has(Mutation::OwnedEarly)
 }
 
+/// Whether the simulation has taken the mover's checks of its target out.
+pub fn trusts_target() -> bool {
+    simulation::has(Mutation::TargetTrusted)
+}
+
+/// Whether the simulation has taken the mover's proof out.
+pub fn skips_proof() -> bool {
+    trusts_target() || simulation::has(Mutation::BagCursorTrusted)
+}
+
+/// Whether this thread runs a simulation.
+pub fn is_simulated() -> bool {
+    simulation::is_running()
+}
+
+/// The time of day in milliseconds since 1970, which a simulation controls.
+pub fn unix_ms() -> u64 {
+    runtime::unix_ms()
+}
+
 /// A shard's part of a table.
 #[derive(Clone)]
 pub struct RawTable(Source);
@@ -148,6 +169,11 @@ impl RawTable {
         own: Option<&'static Declaration>,
     ) -> Result<Self, ReadError> {
         Ok(Self(Source::open(&client.link, name, own, true, client.timeout).await?))
+    }
+
+    /// It changes when the handle follows its name to a table that has replaced this one.
+    pub fn id(&self) -> TableId {
+        self.0.opened().known.id
     }
 
     /// Each read and write fails unless the fence holds.
@@ -207,6 +233,20 @@ impl RawTable {
             Rows { rows, next: page.found.next.map(|cursor| cursor.key) },
             ClusterPosition::from_parts(page.at),
         ))
+    }
+
+    /// Summarizes the records of these keys and slots in one scan, which uses no cursor. Records that expire by their field
+    /// at or before `ends_after_unix_ms` are left out.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn content(
+        &self,
+        keys: IndexBounds,
+        slots: Slotted,
+        ends_after_unix_ms: u64,
+    ) -> Result<Content, ReadError> {
+        self.0.content(keys, slots, ends_after_unix_ms).await
     }
 
     /// The next changes with their log indexes, without waiting for any. A change of the whole table is `None`.

@@ -40,7 +40,17 @@ impl Selection {
 
     /// See [`Paging`] for `stops_at_limit`.
     pub(super) fn along(own: Shape, path: &Path, keys: IndexBounds, stops_at_limit: bool) -> Self {
-        let paging = Paging { follows_empty_pages: true, stops_at_limit };
+        let paging = Paging { follows_empty_pages: true, stops_at_limit, wants_digest: false };
+        Self::new(own, path, keys, paging)
+    }
+
+    /// For a count that also returns a digest of the records, unless its node is of release 0.1.2.
+    pub(super) fn for_digest(own: Shape, keys: IndexBounds, filter: Option<Filter>) -> Self {
+        let path = Path::Planned { filters: filter.into_iter().map(Test::from).collect(), order: None };
+        Self::new(own, &path, keys, Paging { wants_digest: true, ..Paging::default() })
+    }
+
+    fn new(own: Shape, path: &Path, keys: IndexBounds, paging: Paging) -> Self {
         let path = match path {
             Path::Planned { filters, order } => SentPath::Planned { filters, order, paging },
             Path::Index { name, values } => SentPath::Index { name, values, paging },
@@ -66,7 +76,7 @@ impl Selection {
     }
 }
 
-/// How a client reads pages. It travels as a field of the path's JSON: a node of 0.1.2 ignores that field, and a client of
+/// How a client reads pages and counts. It travels as a field of the path's JSON: a node of 0.1.2 ignores that field, and a client of
 /// 0.1.2 gets the default.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -75,6 +85,9 @@ pub(super) struct Paging {
     pub(super) follows_empty_pages: bool,
     /// The client wants no record beyond the limit, so the node need not find out whether there is such a record.
     pub(super) stops_at_limit: bool,
+    /// A count is answered with a digest.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) wants_digest: bool,
 }
 
 /// A [`Path`] with its [`Paging`].

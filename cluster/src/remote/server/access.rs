@@ -18,6 +18,7 @@ use crate::admin::{AdminError, AdminErrorKind, TokenRole};
 use crate::base::budget::Part;
 use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::sharded;
 use crate::engine::error::RemoteError;
 use crate::engine::replica::Replica;
 use crate::engine::write::{Guard, Op, Rejection, Request};
@@ -280,6 +281,12 @@ fn check_open_to_tokens(schema: &Schema, table: &TableName) -> Result<(), Failur
 async fn validate(node: &NodeShared, replica: &Replica, ask: &Ask) -> Result<(), Failure> {
     // The records are checked against the shapes in which the sender knows the tables, so both come from one view.
     let view = replica.store.view();
+    if let Ask::Open { name, known: None } = ask
+        && sharded::is_sharded(&view, name)
+    {
+        return Err(Failure::invalid(sharded::not_over_http(name)));
+    }
+
     let (tables, bytes) = match ask {
         Ask::Write { tables, request } => (tables.as_slice(), request.bytes()),
         Ask::Read(read) => {

@@ -4,6 +4,7 @@ mod access;
 mod answer;
 mod changes;
 mod definitions;
+mod digest;
 mod reads;
 mod seating;
 mod shard_tables;

@@ -8,6 +8,7 @@ use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{CopyMode, Filter, TableKind};
 use tabularaft_store::{IndexBounds, View};
 
+use super::digest::digest;
 use super::tables::{Origin, table_of};
 use crate::admin::RecordFilter;
 use crate::admin::protocol::{PAGE_BYTES_MAX, PAGE_RECORDS_MAX};
@@ -81,6 +82,7 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         *keys == IndexBounds::ALL && slots.is_none() && conditions.is_none() && !reading.is_in_transaction();
     let own = selection.own.declaration();
     let plan = plan(&own, selection)?;
+    let paging = selection.paging();
     let cursor = match (what, &plan) {
         (What::Page(_, cursor), _) => cursor.clone(),
         (What::PageAfter(_, place), Plan::Query(query)) => Some(query.cursor_at(copy, place.clone())?),
@@ -90,6 +92,7 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
             index: Some(walk.index.clone()),
             key: place.clone(),
         }),
+        (_, Plan::Query(query)) if paging.wants_digest => return digest(query, reading, &passes),
         (_, Plan::Query(query)) if is_whole && query.filter.conjuncts().is_empty() => {
             return Ok(Found::Count(copy.len().min(selection.limit as u64)));
         }
@@ -97,7 +100,6 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         (_, Plan::Index(walk)) => return walk.count(&own, reading, &passes).map(Found::Count),
     };
 
-    let paging = selection.paging();
     let mut limits = PageLimits::of_request(selection.limit.min(PAGE_RECORDS_MAX as usize), PAGE_BYTES_MAX);
     limits.may_be_empty = paging.follows_empty_pages;
     limits.looks_ahead = !paging.stops_at_limit;

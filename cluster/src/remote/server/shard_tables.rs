@@ -7,22 +7,19 @@ use serde_json::Value as Json;
 use tabularaft_schema::{Schema, TableName};
 use tabularaft_store::View;
 
+use crate::data::ddl::sharded::{CATALOG, HOLDING, PART_SUFFIX};
 use crate::engine::write::Op;
 
-/// In the home cluster: the shards, their tables and the planned moves.
-const CATALOG: &str = "shards.catalog";
-/// In each shard: its slots.
-const HOLDING: &str = "shards.holding";
+/// In each shard: its copy of the catalog.
+const DIRECTORY: &str = "shards.directory";
 /// The mover's notes of its progress.
 const PROGRESS: [&str; 2] = ["shards.report", "shards.import"];
-/// Ends the name of a shard's part of a sharded table.
-const PART_SUFFIX: &str = ".part";
 
 /// Whether the table belongs to the shards. A write past their fence could be lost in a move.
 pub(super) fn is_of_shards(schema: &Schema, table: &TableName) -> bool {
     let name = table.as_str();
     let is_part = name.ends_with(PART_SUFFIX) && schema.table(HOLDING).is_some();
-    is_part || name == CATALOG || name == HOLDING || PROGRESS.contains(&name)
+    is_part || [CATALOG, HOLDING, DIRECTORY].contains(&name) || PROGRESS.contains(&name)
 }
 
 /// The text of the audit event, if the operation changes the shards. It has the start of each field that changes.

@@ -1,0 +1,60 @@
+//! What a shard has of some slots, in a form that the mover can compare with another shard's.
+
+use tabularaft_schema::__private::{LogicalType, time_value};
+use tabularaft_schema::{Condition, Filter, Subject};
+use tabularaft_store::IndexBounds;
+
+use super::failure::Failure;
+use super::message::{Found, What};
+use super::selection::Selection;
+use super::shape::Shape;
+use super::slots::Slotted;
+use super::source::Source;
+use crate::data::events::ClusterPosition;
+use crate::engine::error::ReadError;
+
+/// A summary of some records of one view.
+#[derive(Debug, Clone)]
+pub struct Content {
+    /// How many records there are.
+    pub records: u64,
+    /// The sum of their hashes. A node of release 0.1.2 only counts.
+    pub sum: Option<u128>,
+    /// The bytes of their keys and values; known whenever `sum` is.
+    pub bytes: Option<u64>,
+    /// The shape in which the records were hashed.
+    pub shape: Shape,
+    /// The position of the view.
+    pub at: ClusterPosition,
+}
+
+impl Source {
+    pub(super) async fn content(
+        &self,
+        keys: IndexBounds,
+        slots: Slotted,
+        ends_after_unix_ms: u64,
+    ) -> Result<Content, ReadError> {
+        let shape = self.opened().shape.clone();
+        let lasting = shape.layout.expires().map(|field| lasting(field, ends_after_unix_ms)).transpose()?;
+        let mut selection = Selection::for_digest(shape, keys, lasting);
+        selection.slots = Some(slots);
+
+        let fetched = self.read(What::Count(selection)).await?;
+        let (records, sum, bytes) = match fetched.found {
+            Found::Digest { content, bytes } => (content.records, Some(content.sum), Some(bytes)),
+            Found::Count(records) => (records, None, None),
+            _ => return Err(Failure::unexpected().into()),
+        };
+        let shape = fetched.table.shape.clone();
+        Ok(Content { records, sum, bytes, shape, at: ClusterPosition::from_parts(fetched.at) })
+    }
+}
+
+/// The records that have no end in this field, or a later one.
+fn lasting(field: &str, unix_ms: u64) -> Result<Filter, ReadError> {
+    let time = LogicalType::Timestamp.readable(time_value(unix_ms));
+    let time = time.map_err(|error| ReadError::Query(format!("this machine's clock is wrong: {error}")))?;
+    let has_ended = Filter::Test(Subject::Field(field.to_owned()), Condition::Le(time));
+    Ok(Filter::Not(Box::new(has_ended)))
+}
