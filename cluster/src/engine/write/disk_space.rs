@@ -1,6 +1,7 @@
 //! Accepts only such changes of tables on disk as the next checkpoint has room for.
 
 use parking_lot::Mutex;
+use tabularaft_schema::TableDef;
 use tabularaft_store::{Effect, Store, View, Volume};
 
 use super::rejection::{Rejection, not_applicable};
@@ -53,14 +54,13 @@ impl DiskSpace {
         is_used_up
     }
 
-    /// Takes what the effects of one request may need. Clearing or dropping a table needs nothing. Locks, names and jobs
-    /// are exempt: they are few, and services need them.
+    /// Takes what the effects of one request may need. Clearing or dropping a table needs nothing.
     pub(super) fn take(&mut self, view: &View, effects: &[Effect]) -> Result<(), Rejection> {
         let mut keys = 0;
         let mut bytes = 0;
         for effect in effects.iter().filter(|effect| !matches!(effect, Effect::Clear { .. })) {
             let copy = effect.table().and_then(|table| view.table(table));
-            let Some(copy) = copy.filter(|copy| copy.mode().is_on_disk() && !copy.def().is_system()) else {
+            let Some(copy) = copy.filter(|copy| copy.mode().is_on_disk() && !is_exempt(copy.def())) else {
                 continue;
             };
             if self.is_nearly_full && matches!(effect, Effect::Put { .. }) {
@@ -75,6 +75,12 @@ impl DiskSpace {
         self.taken_bytes += self.volume.needed_for(keys, bytes);
         Ok(())
     }
+}
+
+/// Locks, names and jobs are few, and services need them. The shards' own tables have one record each, and a full shard has to
+/// change those records to give slots away.
+fn is_exempt(def: &TableDef) -> bool {
+    def.is_system() || ["shards.holding", "shards.catalog", "shards.directory"].contains(&def.name.as_str())
 }
 
 // `Rejection::is_disk_full` knows these by their first words.
