@@ -1,76 +1,163 @@
 //! Which definitions a sharded table may have, and whether its shards agree on them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft::remote::raw::{self, RawTable, Shape, UntypedTable as _};
-use tabularaft::schema::TableDef;
+use tabularaft::schema::{Difference, TableDef};
 use tabularaft::{ReadError, TableName};
 
 use crate::error::{ShardError, refused};
+use crate::inventory::Inventory;
 use crate::routing::Shard;
 
-/// The first shard that was seen with each table, and its shape there.
+/// Compares the parts of each table with the first part that was seen.
 #[derive(Default)]
-pub(crate) struct Definitions(BTreeMap<String, (String, Shape)>);
+pub(crate) struct Definitions {
+    first_parts: BTreeMap<String, SeenPart>,
+    inventories: BTreeMap<String, Inventory>,
+}
+
+#[derive(Clone)]
+struct SeenPart {
+    shard: String,
+    shape: Shape,
+    is_on_disks: Option<bool>,
+}
 
 impl Definitions {
-    /// What is wrong with the table on a shard that holds slots.
+    /// What is wrong with a shard's part of a table. A shard without slots need not have the part.
     pub(crate) async fn fault(
         &mut self,
         shard: &Shard,
+        holds_slots: bool,
         table: &str,
         fields: usize,
     ) -> Result<Option<String>, ShardError> {
-        let name = &shard.name;
-        let Some(part) = shard.part(table).await? else { return Ok(Some(lacks(shard, table))) };
-        let Shape { def, layout } = part.shape();
-        let partition_key: Vec<_> = def.key.iter().take(fields).map(String::as_str).collect();
-        if let Err(why) = check(&def.name, &def, &partition_key) {
-            return Ok(Some(format!("in shard {name} {why}")));
+        let Some(part) = shard.part(table).await? else {
+            return Ok(holds_slots.then(|| lacks(shard, table)));
+        };
+        let shape = part.shape();
+        let partition_key: Vec<_> = shape.def.key.iter().take(fields).map(String::as_str).collect();
+        if let Err(why) = check(&shape.def.name, &shape.def, &partition_key) {
+            return Ok(Some(format!("in shard {} {why}", shard.name)));
         }
-        let (other, first) = self.0.entry(table.to_owned()).or_insert_with(|| (name.clone(), part.shape()));
-        let alike = [
-            ("fields", layout.encodes_as(&first.layout)),
-            ("indexes", has_indexes(&def, &first.def) && has_indexes(&first.def, &def)),
-            ("times to live", def.options.ttl_ms == first.def.options.ttl_ms),
-        ];
-        let differing = alike.into_iter().find(|(_, is_alike)| !is_alike);
-        Ok(differing.map(|(what, _)| {
-            format!("table {} has different {what} in the shards {other} and {name}", def.name)
-        }))
+
+        let is_on_disks = self.is_on_disks(shard, &shape.def.name).await?;
+        let seen = SeenPart { shard: shard.name.clone(), shape, is_on_disks };
+        let first = self.first_parts.entry(table.to_owned()).or_insert_with(|| seen.clone());
+        if let Some(why) = disagreement(table, (&first.shard, &first.shape), (&seen.shard, &seen.shape)) {
+            return Ok(Some(why));
+        }
+        Ok(match (first.is_on_disks, seen.is_on_disks) {
+            (Some(true), Some(false)) => Some(less_durable(table, &first.shard, &seen.shard)),
+            (Some(false), Some(true)) => Some(less_durable(table, &seen.shard, &first.shard)),
+            _ => None,
+        })
+    }
+
+    async fn is_on_disks(&mut self, shard: &Shard, part: &TableName) -> Result<Option<bool>, ShardError> {
+        if !self.inventories.contains_key(&shard.name) {
+            let inventory = Inventory::of(shard).await?;
+            self.inventories.insert(shard.name.clone(), inventory);
+        }
+        Ok(self.inventories.get(&shard.name).and_then(|inventory| inventory.is_on_disks(part.as_str())))
     }
 }
 
-fn lacks(shard: &Shard, table: &str) -> String {
+/// For a shard that holds slots, and has no part of the table.
+pub(crate) fn lacks(shard: &Shard, table: &str) -> String {
     format!(
         "shard {} lacks table {table}; restore it, or run `store-admin shards drop-table {table}`",
         shard.name
     )
 }
 
+/// For two shards that define a table alike, of which only the first would keep the records through a restart.
+pub(crate) fn less_durable(table: &str, on_disks: &str, in_memory: &str) -> String {
+    format!(
+        "a majority of the voters has table {table} on disk in shard {on_disks}, but not in shard {in_memory}; give the \
+         voters of {in_memory} data directories, and run `store-admin table set {table} --copy disc`"
+    )
+}
+
+/// Why two parts of a table are not alike, with the way out. Each side is the name of a shard and the shape of its part.
+pub(crate) fn disagreement(table: &str, ours: (&str, &Shape), theirs: (&str, &Shape)) -> Option<String> {
+    let differences = differences(ours.1, theirs.1);
+    if differences.is_empty() {
+        return None;
+    }
+
+    let (here, there) = (ours.0, theirs.0);
+    let topics: BTreeSet<_> = differences.iter().map(topic).collect();
+    let details: Vec<_> = differences
+        .iter()
+        .map(|it| format!("{} is {} in {here} and {} in {there}", it.field, it.ours, it.theirs))
+        .collect();
+    Some(format!(
+        "table {table} has different {} in the shards {here} and {there}: {}; cancel any move, and make the change on all shards with \
+         `store-admin table` or `index` and the name {table}, or run `store-admin table drop {}` at a shard without slots",
+        Vec::from_iter(topics).join(" and "),
+        details.join(", "),
+        ours.1.def.name
+    ))
+}
+
+fn topic(difference: &Difference) -> &'static str {
+    match difference.field.as_str() {
+        "copy" => "copy modes",
+        "option ttl_ms" => "times to live",
+        "kind" | "key" => "keys",
+        _ if difference.is_of_index() => "indexes",
+        other if other.starts_with("option ") => "options",
+        _ => "fields",
+    }
+}
+
+/// The one comparison of two parts: the kind, the key, the fields, the record versions, the copy mode, the expiry, the limits
+/// and the indexes. If it finds nothing, both parts give a record the same bytes, and keep that record equally long.
+pub(crate) fn differences(ours: &Shape, theirs: &Shape) -> Vec<Difference> {
+    let mut all = comparable(ours).differences(&comparable(theirs));
+    let their_properties = layout_properties(theirs);
+    for (field, our_value) in layout_properties(ours) {
+        // A field that one side lacks is listed already.
+        let Some(their_value) = their_properties.get(&field) else { continue };
+        if our_value != *their_value && all.iter().all(|known| known.field != field) {
+            all.push(Difference { field, ours: our_value, theirs: their_value.clone() });
+        }
+    }
+
+    if all.is_empty() && !ours.layout.encodes_as(&theirs.layout) {
+        let field = "the structure of an enum".to_owned();
+        all.push(Difference { field, ours: "one".to_owned(), theirs: "another".to_owned() });
+    }
+    all
+}
+
+/// Without the load order, and without the stored version, which counts the rewrites of one cluster.
+fn comparable(Shape { def, layout }: &Shape) -> TableDef {
+    let mut def = TableDef { shape: layout.shape(layout.version()), ..TableDef::clone(def) };
+    def.options.load_order = 0;
+    def
+}
+
+/// What only the layout says. Shards may run at different feature levels, so the details of the later levels are left out.
+fn layout_properties(Shape { layout, .. }: &Shape) -> BTreeMap<String, String> {
+    let mut properties = BTreeMap::from([
+        ("the oldest record version".to_owned(), layout.oldest_version().to_string()),
+        ("the field of the expiry".to_owned(), layout.expires().unwrap_or("none").to_owned()),
+    ]);
+    for field in layout.without_details().fields() {
+        properties.insert(format!("field {}", field.name), field.of.to_string());
+    }
+    properties
+}
+
 fn has_indexes(def: &TableDef, of: &TableDef) -> bool {
     of.indexes.iter().all(|index| def.index(&index.name).is_some())
 }
 
-/// The source's part of a table, if its records can be moved to the target.
-pub(crate) async fn movable(source: &Shard, target: &Shard, table: &str) -> Result<RawTable, ShardError> {
-    let Some(part) = source.part(table).await? else { return refused(lacks(source, table)) };
-    let here = part.shape().def;
-    let there = target.part(table).await?.as_ref().unwrap_or(&part).shape().def;
-    let why = if here.options.read_only || there.options.read_only {
-        "is read-only"
-    } else if here.options.ttl_ms != there.options.ttl_ms {
-        "has different times to live"
-    } else {
-        return Ok(part);
-    };
-    refused(format!(
-        "no slot moves from {} to {} while table {} {why} there; change that with `store-admin table set`",
-        source.name, target.name, here.name
-    ))
-}
-
-/// Makes sure that a shard can hold the records of a table of another cluster.
+/// Makes sure that a shard can hold the records of a table of another cluster. It creates a missing part, which at a shard
+/// with slots would hide the loss of that part: the caller must rule that out.
 pub(crate) async fn adopt(shard: &Shard, shape: &Shape) -> Result<RawTable, ShardError> {
     let name = &shape.def.name;
 

@@ -1,13 +1,25 @@
 //! Moves slots. See decision 0045.
 //!
 //! ```text
-//! home: attempt e | target: importing | copy, and follow the changes | source: sealed | the last changes | target: holds them in e
-//! then, also after any failure:  target: e is decided | source: gives them up, or unseals | both delete | home: no attempt
+//! checks | home: attempt e | target: importing, and purged | copy, and follow the changes | proof
+//!        | source: sealed | the last changes | target: holds them in e
+//! then, also after any failure:  target: e is decided | source: gives them up, or unseals | one side deletes | home: no attempt
 //! ```
+//!
+//! | file | holds |
+//! |---|---|
+//! | `task.rs` | the loop of the singleton, and the home's record of an attempt |
+//! | `checks.rs`, `space.rs` | what rules a move out |
+//! | `attempt.rs` | what an attempt does to the records of the two shards |
+//! | `copy.rs`, `importer.rs` | copying under writes |
+//! | `proof.rs` | comparing both sides |
 
 mod attempt;
+mod checks;
 mod copy;
-mod steps;
+mod importer;
+mod proof;
+mod space;
 mod task;
 
-pub use task::run_mover;
+pub(crate) use task::{MOVER_SINGLETON, work};

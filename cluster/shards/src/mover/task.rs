@@ -1,68 +1,38 @@
 //! Runs one mover in the home cluster.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tabularaft::Backoff;
+use tabularaft::remote::raw;
 use tabularaft::singletons::SingletonContext;
-use tabularaft::{Backoff, Node};
 
 use super::attempt::Attempt;
+use super::checks::MoveEnds;
 use crate::error::ShardError;
-use crate::records::{Catalog, ONLY, Report};
+use crate::inventory::Inventory;
+use crate::plan::{StepSizes, in_steps};
+use crate::records::{Catalog, Move, ONLY, Report};
 use crate::shards::Shards;
 
-/// How often a node looks whether its cluster has become a home.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Persistent: the movers of all releases share this singleton.
+pub(crate) const MOVER_SINGLETON: &str = "tabularaft-shards";
+
 const REPORT_EVERY: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(10);
+/// Moving a record costs about as much as moving this many more bytes.
+const RECORD_COST_BYTES: u64 = 512;
+/// A smaller step is not worth its writes of the catalog and the holdings. It is about 25,000 small records.
+const STEP_COST_MIN: u64 = 16 << 20;
 
-/// Lets this member of a home cluster move slots, until it stops. Spawn it on several members: one at a time works, as the singleton
-/// `tabularaft-shards`. `store-admin node run` does so. It writes nothing in a cluster that is no home.
-///
-/// # Cancel safety
-/// If the future is dropped, another mover finishes or undoes the move.
-pub async fn run_mover(node: Node) {
-    let offer = async {
-        let mut singleton = None;
-        loop {
-            if node.table::<Catalog>().is_err() {
-                singleton = None;
-            } else if singleton.is_none() {
-                singleton = node.singleton("tabularaft-shards", work).ok();
-            }
-            tokio::time::sleep(LOOK_EVERY).await;
-        }
-    };
-    // Both arms only wait.
-    tokio::select! {
-        _ = node.when_stopped() => {}
-        () = offer => {}
-    }
-}
-
-async fn work(context: SingletonContext) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+/// The work of the singleton.
+pub(crate) async fn work(context: SingletonContext) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let node = context.node();
     let shards = Shards::of(&node.client()).await?;
     let reports = node.remote_table::<Report>().await?;
     let report = Mutex::new(Report::default());
-    let moving = async {
-        let mut backoff = Backoff::new(REPORT_EVERY, RETRY_MAX);
-        loop {
-            if shards.router.catalog().await.is_ok_and(|catalog| catalog.record.check_idle().is_err()) {
-                let outcome = shards.attempt(&report).await;
-                let Err(error) = outcome else { continue };
-                tracing::warn!(%error, "slots were not moved, it is tried again");
-                report.lock().problem = Some(error.to_string());
-                if tokio::time::timeout(backoff.pause(), shards.changed()).await.is_ok() {
-                    report.lock().problem = None;
-                }
-            } else {
-                *report.lock() = Report::default();
-                backoff = Backoff::new(REPORT_EVERY, RETRY_MAX);
-                tokio::time::sleep(REPORT_EVERY).await;
-            }
-        }
-    };
+
     // Apart from the move, so that sealed slots never wait for the home cluster.
     let reporting = async {
         let mut written = None;
@@ -74,12 +44,13 @@ async fn work(context: SingletonContext) -> Result<(), Box<dyn std::error::Error
             tokio::time::sleep(REPORT_EVERY).await;
         }
     };
-    // The two loops never end. The next mover finishes or undoes an attempt that is dropped.
+    // The loops never end. The next mover finishes or undoes an attempt that is dropped.
     tokio::select! {
         biased;
         () = context.stopping() => Ok(()),
-        never = moving => never,
+        never = shards.keep_moving(&report) => never,
         never = reporting => never,
+        never = shards.upkeep() => never,
     }
 }
 
@@ -93,12 +64,32 @@ impl Shards {
         self.attempt(&Mutex::default()).await
     }
 
-    /// Waits until the catalog changes.
-    async fn changed(&self) {
-        let version = || async { self.router.catalog().await.ok().map(|catalog| catalog.version) };
-        let before = version().await;
-        while version().await == before {
-            tokio::time::sleep(REPORT_EVERY).await;
+    /// Refuses planned moves that the mover would refuse, or for which together a target has no room.
+    pub(crate) async fn check_moves(&self, catalog: &Catalog) -> Result<(), ShardError> {
+        let mut promised_bytes = BTreeMap::<&str, u64>::new();
+        for wanted in &catalog.moves {
+            let ends = MoveEnds::checked(&self.router, wanted, &catalog.tables).await?;
+            let promised = promised_bytes.entry(&wanted.to).or_default();
+            *promised += ends.check_space(&wanted.slots, &catalog.tables, *promised).await?;
+        }
+        Ok(())
+    }
+
+    async fn keep_moving<T>(&self, report: &Mutex<Report>) -> T {
+        let mut backoff = Backoff::new(REPORT_EVERY, RETRY_MAX);
+        loop {
+            if self.catalog_shows(|catalog| catalog.check_idle().is_err()).await {
+                let Err(error) = self.attempt(report).await else { continue };
+                tracing::warn!(%error, "slots were not moved, it is tried again");
+                report.lock().problem = Some(error.to_string());
+                if tokio::time::timeout(backoff.pause(), self.catalog_changed()).await.is_ok() {
+                    report.lock().problem = None;
+                }
+            } else {
+                *report.lock() = Report::default();
+                backoff = Backoff::new(REPORT_EVERY, RETRY_MAX);
+                tokio::time::sleep(REPORT_EVERY).await;
+            }
         }
     }
 
@@ -106,44 +97,111 @@ impl Shards {
     async fn attempt(&self, report: &Mutex<Report>) -> Result<(), ShardError> {
         let mut catalog = self.catalog().await?;
         let is_new = catalog.record.attempt.is_none();
-        let Some(wanted) = catalog.record.attempt.as_ref().or(catalog.record.moves.first()).cloned() else {
-            return Ok(());
-        };
-        let source = self.router.shard(&wanted.from)?;
-        let target = self.router.shard(&wanted.to)?;
-        if is_new {
-            // An attempt can be ended only with both shards. And the home cluster may have been restored from a backup.
-            let decided = source.read().await?.holding.decided.max(target.read().await?.holding.decided);
-            catalog.record.epoch = catalog.record.epoch.max(decided) + 1;
-            catalog.record.attempt = Some(wanted.clone());
+        if is_new && self.begin_step(&mut catalog.record).await? {
             self.save(&catalog).await?;
         }
-        let epoch = catalog.record.epoch;
-        let attempt =
-            Attempt { epoch, source, target, slots: &wanted.slots, tables: &catalog.record.tables, report };
-        let cancelled = async {
-            while !self.router.catalog().await.is_ok_and(|now| now.record.moves.is_empty()) {
-                tokio::time::sleep(REPORT_EVERY).await;
-            }
+        let Catalog { attempt: Some(step), epoch, tables, .. } = &catalog.record else { return Ok(()) };
+
+        let epoch = *epoch;
+        let source = self.router.shard(&step.from)?;
+        let target = self.router.shard(&step.to)?;
+        let attempt = Attempt { epoch, source, target, slots: &step.slots, tables, report };
+        // The attempt may be dropped at any point, as if its mover had died. A reconciliation settles what it takes over.
+        tokio::select! {
+            biased;
+            ended = Box::pin(self.carry_out(&attempt, step, is_new)) => ended,
+            () = self.until_catalog_shows(|now| now.epoch > epoch) => Ok(()),
+        }
+    }
+
+    /// Divides the first move into steps, and enters the first step as the attempt. False if there is no move.
+    ///
+    /// Each step is a move of its own in the catalog, so a mover of release 0.1.2 can continue with the others.
+    async fn begin_step(&self, catalog: &mut Catalog) -> Result<bool, ShardError> {
+        let Some(wanted) = catalog.moves.first() else { return Ok(false) };
+        let ends = MoveEnds::checked(&self.router, wanted, &catalog.tables).await?;
+        let sizes = StepSizes {
+            source: cost_of(&ends.source.inventory),
+            source_slots: ends.source.holding.held().count(),
+            target: cost_of(&ends.target.inventory),
+            step_min: if raw::is_simulated() { 8 * RECORD_COST_BYTES } else { STEP_COST_MIN },
         };
-        // The attempt may be dropped at any point, as if its mover had died.
+        let steps = in_steps(wanted, &sizes);
+        let first = steps.first().unwrap_or(wanted).clone();
+        ends.check_space(&first.slots, &catalog.tables, 0).await?;
+
+        catalog.moves.splice(..1, steps);
+        catalog.begin_attempt(first, ends.source.holding.decided.max(ends.target.holding.decided))?;
+        Ok(true)
+    }
+
+    async fn carry_out(&self, attempt: &Attempt<'_>, step: &Move, is_new: bool) -> Result<(), ShardError> {
         let made = tokio::select! {
             biased;
             made = attempt.make(), if is_new => made,
-            () = cancelled, if is_new => Ok(()),
+            () = self.until_catalog_shows(is_cancelled), if is_new => Ok(()),
             else => Ok(()),
         };
-        let has_moved = attempt.settle().await?;
+        let has_moved = self.conclude(attempt).await?;
+
         let end = |catalog: &mut Catalog| {
-            if catalog.epoch == epoch && catalog.attempt.take().is_some() && has_moved {
-                catalog.moves.retain(|other| *other != wanted);
+            if catalog.epoch == attempt.epoch && catalog.end_attempt(has_moved).is_some() && has_moved {
+                catalog.moves.retain(|other| other != step);
             }
         };
         self.router.catalogs.modify(ONLY, end).await?;
         if has_moved {
-            *report.lock() = Report::default();
+            *attempt.report.lock() = Report::default();
             return Ok(());
         }
         made
     }
+
+    /// Finishes the attempt if the target holds the slots, and undoes it otherwise. Returns which.
+    async fn conclude(&self, attempt: &Attempt<'_>) -> Result<bool, ShardError> {
+        let failure = match attempt.decide().await {
+            Ok(has_moved) => return attempt.settle(has_moved).await.map(|()| has_moved),
+            Err(failure) => failure,
+        };
+
+        // A move that is still wanted has to wait for its target anyway, and can then delete what it has imported.
+        if !self.catalog_shows(is_cancelled).await {
+            return Err(failure);
+        }
+        attempt.undo_at_source(failure).await?;
+        tracing::warn!(
+            shard = attempt.target.name,
+            "a move was undone without its target; if that shard returns, run `store-admin shards reconcile`"
+        );
+        Ok(false)
+    }
+
+    /// False also if the catalog cannot be read.
+    async fn catalog_shows(&self, holds: impl Fn(&Catalog) -> bool) -> bool {
+        self.router.catalog().await.is_ok_and(|catalog| holds(&catalog.record))
+    }
+
+    async fn until_catalog_shows(&self, holds: impl Fn(&Catalog) -> bool) {
+        while !self.catalog_shows(&holds).await {
+            tokio::time::sleep(REPORT_EVERY).await;
+        }
+    }
+
+    /// Waits until the catalog changes.
+    async fn catalog_changed(&self) {
+        let version = || async { self.router.catalog().await.ok().map(|catalog| catalog.version) };
+        let before = version().await;
+        while version().await == before {
+            tokio::time::sleep(REPORT_EVERY).await;
+        }
+    }
+}
+
+fn is_cancelled(catalog: &Catalog) -> bool {
+    catalog.moves.is_empty()
+}
+
+/// What it costs to move all records of a shard, in bytes.
+fn cost_of(inventory: &Inventory) -> u64 {
+    inventory.parts().map(|part| part.bytes + part.records * RECORD_COST_BYTES).sum()
 }

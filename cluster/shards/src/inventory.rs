@@ -1,0 +1,80 @@
+//! What the voters of a shard store, and how much space they have left. Nodes of release 0.1.2 report all of this too.
+
+use tabularaft::NodeName;
+use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, StatusDetails};
+
+use crate::error::ShardError;
+use crate::records::PART_SUFFIX;
+use crate::routing::Shard;
+
+pub(crate) struct Inventory {
+    status: ClusterStatus,
+    details: StatusDetails,
+}
+
+/// The size of a shard's part of a table.
+#[derive(Clone, Copy)]
+pub(crate) struct PartSize<'a> {
+    /// The name of the sharded table.
+    pub(crate) table: &'a str,
+    pub(crate) records: u64,
+    /// At least the bytes of the keys and values.
+    pub(crate) bytes: u64,
+}
+
+impl Inventory {
+    pub(crate) async fn of(shard: &Shard) -> Result<Self, ShardError> {
+        let asked = shard.admin().await?.detailed_status().await;
+        let (status, details) = asked.map_err(|error| ShardError::from(error).at(&shard.name))?;
+
+        let inventory = Self { status, details };
+        if inventory.newest_voter().is_none() {
+            return Err(ShardError::Busy(format!("no voter of shard {} reports its tables", shard.name)));
+        }
+        Ok(inventory)
+    }
+
+    /// All parts that the shard has, also those that the catalog does not list.
+    pub(crate) fn parts(&self) -> impl Iterator<Item = PartSize<'_>> {
+        self.newest_voter().into_iter().flat_map(|voter| &voter.tables).filter_map(|copy| {
+            Some(PartSize {
+                table: copy.table.as_str().strip_suffix(PART_SUFFIX)?,
+                records: copy.records?,
+                bytes: copy.bytes?,
+            })
+        })
+    }
+
+    /// Whether a majority of the voters has this table on disk. `None` if that depends on voters that have not answered.
+    pub(crate) fn is_on_disks(&self, stored_name: &str) -> Option<bool> {
+        let answers: Vec<_> = self.voters().map(|voter| self.has_on_disk(voter, stored_name)).collect();
+        let majority = answers.len() / 2 + 1;
+        let certain = answers.iter().filter(|answer| **answer == Some(true)).count();
+        let possible = answers.iter().filter(|answer| **answer != Some(false)).count();
+        (certain >= majority || possible < majority).then_some(certain >= majority)
+    }
+
+    /// The voter with the least free space, and its free bytes. `None` if no voter that answers has a disk.
+    pub(crate) fn fullest_voter(&self) -> Option<(&NodeName, u64)> {
+        let free = self.voters().filter_map(|voter| {
+            let free_bytes = self.details.node(&voter.name)?.disk_free_bytes?;
+            Some((&voter.name, free_bytes))
+        });
+        free.min_by_key(|(_, free_bytes)| *free_bytes)
+    }
+
+    fn has_on_disk(&self, voter: &NodeStatus, stored_name: &str) -> Option<bool> {
+        let copy = voter.tables.iter().find(|copy| copy.table.as_str() == stored_name)?;
+        let details = self.details.node(&voter.name).filter(|details| details.version.is_some())?;
+        // A node without a disk keeps its disc copies in memory.
+        Some(copy.mode.is_on_disk() && details.disk_free_bytes.is_some())
+    }
+
+    fn voters(&self) -> impl Iterator<Item = &NodeStatus> {
+        self.status.nodes.iter().filter(|node| node.role == NodeRole::Voter)
+    }
+
+    fn newest_voter(&self) -> Option<&NodeStatus> {
+        self.voters().filter(|voter| !voter.tables.is_empty()).max_by_key(|voter| voter.applied)
+    }
+}
