@@ -77,8 +77,9 @@ impl Sharded {
         Ok(seconds)
     }
 
-    /// Each writer adds to random counters. Afterwards each counter must have what was acknowledged.
-    async fn move_under_writers(&mut self, name: &str, kills: bool) -> Result<(), Failure> {
+    /// Each writer adds to random counters. Afterwards each counter must have what was acknowledged. Returns the seconds from
+    /// two shards to four.
+    async fn move_under_writers(&mut self, name: &str, kills: bool) -> Result<f64, Failure> {
         let before = self.table.query().records().await?;
         let bounds = RefCell::new(before.into_iter().map(|it| (it.value, it.value)).collect::<Vec<_>>());
         let [writes, unknown, failed] = [0.0; 3].map(Cell::new);
@@ -117,13 +118,14 @@ impl Sharded {
             .zip(bounds.take())
             .filter(|(it, (least, most))| (least..=most).contains(&&it.value))
             .count();
-        figure(format!("shards.{name}.two_to_four"), moved?, "s");
+        let seconds = moved?;
+        figure(format!("shards.{name}.two_to_four"), seconds, "s");
         figure(format!("shards.{name}.longest_write"), longest.get().as_secs_f64(), "s");
         for (what, count) in [("acknowledged", writes), ("unknown", unknown), ("failed", failed)] {
             figure(format!("shards.{name}.{what}"), count.get(), "writes");
         }
         match right as u64 == self.records && after.len() == right && self.shards.verify().await?.is_empty() {
-            true => Ok(()),
+            true => Ok(seconds),
             false => Err(format!("{right} of {} counters are right", after.len()).into()),
         }
     }
@@ -195,17 +197,35 @@ async fn loads(program: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-pub(super) async fn take(Programs { program, .. }: &Programs) -> Result<(), Failure> {
-    loads(program).await?;
+/// Times the moves from two shards to four. Returns the shards with a million records, and the seconds of each setting.
+async fn moves(program: &Path, prefix: &str) -> Result<(Sharded, [(&'static str, f64); 3]), Failure> {
     let small = Sharded::there_and_back(&Sharded::start(program, 2, 4, 100_000).await?.shards).await?;
+    figure(format!("shards.{prefix}100k.two_to_four"), small, "s");
+
     let mut large = Sharded::start(program, 2, 4, 1_000_000).await?;
-    figure("shards.100k.two_to_four", small, "s");
-    figure("shards.1m.two_to_four", Sharded::there_and_back(&large.shards).await? / small, "times");
-    large.move_under_writers("1m_writers", false).await?;
-    figure(
-        "shards.1m.mover_peak",
-        large.home.iter().map(|node| node.process().peak_mib()).max().unwrap_or(0) as f64,
-        "MiB",
-    );
-    large.move_under_writers("1m_kills", true).await
+    let quiet = Sharded::there_and_back(&large.shards).await?;
+    figure(format!("shards.{prefix}1m.two_to_four"), quiet / small, "times");
+    figure(format!("shards.{prefix}1m_quiet.two_to_four"), quiet, "s");
+
+    let written = large.move_under_writers(&format!("{prefix}1m_writers"), false).await?;
+    Ok((large, [("100k", small), ("1m_quiet", quiet), ("1m_writers", written)]))
+}
+
+pub(super) async fn take(Programs { program, against }: &Programs) -> Result<(), Failure> {
+    // The other program's nodes have stopped before the next ones start.
+    let mut other_seconds = Vec::new();
+    if let Some(other) = against {
+        other_seconds.extend(moves(other, "against.").await?.1);
+    }
+
+    let (mut large, seconds) = moves(program, "").await?;
+    for ((name, own), (_, other)) in seconds.into_iter().zip(other_seconds) {
+        figure(format!("shards.{name}.as_long_as_against"), own / other, "times");
+    }
+    let peak_mib = large.home.iter().map(|node| node.process().peak_mib()).max().unwrap_or(0);
+    figure("shards.1m.mover_peak", peak_mib as f64, "MiB");
+    large.move_under_writers("1m_kills", true).await?;
+    drop(large);
+
+    loads(program).await
 }
