@@ -10,7 +10,7 @@ use tabularaft_store::View;
 use tabularaft_store::feature_level::LAYOUTS;
 
 use super::copies::await_holders;
-use super::wanted::{Attempt, Missing, Wanted, layout_at};
+use super::wanted::{Attempt, Missing, Wanted, def_in, layout_at};
 use crate::base::runtime;
 
 use crate::data::indexes;
@@ -100,7 +100,8 @@ async fn declare(node: &Arc<NodeShared>, wanted: &Wanted<'_>, own: &Declaration)
     }
     let schema = Arc::clone(view_of(node)?.schema());
     let layout = layout_at(&*view_of(node)?, own);
-    node.write_op(Op::Declare { def: Box::new(wanted.def.clone()), layout }).await?;
+    let def = Box::new(def_in(&*view_of(node)?, &wanted.def).into_owned());
+    node.write_op(Op::Declare { def, layout }).await?;
 
     let next = Arc::clone(view_of(node)?.schema());
     let Some((before, after)) = schema.table(name.as_str()).zip(next.table(name.as_str())) else {

@@ -18,6 +18,7 @@ pub(crate) mod record_types;
 pub(crate) mod renewal;
 pub(crate) mod sequence;
 pub(crate) mod settings;
+pub(crate) mod sharded;
 pub(crate) mod spread;
 pub(crate) mod trial;
 pub(crate) mod versions;

@@ -10,6 +10,7 @@ use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Record, Schema, TableDef, TableName};
 use tabularaft_store::{TableView, View};
 
+use super::sharded::declared_for;
 use super::wanted::{Attempt, Wanted, unmigrated_version};
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
@@ -169,11 +170,12 @@ impl RecordTypes {
             return Err(ReadError::Definition { table: name.clone(), differences: vec![difference] });
         }
 
-        match layout.fit_table(&table.def, &own.layout, &own.def) {
+        let declared = declared_for(&own.def, &table.def);
+        match layout.fit_table(&table.def, &own.layout, &declared) {
             Ok(fit) if fit != Fit::Unexpanded || self.is_declared(name, own) => Ok(fit),
             _ => Err(ReadError::Definition {
                 table: name.clone(),
-                differences: layout.differences(&table.def, &own.layout, &own.def),
+                differences: layout.differences(&table.def, &own.layout, &declared),
             }),
         }
     }

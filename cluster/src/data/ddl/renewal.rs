@@ -4,9 +4,10 @@
 use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
-use tabularaft_schema::TableName;
+use tabularaft_schema::{TableDef, TableName};
 
 use super::declare::{ensure, ensure_reserved, is_refusal, view_of};
+use super::sharded::declared_for;
 use super::transform::{transform, transformed};
 use super::wanted::{Attempt, Missing, Wanted};
 use crate::base::progress::OnProgress;
@@ -105,7 +106,13 @@ pub(crate) fn prepare<'a>(
         let Some(own) = types.in_use(takes).into_iter().find(|own| types.is_declared(takes, own)) else {
             return Ok(());
         };
-        let wanted = Wanted::named(hidden, own);
+        let mut wanted = Wanted::named(hidden, own);
+        if let Some(table) = view_of(node)?.schema().table(hidden.as_str()) {
+            // Only the name that the table takes shows that it is a shard's part.
+            let restored = TableDef { name: takes.clone(), ..TableDef::clone(&table.def) };
+            wanted.def.kind = declared_for(&own.def, &restored).kind;
+        }
+
         let updating = async {
             migrate(node, &wanted).await?;
             ensure_reserved(node, &wanted).await

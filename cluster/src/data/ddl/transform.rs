@@ -9,14 +9,15 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::__private::{Declaration, LayoutChange};
-use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableName};
-use tabularaft_store::Effect;
+use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableName};
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
+use tabularaft_store::{Effect, View};
 
 use super::checked::CheckedChange;
 use super::contract::Target;
 use super::declare::{catch_up, refused};
 use super::plan::{Basis, Plan, Planner, Setback};
+use super::sharded::declared_for;
 use super::trial::reshaping;
 use super::wanted::{check_level, has_details};
 use crate::base::progress::{OnProgress, Progress};
@@ -63,7 +64,9 @@ pub(crate) fn transform<'a>(
         let transformation = Transformation { layout: Arc::clone(&layout), own };
         let mut outcome =
             CheckedChange::new(node, table, &transformation).commit(Arc::clone(&on_progress)).await;
-        let after = Basis::of(node, table, Vec::new())?.layout;
+        let is_migrated = outcome.is_ok() && before.version() < layout.version();
+        let failed = |error: TableError| if is_migrated { after_migration(table, &error) } else { error };
+        let after = Basis::of(node, table, Vec::new()).map_err(|error| failed(error.into()))?.layout;
         let has_version = after.version() == layout.version();
         if outcome.is_ok() && has_version && after.new_expiry_in(&layout).is_some() {
             // The rule was held back. No former program writes any more, so the records show now whether it is safe.
@@ -76,9 +79,32 @@ pub(crate) fn transform<'a>(
                 node.record_types.note_left_expanded(table, layout.version());
                 Ok(())
             }
-            outcome => outcome.map(drop).map_err(TableError::from),
+            outcome => outcome.map(drop).map_err(|setback| failed(setback.into())),
         }
     })
+}
+
+/// Fails if the record type could not use the table even after its migration, which cannot be undone.
+pub(super) fn check_identity(view: &View, table: &TableName, own: &Declaration) -> Result<(), WriteError> {
+    let Some(present) = view.schema().table(table.as_str()) else { return Ok(()) };
+
+    // A key field may get another name. The transformation itself refuses a change that is impossible.
+    let change = Effect::Layout(LayoutChange::Transform(table.clone(), Arc::clone(&own.declared)));
+    let next = reshaping(view, table, &change).ok().flatten();
+    let key = next.map_or_else(|| own.def.key.clone(), |next| next.def.key.clone());
+    let migrated = TableDef { key, ..TableDef::clone(&present.def) };
+
+    let fit = own.layout.fit_table(&migrated, &own.layout, &declared_for(&own.def, &present.def));
+    fit.map(drop).map_err(|why| refused(format!("table {table}: {why}")))
+}
+
+/// The error of a step after the migration. As a rejection it would say that the records are unchanged.
+pub(super) fn after_migration(table: &TableName, error: &TableError) -> TableError {
+    let why = format!(
+        "it is done only in part: the records of table {table} are migrated, and a later step has failed ({error}); \
+         correct that, and repeat the call"
+    );
+    WriteError::Unknown { why }.into()
 }
 
 /// The table's layout, unless its records have skipped a migration of the program.

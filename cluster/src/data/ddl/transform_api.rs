@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use tabularaft_schema::{Record, RecordShape, TableName};
 
+use super::declare::view_of;
 use super::renewal::update;
-use super::transform::{transform, transform_shape, transformed};
+use super::transform::{after_migration, check_identity, transform, transform_shape, transformed};
 use super::wanted::Wanted;
 use crate::engine::error::TableError;
 use crate::node::handle::Node;
@@ -53,7 +54,8 @@ impl Node {
     /// [`Migration`](crate::Rejection::Migration) names the record that cannot be migrated, [`Schema`](crate::Rejection::Schema) the field that
     /// needs a migration, [`Duplicates`](crate::Rejection::Duplicates) the keys whose records would get the same value of a unique
     /// index; the table is unchanged then. Also if this node holds no loaded copy of the table, or if a program without a
-    /// registered migration has taken the table past that migration's versions.
+    /// registered migration has taken the table past that migration's versions. If a step after the migration fails, such as
+    /// a new index, the error is [`WriteError::Unknown`](crate::WriteError::Unknown) and says that the records are migrated.
     ///
     /// # Cancel safety
     ///
@@ -63,7 +65,7 @@ impl Node {
         self.transform_named::<R>(&R::declaration().def.name).await
     }
 
-    /// As [`Node::transform`], for a table of [`Node::create_table_named`].
+    /// As [`Node::transform`], for a table of [`Node::create_table_named`], or for a shard's part `NAME.part` of a sharded table.
     ///
     /// # Errors
     ///
@@ -74,9 +76,17 @@ impl Node {
     /// As [`Node::transform`].
     pub async fn transform_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
         let own = R::declaration();
+        let migrates = {
+            let view = view_of(&self.inner)?;
+            check_identity(&view, table, own)?;
+            let schema = view.schema();
+            schema.table(table.as_str()).is_some_and(|it| schema.layout(it).version() < own.layout.version())
+        };
+
         transform(&self.inner, table, Arc::clone(&own.declared), Some(own), Arc::new(|_| {})).await?;
         self.inner.record_types.declare(table, own);
-        update(&self.inner, &Wanted::named(table, own), false).await
+        let updated = update(&self.inner, &Wanted::named(table, own), false).await;
+        updated.map_err(|error| if migrates { after_migration(table, &error) } else { error })
     }
 
     /// As [`Node::transform`], to a shape made at run time.

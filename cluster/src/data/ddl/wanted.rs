@@ -1,5 +1,6 @@
 //! Compares the table that a program wants with the one that the cluster has.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use tabularaft_schema::__private::{Declaration, Fit};
@@ -7,6 +8,7 @@ use tabularaft_schema::{Difference, IndexDef, Layout, TableDef, TableId, TableNa
 use tabularaft_store::View;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
+use super::sharded::declared_for;
 use crate::base::simulation::{self, Mutation};
 use crate::base::text::joined;
 
@@ -110,6 +112,11 @@ impl<'d> Wanted<'d> {
     }
 }
 
+/// A record type's definition as it applies to the table that has its name.
+pub(super) fn def_in<'d>(view: &View, def: &'d TableDef) -> Cow<'d, TableDef> {
+    view.schema().table(def.name.as_str()).map_or(Cow::Borrowed(def), |table| declared_for(def, &table.def))
+}
+
 /// As [`Wanted::missing`], also for the program of another node.
 pub(crate) fn missing(view: &View, def: &TableDef, layout: Option<&Arc<Layout>>) -> Result<Missing, String> {
     let (schema, table) = (view.schema(), view.schema().table(def.name.as_str()));
@@ -123,7 +130,8 @@ pub(crate) fn missing(view: &View, def: &TableDef, layout: Option<&Arc<Layout>>)
         };
     };
     check_level(view, &def.name, layout)?;
-    let change = schema.declare(def, layout, has_details(view)).map_err(|error| error.to_string())?;
+    let change =
+        schema.declare(&def_in(view, def), layout, has_details(view)).map_err(|error| error.to_string())?;
     let present = table.map(|table| schema.layout(table));
     let missing = match (&present, change) {
         (_, None) => Missing::Nothing,

@@ -1,0 +1,65 @@
+//! What a node knows of sharded tables, which the crate `tabularaft-shards` keeps in ordinary tables. The names are persistent.
+
+use std::borrow::Cow;
+
+use serde_json::Value as Json;
+use tabularaft_schema::{TableDef, TableKind, TableName};
+use tabularaft_store::View;
+
+/// In the home cluster: the shards, their tables and the planned moves.
+pub(crate) const CATALOG: &str = "shards.catalog";
+/// In each shard: its slots.
+pub(crate) const HOLDING: &str = "shards.holding";
+/// Ends the name of a shard's part of a sharded table.
+pub(crate) const PART_SUFFIX: &str = ".part";
+/// Tells a sharded table from an ordinary table of the same name, on the command line.
+const SHARDED_SUFFIX: &str = ".sharded";
+
+/// Whether the name is that of a sharded table, and of no ordinary table. The home cluster and each shard with a part can tell.
+pub(crate) fn is_sharded(view: &View, name: &TableName) -> bool {
+    let schema = view.schema();
+    if schema.table(name.as_str()).is_some() {
+        return false;
+    }
+
+    let has_part = schema.table(HOLDING).is_some() && schema.table(&part_name(name)).is_some();
+    has_part || catalog(view).is_some_and(|catalog| is_listed(&catalog, plain_name(name)))
+}
+
+/// The name under which each shard stores its part of a sharded table.
+pub(crate) fn part_name(name: &TableName) -> String {
+    format!("{}{PART_SUFFIX}", plain_name(name))
+}
+
+/// What a caller is told who asks for a sharded table through HTTP.
+pub(crate) fn not_over_http(name: &TableName) -> String {
+    format!(
+        "table {name} is sharded, and HTTP does not serve sharded tables; use the crate `tabularaft-shards`, or \
+         `store-admin --node HOST:PORT` at the home cluster, with the cluster's secret"
+    )
+}
+
+/// A record type's definition as it applies to the `present` table. A shard stores a set as an ordered set.
+pub(crate) fn declared_for<'d>(declared: &'d TableDef, present: &TableDef) -> Cow<'d, TableDef> {
+    let is_ordered_part = present.kind == TableKind::OrderedSet && present.name.ends_with(PART_SUFFIX);
+    match is_ordered_part && declared.kind == TableKind::Set {
+        true => Cow::Owned(TableDef { kind: TableKind::OrderedSet, ..declared.clone() }),
+        false => Cow::Borrowed(declared),
+    }
+}
+
+fn plain_name(name: &TableName) -> &str {
+    name.as_str().strip_suffix(SHARDED_SUFFIX).unwrap_or(name.as_str())
+}
+
+/// The one record of the catalog; `None` if this node holds no readable copy.
+fn catalog(view: &View) -> Option<Json> {
+    let copy = view.table(view.schema().table(CATALOG)?.id)?;
+    let stored = copy.rows().next()?.ok()?;
+    let record = copy.record_bytes(&stored).ok()?;
+    copy.layout().to_json(&record).ok()
+}
+
+fn is_listed(catalog: &Json, table: &str) -> bool {
+    catalog.get("tables").is_some_and(|tables| tables.get(table).is_some())
+}
