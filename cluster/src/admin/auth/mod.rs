@@ -5,4 +5,5 @@ pub(super) mod audit;
 pub(crate) mod caller;
 mod rotation;
 pub(super) mod serve;
+mod sharded_names;
 pub(crate) mod tokens;

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::admission::{Demand, RequestKind, Target, admit};
 use super::audit::{Action, action};
 use super::caller::Caller;
-use super::tokens;
+use super::{sharded_names, tokens};
 use crate::admin::handlers::scans;
 use crate::admin::handlers::server::answer;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
@@ -48,7 +48,10 @@ pub(crate) async fn answer_caller(
     let mut admitted = admit(node, caller, demand(node, &request)).await?;
 
     let holds_new_view = !resumes_scan(&request);
-    let answer = answer(node, request, admitted.share()).await;
+    let answer = match sharded_names::check(node, caller, &request) {
+        Ok(()) => answer(node, request, admitted.share()).await,
+        Err(sharded) => Err(sharded),
+    };
     let audit = admitted.conclude(|| answer.as_ref().err().map(|error| error.message.clone()));
 
     let mut reply = answer?;

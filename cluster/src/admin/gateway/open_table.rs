@@ -12,6 +12,7 @@ use crate::admin::handlers::response::no_table;
 use crate::admin::protocol::TableRef;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
+use crate::data::ddl::sharded::{is_sharded, not_over_http};
 
 pub(super) struct OpenTable {
     pub(super) def: Arc<TableDef>,
@@ -29,6 +30,10 @@ impl OpenTable {
         needed: TokenRole,
     ) -> Result<Self, AdminError> {
         session.require(needed, Some(name))?;
+        if is_sharded(view, name) {
+            return Err(AdminError::not_found(not_over_http(name)));
+        }
+
         let table = view.schema().table(name.as_str()).ok_or_else(|| no_table(name))?;
         let layout = view.schema().layout(table);
         Ok(Self {

@@ -13,6 +13,7 @@ mod monitoring;
 mod nginx;
 mod openapi;
 mod patches;
+mod sharded;
 mod support;
 mod tunnel_client;
 mod typed_rights;
