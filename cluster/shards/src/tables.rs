@@ -9,17 +9,19 @@ use tabularaft::schema::__private::Declaration;
 use tabularaft::schema::{TableDef, TableKind};
 use tabularaft::{Record, TableName, WriteError};
 
-use crate::definitions::{adopt, check};
+use crate::all_parts::{AllParts, no_table};
+use crate::definitions::{adopt, check, lacks};
 use crate::error::{ShardError, Steps, refused};
 use crate::parts::Parts;
 use crate::records::stored_name;
+use crate::routing::Route;
 use crate::shards::Shards;
 use crate::table::ShardedTable;
 
 /// # Tables
 impl Shards {
     /// Creates the table of a record type on every shard, or expands it for that type. The partition key is the first fields of
-    /// the key. A new table has to wait until no slots are being moved.
+    /// the key. A new table has to wait until no slots are being moved. A type with a migration needs [`transform`](Self::transform).
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
@@ -41,8 +43,7 @@ impl Shards {
     ) -> Result<(), ShardError> {
         check(name, &shape.def, partition_key)?;
         let fields = partition_key.len() as u32;
-        // Pages of an ordered table take no longer as it grows.
-        let kind = if shape.def.kind == TableKind::Set { TableKind::OrderedSet } else { shape.def.kind };
+        let kind = stored_kind(shape.def.kind);
         let shape = Shape {
             def: Arc::new(TableDef { name: stored_name(name.as_str())?, kind, ..(*shape.def).clone() }),
             ..shape
@@ -75,27 +76,38 @@ impl Shards {
                 catalog.record.check_idle()?;
                 self.check_unused(name.as_str()).await?;
             }
-            for shard in self.router.shards() {
-                let defined = async {
-                    if is_stored {
-                        return adopt(&shard, shape).await.map(drop);
+            let shards = self.survey().await.all()?.answered.into_values();
+            let (holders, others): (Vec<_>, Vec<_>) =
+                shards.partition(|route| route.known.holding.held().next().is_some());
+            if before.is_some() {
+                check_expandable(&holders, name, shape, is_stored).await?;
+            }
+
+            // A shard without slots gets the table from the mover, with the settings and the fields of all versions. It comes
+            // last, in case the mover has just given it the table.
+            let may_lack = before.is_some() && !(is_stored && holders.is_empty());
+            for Route { shard, .. } in holders.iter().chain(&others) {
+                if may_lack && shard.part(name.as_str()).await?.is_none() {
+                    continue;
+                }
+                let defined = match is_stored {
+                    true => adopt(shard, shape).await.map(drop),
+                    false => {
+                        shard.client.declare(&shape.def.name, shape.clone()).await.map_err(ShardError::from)
                     }
-                    // A new shard gets the table from the mover, with the fields of all versions.
-                    if before.is_some() && shard.part(name.as_str()).await?.is_none() {
-                        return Ok(());
-                    }
-                    Ok(shard.client.declare(&shape.def.name, shape.clone()).await?)
                 };
-                defined.await.map_err(|error| error.at(&shard.name))?;
+                defined.map_err(|error| error.at(&shard.name))?;
                 steps.note_one();
             }
             if before.is_some() {
                 return Ok(());
             }
             match self.save(&catalog).await {
-                Err(ShardError::Busy(_)) => {}
-                saved => return saved,
+                Err(ShardError::Busy(_)) => continue,
+                saved => saved?,
             }
+            self.publish().await;
+            return Ok(());
         }
     }
 
@@ -116,10 +128,13 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn contract<R: Record>(&self) -> Result<(), ShardError> {
+        let all = self.all_parts(R::TABLE).await?;
+        all.check_complete()?;
         self.table::<R>().await?.query().try_all().await?;
-        self.idle_catalog().await?;
+
         let contract = |part: RawTable| async move { part.contract(Shape::of(R::declaration())).await };
-        self.change_each_part(R::TABLE, contract).await
+        change_each_part(&all, contract).await?;
+        all.check_unmoved().await.map_err(ShardError::after_earlier_steps)
     }
 
     /// Drops a sharded table with all its records. It has to wait until no slots are being moved.
@@ -127,28 +142,25 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn drop_table(&self, name: &str) -> Result<(), ShardError> {
-        let mut catalog = self.idle_catalog().await?;
-        let fields = catalog.record.tables.remove(name).ok_or_else(|| no_table(name))?;
-        catalog.record.dropped.insert(name.to_owned(), fields);
+        let all = self.all_parts(name).await?;
         // The parts first: no client may write to one that the mover does not know.
-        self.change_each_part(name, |part| async move { part.drop_table().await }).await?;
-        self.save(&catalog).await.map_err(ShardError::after_earlier_steps)
+        change_each_part(&all, |part| async move { part.drop_table().await }).await?;
+        self.unlist(&all, name).await.map_err(ShardError::after_earlier_steps)?;
+        self.publish().await;
+        Ok(())
     }
 
-    /// Changes the table's part on one shard after the other.
-    async fn change_each_part<F: Future<Output = Result<(), WriteError>>>(
-        &self,
-        table: &str,
-        change: impl Fn(RawTable) -> F,
-    ) -> Result<(), ShardError> {
-        let mut steps = Steps::default();
-        for shard in self.router.shards() {
-            let Some(part) = steps.check(shard.part(table).await)? else { continue };
-            let changed = change(part).await;
-            steps.check(changed.map_err(|error| ShardError::from(error).at(&shard.name)))?;
-            steps.note_one();
+    /// Takes a table whose parts are dropped out of the catalog.
+    async fn unlist(&self, all: &AllParts, name: &str) -> Result<(), ShardError> {
+        loop {
+            let mut catalog = all.unmoved_catalog().await?;
+            let Some(fields) = catalog.record.tables.remove(name) else { return Ok(()) };
+            catalog.record.dropped.insert(name.to_owned(), fields);
+            match self.save(&catalog).await {
+                Err(ShardError::Busy(_)) => {}
+                saved => return saved,
+            }
         }
-        Ok(())
     }
 
     /// The sharded table of a record type.
@@ -192,6 +204,46 @@ impl Shards {
     }
 }
 
-fn no_table(name: &str) -> ShardError {
-    ShardError::Refused(format!("there is no sharded table {name}; `store-admin shards status` lists them"))
+/// The kind of a table's parts. Pages of an ordered table take no longer as it grows.
+pub(crate) fn stored_kind(declared: TableKind) -> TableKind {
+    if declared == TableKind::Set { TableKind::OrderedSet } else { declared }
+}
+
+/// Refuses what no expansion of an existing table can do, before any shard is changed.
+async fn check_expandable(
+    holders: &[Route],
+    name: &TableName,
+    wanted: &Shape,
+    is_stored: bool,
+) -> Result<(), ShardError> {
+    for Route { shard, .. } in holders {
+        match shard.part(name.as_str()).await? {
+            // An empty part would hide that the shard has lost its records.
+            None if is_stored => return refused(lacks(shard, name.as_str())),
+            Some(part) if !is_stored && part.shape().layout.awaits_migration(&wanted.layout) => {
+                return refused(format!(
+                    "table {name} needs a migration in shard {}; register the migration in the nodes of every shard, and \
+                     call `Shards::transform`",
+                    shard.name
+                ));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Changes the part on one shard after the other, unless slots are being moved.
+async fn change_each_part<F: Future<Output = Result<(), WriteError>>>(
+    all: &AllParts,
+    change: impl Fn(RawTable) -> F,
+) -> Result<(), ShardError> {
+    all.check_idle().await?;
+    let mut steps = Steps::default();
+    for part in &all.parts {
+        let changed = change(part.table.clone()).await;
+        steps.check(changed.map_err(|error| part.failure(error)))?;
+        steps.note_one();
+    }
+    Ok(())
 }
