@@ -81,10 +81,16 @@ pub(crate) enum Command {
     /// runs on a schedule.
     #[command(subcommand)]
     Singletons(SingletonsCommand),
-    /// Creates, shows, changes and drops tables
+    /// Creates, shows, changes and drops tables.
+    ///
+    /// At the home of shards, these commands also take a sharded table, and act on every shard. If an
+    /// ordinary table has the same name, write the sharded table as `NAME.sharded`.
     #[command(subcommand)]
     Table(TableCommand),
-    /// Adds, drops and lists secondary indexes
+    /// Adds, drops and lists secondary indexes.
+    ///
+    /// At the home of shards, these commands also take a sharded table, and act on every shard. A unique
+    /// index of a sharded table must contain the partition key.
     #[command(subcommand)]
     Index(IndexCommand),
     /// Gives a node a copy of a table, or changes its copy mode.

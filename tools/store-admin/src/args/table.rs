@@ -13,12 +13,14 @@ use super::{JsonFlag, YesFlag};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TableCommand {
-    /// Lists all tables with their kind, copy mode and size
+    /// Lists all tables with their kind, copy mode and size.
+    ///
+    /// At the home of shards, the list ends with the sharded tables and their sizes over all shards.
     List(JsonFlag),
     /// Shows the definition and the copies of a table.
     ///
     /// The output has the table's fields, key, indexes and options, the state of its copy on each node, and
-    /// the record version that each member's program uses.
+    /// the record version that each member's program uses. For a sharded table, it has these for each shard.
     Info {
         /// The table to show
         table: TableName,
@@ -49,7 +51,7 @@ pub(crate) enum TableCommand {
     /// Renames a table.
     ///
     /// The records stay, and the new name must be free. A program that has already opened the table keeps
-    /// using it, but can no longer open the table by its old name.
+    /// using it, but can no longer open the table by its old name. A sharded table cannot be renamed.
     Rename {
         /// The table's present name
         table: TableName,

@@ -2,6 +2,7 @@
 
 pub(crate) mod attend;
 mod backup;
+mod changed_table;
 pub(crate) mod cluster;
 mod config;
 mod copy_table;
@@ -23,11 +24,16 @@ mod scan;
 mod secret;
 mod services;
 mod shards;
+mod shards_backup;
+mod shards_reconcile;
+mod shards_status;
 mod singletons;
 mod status_watch;
 mod support;
 mod table;
+mod table_listings;
 mod token;
+mod transform;
 mod verify;
 mod watch;
 
@@ -110,9 +116,14 @@ async fn with_bar<T, E>(
     global: &GlobalArgs,
     operation: impl AsyncFnOnce(&mut (dyn FnMut(&OperationStatus) + Send)) -> Result<T, E>,
 ) -> Result<T, E> {
-    let note = format!(
+    warn_at_interrupt(format!(
         "interrupted; the node continues `{title}` if it has begun; see `store-admin cluster status`"
-    );
+    ));
+    with_progress(title, global, operation).await
+}
+
+/// From now on Ctrl-C prints this warning, and ends the command.
+fn warn_at_interrupt(note: String) {
     // It stays until the process ends, as the handler of the signal does.
     tokio::spawn(async move {
         if tokio::signal::ctrl_c().await.is_ok() {
@@ -121,7 +132,6 @@ async fn with_bar<T, E>(
             let _ = signal_hook::low_level::emulate_default_handler(signal_hook::consts::SIGINT);
         }
     });
-    with_progress(title, global, operation).await
 }
 
 /// Runs an operation with a bar on stderr. It gets the callback for progress reports.

@@ -1,20 +1,20 @@
-//! `table set|transform|contract`: each asks the node what it would lose, and the node refuses to lose anything else.
+//! `table set|contract`, and what `table transform` shares with them: each asks the node what it would lose, and the node refuses to lose anything else.
 //!
 //! A node of release 0.1.2 or earlier has no such check. The losses are estimated here then, and the change is sent unchecked.
 
 use std::sync::Arc;
 
+use tabularaft::TableName;
+use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::TableChange;
-use tabularaft::admin::{AdminClient, TableInfo};
-use tabularaft::schema::__private::{Definition, LogicalType, Loss, LossKind, losses};
-use tabularaft::schema::{FieldDef, Layout, RecordShape, TableDef};
+use tabularaft::schema::__private::{Definition, Loss, LossKind, losses};
+use tabularaft::schema::{Layout, RecordShape, TableDef};
 
+use super::changed_table::{ChangedTable, Part, shards_text};
 use super::copy_table::warn_of_few_disks;
-use super::with_bar;
-use crate::args::{ContractArgs, FieldArg, GlobalArgs, OrNone, SetArgs, TransformArgs};
+use crate::args::{ContractArgs, GlobalArgs, OrNone, SetArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
-use crate::session::connect;
 
 /// What the losses mean whose words name only a setting.
 const CONSEQUENCES: [(LossKind, &str); 2] = [
@@ -35,16 +35,42 @@ fn plan_text(subject: &str, losses: &[Loss]) -> String {
     sentences.join(" ")
 }
 
+/// The change of one part, and what it loses there.
+pub(super) struct PartPlan<'a> {
+    pub(super) part: &'a Part,
+    pub(super) change: TableChange,
+    pub(super) losses: Vec<Loss>,
+    /// False if the node has no check, so that the losses are estimated.
+    pub(super) is_checked: bool,
+}
+
+/// Says what a change does to all parts: once for each group of shards that lose the same.
+pub(super) fn plans_text(subject: &str, plans: &[PartPlan<'_>]) -> String {
+    let mut groups: Vec<(&[Loss], Vec<&str>)> = Vec::new();
+    for PartPlan { part, losses, .. } in plans {
+        let Some(shard) = part.shard.as_deref() else { return plan_text(subject, losses) };
+        match groups.iter_mut().find(|(others, _)| *others == losses.as_slice()) {
+            Some((_, shards)) => shards.push(shard),
+            None => groups.push((losses.as_slice(), vec![shard])),
+        }
+    }
+    let texts = groups
+        .iter()
+        .map(|(losses, shards)| plan_text(&format!("{subject} in {}", shards_text(shards)), losses));
+    texts.collect::<Vec<_>>().join(" ")
+}
+
 pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
-    let client = connect(global).await?;
-    let table = &args.table;
-    let options = args.to.options();
-    let change = TableChange::Set { options: options.clone(), copy: args.to.copy };
-    let checked = client.check_change(table, &change).await?;
+    let name = &args.table;
+    let table = ChangedTable::open(global, name).await?;
+    let mut plans = Vec::new();
+    for part in &table.parts {
+        plans.push(plan_settings(part, args).await.map_err(|error| part.refusal(error))?);
+    }
 
     if let Some(OrNone(Some(ttl_ms))) = args.to.ttl
         && (args.dry_run || !args.yes)
-        && let Some(danger) = deletions_by_ttl(&client.table(table).await?, ttl_ms)
+        && let Some(danger) = deletions_by_ttl(&table, name, ttl_ms).await?
     {
         if !args.dry_run {
             return Err(Failure::new(format_args!("{danger}; nothing was changed: give --yes to do it")));
@@ -52,38 +78,68 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
         output::warn(&danger);
     }
     if args.dry_run {
-        let losses = match checked {
-            Some(losses) => losses,
-            None => estimate_settings(&client.table(table).await?.def, args),
-        };
-        return output::print(&format!("{}\n", plan_text(&format!("Changing {table}"), &losses)));
+        return output::print(&format!("{}\n", plans_text(&format!("Changing {name}"), &plans)));
     }
 
-    match checked {
-        Some(losses) => client.make_change(table, change, &losses, |_| {}).await?,
-        None if options.is_empty() => {}
-        None => drop(client.set_table_options(table, options).await?),
+    table.begin().await?;
+    for plan in plans {
+        let part = plan.part;
+        set_part(&table, plan, args).await.map_err(|cause| table.stopped_at(part, cause))?;
     }
+    table.finish().await?;
+    output::print(&format!("changed {name}\n"))
+}
+
+async fn plan_settings<'a>(part: &'a Part, args: &SetArgs) -> Result<PartPlan<'a>, AdminError> {
+    let change = TableChange::Set { options: args.to.options(), copy: args.to.copy };
+    let checked = part.client.check_change(&part.table, &change).await?;
+    let is_checked = checked.is_some();
+    let losses = match checked {
+        Some(losses) => losses,
+        None => estimate_settings(&part.client.table(&part.table).await?.def, args),
+    };
+    Ok(PartPlan { part, change, losses, is_checked })
+}
+
+async fn set_part(table: &ChangedTable<'_>, plan: PartPlan<'_>, args: &SetArgs) -> Result<(), AdminError> {
+    let Part { client, table: name, .. } = plan.part;
+    let options = args.to.options();
+    match plan.is_checked {
+        true => client.make_change(name, plan.change, &plan.losses, |_| {}).await?,
+        false if options.is_empty() => {}
+        false => drop(client.set_table_options(name, options).await?),
+    }
+
     // After a checked change this only waits for the nodes.
     if let Some(mode) = args.to.copy {
-        let title = format!("hold {table} as {mode}");
-        with_bar(&title, global, async |progress| client.set_copy_mode(table, mode, progress).await).await?;
-        warn_of_few_disks(&client, Some(table)).await;
+        let title = format!("hold {} as {mode}", args.table);
+        table
+            .operate(plan.part, &title, async |progress| client.set_copy_mode(name, mode, progress).await)
+            .await?;
+        warn_of_few_disks(client, Some(name)).await;
     }
-    output::print(&format!("changed {table}\n"))
+    Ok(())
 }
 
 /// A shorter time to live deletes at once all records whose last write is older.
-fn deletions_by_ttl(table: &TableInfo, ttl_ms: u64) -> Option<String> {
-    let is_shorter = table.def.options.ttl_ms.is_none_or(|present| ttl_ms < present);
-    let held = table.copies.iter().filter_map(|copy| copy.records).max().unwrap_or(0);
-    (is_shorter && held > 0).then(|| {
+async fn deletions_by_ttl(
+    table: &ChangedTable<'_>,
+    name: &TableName,
+    ttl_ms: u64,
+) -> Outcome<Option<String>> {
+    let mut held = 0;
+    for part in &table.parts {
+        let info = part.client.table(&part.table).await.map_err(|error| part.refusal(error))?;
+        if info.def.options.ttl_ms.is_none_or(|present| ttl_ms < present) {
+            held += info.copies.iter().filter_map(|copy| copy.records).max().unwrap_or(0);
+        }
+    }
+    Ok((held > 0).then(|| {
         format!(
-            "{} holds {}, and those older than the new time to live would be deleted immediately",
-            table.def.name,
+            "{name} holds {}, and those older than the new time to live would be deleted immediately",
             output::records(held),
         )
-    })
+    }))
 }
 
 fn estimate_settings(live: &TableDef, args: &SetArgs) -> Vec<Loss> {
@@ -93,107 +149,84 @@ fn estimate_settings(live: &TableDef, args: &SetArgs) -> Vec<Loss> {
     losses(Definition { def: live, layout }, Definition { def: &next, layout }, &[])
 }
 
-pub(super) async fn transform(global: &GlobalArgs, args: &TransformArgs) -> Outcome {
-    let client = connect(global).await?;
-    let table = &args.table;
-    let info = client.table(table).await?;
-    let present = client.layout(&info).await?;
-    let shape = shape(args, present.shape(present.version()))?;
-    let version = shape.version;
-
-    // A field that is given with its stored type keeps its meaning.
-    let given = args.shape.fields.iter().chain(&args.shape.add);
-    let typed: Vec<&FieldArg> =
-        given.filter(|field| field.field_type != LogicalType::plain(&field.field_type.stored())).collect();
-    let next = typed
-        .iter()
-        .fold(present.reshaped(&shape), |layout, field| layout.with_type(&field.name, &field.field_type));
-    let change = match typed.is_empty() {
-        true => TableChange::Reshape { shape: shape.clone(), now: args.now },
-        false => TableChange::Transform { layout: Arc::new(next.clone()), now: args.now },
-    };
-
-    let checked = client.check_change(table, &change).await?;
-    let losses = match &checked {
-        Some(losses) => losses.clone(),
-        None => estimate_layout(&client, &info.def, &present, &next).await?,
-    };
-    let plan = plan_text(&format!("Transforming {table} to record version {version}"), &losses);
-    if args.dry_run {
-        return output::print(&format!("{plan}\n"));
-    }
-    for loss in losses.iter().filter(|loss| loss.kind == LossKind::Reader) {
-        output::warn(&format!("this transformation of table {table} {}", loss.what));
-    }
-    if losses.iter().any(|loss| loss.is_harmful() && loss.kind != LossKind::Reader) {
-        output::confirm(args.confirmed, &format!("{plan} Continue?"))?;
-    }
-
-    with_bar(&format!("transform {table}"), global, async |progress| match checked {
-        Some(losses) => client.make_change(table, change, &losses, progress).await,
-        None if typed.is_empty() => client.transform_table(table, shape, args.now, progress).await,
-        None => client.transform_table_to(table, next, args.now, progress).await,
-    })
-    .await?;
-    let rewritten = if args.now { "all of them rewritten" } else { "being rewritten in the background" };
-    output::print(&format!("the records of {table} have record version {version}, {rewritten}\n"))
+/// A part with its definition.
+pub(super) struct DefinedPart<'a> {
+    pub(super) part: &'a Part,
+    pub(super) def: TableDef,
+    pub(super) layout: Arc<Layout>,
 }
 
-async fn estimate_layout(
-    client: &AdminClient,
-    def: &TableDef,
-    present: &Layout,
-    next: &Layout,
-) -> Outcome<Vec<Loss>> {
-    let mut running = Vec::new();
-    for member in client.record_versions(&def.name).await? {
-        running.extend(member.layouts.into_iter().flatten().map(|layout| (member.node.clone(), layout)));
+impl DefinedPart<'_> {
+    pub(super) fn shape(&self) -> RecordShape {
+        self.layout.shape(self.layout.version())
     }
-    Ok(losses(Definition { def, layout: present }, Definition { def, layout: next }, &running))
 }
 
-fn shape(args: &TransformArgs, present: RecordShape) -> Outcome<RecordShape> {
-    let version = args.record_version.unwrap_or(present.version.saturating_add(1));
-    let named = |fields: &[FieldArg]| -> Vec<FieldDef> {
-        fields.iter().map(|field| FieldDef::new(field.name.as_str(), field.field_type.stored())).collect()
-    };
-    if !args.shape.fields.is_empty() {
-        return Ok(RecordShape { version, fields: named(&args.shape.fields) });
+pub(super) async fn definitions(parts: &[Part]) -> Outcome<Vec<DefinedPart<'_>>> {
+    let mut defined = Vec::new();
+    for part in parts {
+        let info = part.client.table(&part.table).await.map_err(|error| part.refusal(error))?;
+        let layout = part.client.layout(&info).await.map_err(|error| part.refusal(error))?;
+        defined.push(DefinedPart { part, def: info.def, layout });
     }
-    if let Some(missing) = args.shape.drop.iter().find(|name| present.field(name).is_none()) {
-        return Err(Failure::new(format!("table {} has no field {missing} to drop", args.table)));
-    }
-    let stays = present.fields.into_iter().filter(|field| !args.shape.drop.contains(&field.name));
-    Ok(RecordShape { version, fields: stays.chain(named(&args.shape.add)).collect() })
+    Ok(defined)
 }
 
 pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs) -> Outcome {
-    let client = connect(global).await?;
-    let table = &args.table;
-    let newest = client.layout(&client.table(table).await?).await?.version();
+    let name = &args.table;
+    let table = ChangedTable::open(global, name).await?;
+    let parts = definitions(&table.parts).await?;
+    let newest = parts.iter().map(|part| part.layout.version()).max().expect("a table has a part");
     let version = args.to_version.unwrap_or(newest);
-    let change = TableChange::Contract(args.to_version);
+    let mut plans = Vec::new();
+    for DefinedPart { part, layout, .. } in &parts {
+        // A shard that lacks the newest version refuses it, and is not contracted to an older one.
+        let to_version = args.to_version.or((layout.version() != newest).then_some(newest));
+        let plan = plan_contraction(part, to_version, version).await;
+        plans.push(plan.map_err(|error| match table.is_sharded() {
+            true => part.refusal(format_args!(
+                "{error}; if only clients have the record type, call `Shards::contract` in one of them"
+            )),
+            false => part.refusal(error),
+        })?);
+    }
 
-    let checked = client.check_change(table, &change).await?;
-    let losses = match &checked {
-        Some(losses) => losses.clone(),
-        None => {
-            let unknown = || vec!["drops the fields that this version does not have".to_owned()];
-            let texts = client.contraction_losses(table, version).await?.unwrap_or_else(unknown);
-            texts.into_iter().map(|what| Loss::new(LossKind::Other, what)).collect()
-        }
-    };
-    let plan = plan_text(&format!("Contracting {table} to record version {version}"), &losses);
+    let plan = plans_text(&format!("Contracting {name} to record version {version}"), &plans);
     if args.dry_run {
         return output::print(&format!("{plan}\n"));
     }
     output::confirm(args.confirmed, &format!("{plan} Continue?"))?;
 
-    with_bar(&format!("contract {table}"), global, async |progress| match checked {
-        Some(losses) => client.make_change(table, change, &losses, progress).await,
-        None if version == newest => client.contract_table(table, progress).await,
-        None => client.contract_table_to(table, version, progress).await,
-    })
-    .await?;
-    output::print(&format!("{table} is contracted to record version {version}\n"))
+    table.begin().await?;
+    let title = format!("contract {name}");
+    for PartPlan { part, change, losses, is_checked } in plans {
+        let Part { client, table: stored, .. } = part;
+        let operation = table.operate(part, &title, async |progress| match is_checked {
+            true => client.make_change(stored, change, &losses, progress).await,
+            false if version == newest => client.contract_table(stored, progress).await,
+            false => client.contract_table_to(stored, version, progress).await,
+        });
+        operation.await.map_err(|cause| table.stopped_at(part, cause))?;
+    }
+    table.finish().await?;
+    output::print(&format!("{name} is contracted to record version {version}\n"))
+}
+
+async fn plan_contraction(
+    part: &Part,
+    to_version: Option<u32>,
+    version: u32,
+) -> Result<PartPlan<'_>, AdminError> {
+    let change = TableChange::Contract(to_version);
+    let checked = part.client.check_change(&part.table, &change).await?;
+    let is_checked = checked.is_some();
+    let losses = match checked {
+        Some(losses) => losses,
+        None => {
+            let unknown = || vec!["drops the fields that this version does not have".to_owned()];
+            let texts = part.client.contraction_losses(&part.table, version).await?.unwrap_or_else(unknown);
+            texts.into_iter().map(|what| Loss::new(LossKind::Other, what)).collect()
+        }
+    };
+    Ok(PartPlan { part, change, losses, is_checked })
 }

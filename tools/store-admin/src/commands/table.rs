@@ -10,55 +10,90 @@ use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
 use crate::output;
 use crate::session::connect;
+use crate::sharded;
 
-use super::reshape;
+use super::changed_table::{ChangedTable, REPETITION, warn_at_interrupted_change};
+use super::{reshape, table_listings, transform};
 
 pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
     match command {
-        TableCommand::List(flag) => {
-            let tables = connect(global).await?.tables().await?;
-            if flag.json { output::print_json(&tables) } else { output::print(&output::list_text(&tables)) }
+        TableCommand::List(flag) => table_listings::list(global, flag.json).await,
+        TableCommand::Info { table, definition: true, .. } => {
+            table_listings::definition(global, &table).await
         }
-        TableCommand::Info { table, definition, output: flag } => {
-            info(global, &table, definition, flag.json).await
+        TableCommand::Info { table, output: flag, .. } => {
+            table_listings::info(global, &table, flag.json).await
         }
         TableCommand::Create(args) => create(global, args).await,
-        TableCommand::Drop(DestroyArgs { table, confirmed }) => {
-            let client = connect(global).await?;
-            output::confirm(confirmed, &format!("Drop table {table} with all its records, on every node?"))?;
-            client.drop_table(&table).await?;
-            output::print(&format!("dropped {table}\n"))
-        }
-        TableCommand::Clear(DestroyArgs { table, confirmed }) => {
-            let client = connect(global).await?;
-            output::confirm(confirmed, &format!("Delete all records of table {table}?"))?;
-            let written = client.clear_table(&table).await?;
-            output::print(&format!("deleted {} of {table}\n", output::records(written.records)))
-        }
-        TableCommand::Rename { table, to } => {
-            connect(global).await?.rename_table(&table, &to).await?;
-            output::print(&format!("{table} is now {to}\n"))
-        }
+        TableCommand::Drop(args) => drop_table(global, &args).await,
+        TableCommand::Clear(args) => clear(global, &args).await,
+        TableCommand::Rename { table, to } => rename(global, &table, &to).await,
         TableCommand::Set(args) => reshape::set(global, &args).await,
-        TableCommand::Transform(args) => reshape::transform(global, &args).await,
+        TableCommand::Transform(args) => transform::run(global, &args).await,
         TableCommand::Contract(args) => reshape::contract(global, &args).await,
     }
 }
 
-async fn info(global: &GlobalArgs, table: &TableName, definition_alone: bool, json: bool) -> Outcome {
+async fn drop_table(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
+    let table = &args.table;
     let client = connect(global).await?;
-    let info = client.table(table).await?;
-    let layout = client.layout(&info).await?;
-    if definition_alone {
-        return output::print_json(&layout.with_definition(&info.def));
+    let Some(sharded) = sharded::named(global, &client, table).await? else {
+        output::confirm(args.confirmed, &format!("Drop table {table} with all its records, on every node?"))?;
+        client.drop_table(table).await?;
+        sharded::warn_of_namesake(global, &client, table).await;
+        return output::print(&format!("dropped {table}\n"));
+    };
+
+    let question = format!("Drop the sharded table {table} with all its records, on every shard?");
+    output::confirm(args.confirmed, &question)?;
+    warn_at_interrupted_change(table, REPETITION);
+    sharded.home.shards.drop_table(&sharded.name).await.map_err(|error| match error.may_have_happened() {
+        true => Failure::new(format_args!("{error}; {REPETITION} to complete the drop")),
+        false => Failure::new(format_args!("{error}; no shard was changed")),
+    })?;
+    output::print(&format!("dropped {table}\n"))
+}
+
+async fn clear(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
+    let name = &args.table;
+    let table = ChangedTable::open(global, name).await?;
+    for part in table.parts.iter().filter(|_| table.is_sharded()) {
+        let info = part.client.table(&part.table).await.map_err(|error| part.refusal(error))?;
+        if info.def.options.read_only {
+            return Err(part.refusal(format_args!(
+                "the table is read-only; run `store-admin table set {name} --read-only off` first"
+            )));
+        }
     }
-    let former = client.former_shapes(table).await?;
-    let members = client.record_versions(table).await?.into_iter();
-    let record_versions = members
-        .map(|member| output::VersionsInUse { versions: member.versions(), node: member.node })
-        .collect();
-    let document = output::TableDocument { info: &info, former: &former, layout: &layout, record_versions };
-    output::show(json, &document, output::info_text)
+    let scope = if table.is_sharded() { ", on every shard" } else { "" };
+    output::confirm(args.confirmed, &format!("Delete all records of table {name}{scope}?"))?;
+
+    table.begin().await?;
+    let mut deleted = 0;
+    for part in &table.parts {
+        let written = part.client.clear_table(&part.table).await;
+        deleted += written.map_err(|cause| table.stopped_at(part, cause))?.records;
+    }
+    table.finish().await?;
+    output::print(&format!("deleted {} of {name}\n", output::records(deleted)))
+}
+
+/// A sharded table is refused: its handles would keep writing to renamed parts, which the mover no longer finds.
+async fn rename(global: &GlobalArgs, table: &TableName, to: &TableName) -> Outcome {
+    let client = connect(global).await?;
+    if sharded::named(global, &client, table).await?.is_some() {
+        return Err(Failure::new(format_args!(
+            "table {table} is sharded, and cannot be renamed; stop its writers, run `store-admin shards create-table \
+             {to} --like {table} --partition-key FIELDS`, copy the records with `store-admin dump {table} | store-admin \
+             load {to} -`, and drop {table}"
+        )));
+    }
+
+    client.rename_table(table, to).await?;
+    for name in [table, to] {
+        sharded::warn_of_namesake(global, &client, name).await;
+    }
+    output::print(&format!("{table} is now {to}\n"))
 }
 
 async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
@@ -68,7 +103,9 @@ async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
         (None, None) => return Err(Failure::usage("neither a table nor --from-json is named")),
     };
     let name = def.name.clone();
-    let (id, new) = connect(global).await?.create_table_with(def, layout).await?;
+    let client = connect(global).await?;
+    let (id, new) = client.create_table_with(def, layout).await?;
+    sharded::warn_of_namesake(global, &client, &name).await;
     match new {
         true => output::print(&format!("created {name} with id {}\n", id.0)),
         false => output::print(&format!("{name} is there already with the same definition\n")),

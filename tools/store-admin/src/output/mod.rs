@@ -36,7 +36,10 @@ pub use size::duration;
 pub(crate) use size::{bytes, count, records, tables};
 pub(crate) use status::status_text;
 pub use status::{reason_not_ready, word};
-pub(crate) use tables::{TableDocument, VersionsInUse, index_text, info_text, list_text};
+pub(crate) use tables::{
+    ListedTable, ShardIndex, ShardedDocument, TableDocument, VersionsInUse, index_text, info_text, list_text,
+    sharded_index_text, sharded_info_text,
+};
 pub(crate) use verdict::verdict_text;
 
 /// Prints lines to stdout, with control characters escaped.

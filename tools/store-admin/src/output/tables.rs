@@ -1,4 +1,7 @@
-//! `table list` and `table info` as text.
+//! `table list`, `table info` and `index list` as text.
+
+use std::collections::BTreeMap;
+use std::iter::once;
 
 use serde::Serialize;
 use tabularaft::NodeName;
@@ -8,17 +11,27 @@ use tabularaft::schema::{Layout, RecordShape};
 use super::status::{list, word};
 use super::{Columns, bytes, count};
 
+/// One line of `table list`.
+#[derive(Serialize)]
+pub(crate) struct ListedTable {
+    #[serde(flatten)]
+    pub(crate) summary: TableSummary,
+    /// For a sharded table, the shards that have a part.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) shards: Option<Vec<String>>,
+}
+
 /// One line per table.
-pub(crate) fn list_text(tables: &[TableSummary]) -> String {
+pub(crate) fn list_text(tables: &[ListedTable]) -> String {
     let mut columns = Columns::new(["TABLE", "KIND", "COPY", "RECORDS", "BYTES", "NODES"]).right(&[3, 4]);
-    for table in tables {
+    for ListedTable { summary: table, shards } in tables {
         columns.row([
             table.name.to_string(),
             table.kind.to_string(),
             table.copy.to_string(),
             table.records.map_or_else(|| "-".into(), count),
             table.bytes.map_or_else(|| "-".into(), bytes),
-            list(&table.nodes),
+            shards.as_ref().map_or_else(|| list(&table.nodes), |shards| format!("sharded: {}", list(shards))),
         ]);
     }
     columns.text()
@@ -32,7 +45,16 @@ pub(crate) struct TableDocument<'a> {
     /// The shapes of former record versions that records may still have.
     pub(crate) former: &'a [RecordShape],
     pub(crate) layout: &'a Layout,
-    pub(crate) record_versions: Vec<VersionsInUse>,
+    pub(crate) record_versions: &'a [VersionsInUse],
+}
+
+/// The content of `table info` for a sharded table.
+#[derive(Serialize)]
+pub(crate) struct ShardedDocument<'a> {
+    pub(crate) table: &'a str,
+    pub(crate) partition_key: Vec<&'a str>,
+    pub(crate) shards: BTreeMap<&'a str, TableDocument<'a>>,
+    pub(crate) shards_without_part: &'a [String],
 }
 
 /// The record versions with which the program of a running member uses the table; `None` if it does not say.
@@ -44,13 +66,44 @@ pub(crate) struct VersionsInUse {
 
 /// Definition, fields and copies.
 pub(crate) fn info_text(document: &TableDocument<'_>) -> String {
+    let mut copies = Columns::new(COPY_HEADING).right(&[3, 4]);
+    document.info.copies.iter().for_each(|copy| copies.row(copy_cells(copy)));
+    format!("{}\n{}", definition_text(document), copies.text())
+}
+
+/// Each definition once, with the shards that have it, and then the copies in all shards.
+pub(crate) fn sharded_info_text(document: &ShardedDocument<'_>) -> String {
+    let mut head = Columns::new(["sharded table", document.table]);
+    head.row(["partition key".into(), document.partition_key.join(", ")]);
+    if !document.shards_without_part.is_empty() {
+        head.row(["no part in".into(), list(document.shards_without_part)]);
+    }
+
+    let mut definitions: Vec<(String, Vec<&str>)> = Vec::new();
+    let mut copies = Columns::new(once("SHARD").chain(COPY_HEADING)).right(&[4, 5]);
+    for (&shard, part) in &document.shards {
+        let text = definition_text(part);
+        match definitions.iter_mut().find(|(other, _)| *other == text) {
+            Some((_, shards)) => shards.push(shard),
+            None => definitions.push((text, vec![shard])),
+        }
+        for copy in &part.info.copies {
+            copies.row(once(shard.to_owned()).chain(copy_cells(copy)));
+        }
+    }
+
+    let definitions = definitions.iter().map(|(text, shards)| format!("in {}:\n{text}", list(shards)));
+    once(head.text()).chain(definitions).chain([copies.text()]).collect::<Vec<_>>().join("\n")
+}
+
+fn definition_text(document: &TableDocument<'_>) -> String {
     let info = document.info;
     let def = &info.def;
     let mut head = Columns::new(["table", def.name.as_str()]);
     head.row(["kind".into(), def.kind.to_string()]);
     head.row(["copy".into(), def.copy.to_string()]);
     head.row(["record version".into(), versions(document)]);
-    if let Some(in_use) = versions_in_use(&document.record_versions) {
+    if let Some(in_use) = versions_in_use(document.record_versions) {
         head.row(["in use".into(), in_use]);
     }
     head.row(["record limit".into(), bytes(info.record_bytes_max.into())]);
@@ -63,7 +116,7 @@ pub(crate) fn info_text(document: &TableDocument<'_>) -> String {
         let kind = if index.unique { "unique index" } else { "index" };
         head.row([kind.into(), format!("{}, over {}", index.name, index.on)]);
     }
-    format!("{}\n{}\n{}", head.text(), fields(info, document.layout).text(), copies(&info.copies).text())
+    format!("{}\n{}", head.text(), fields(info, document.layout).text())
 }
 
 fn versions(document: &TableDocument<'_>) -> String {
@@ -96,24 +149,44 @@ fn versions_in_use(members: &[VersionsInUse]) -> Option<String> {
     members.iter().any(is_known).then(|| members.iter().filter_map(of_member).collect::<Vec<_>>().join(", "))
 }
 
+const INDEX_HEADING: [&str; 7] = ["INDEX", "ON", "UNIQUE", "ACTIVE", "STATE", "ENTRIES", "BYTES"];
+
 /// One line per index.
 pub(crate) fn index_text(indexes: &[IndexSummary]) -> String {
-    let mut columns =
-        Columns::new(["INDEX", "ON", "UNIQUE", "ACTIVE", "STATE", "ENTRIES", "BYTES"]).right(&[5, 6]);
-    let yes = |is: bool| if is { "yes" } else { "no" }.to_owned();
-    for index in indexes {
-        let detail = index.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
-        columns.row([
-            index.def.name.clone(),
-            index.def.on.to_string(),
-            yes(index.def.unique),
-            yes(index.active),
-            format!("{}{detail}", index.state),
-            count(index.entries),
-            bytes(index.bytes),
-        ]);
+    let mut columns = Columns::new(INDEX_HEADING).right(&[5, 6]);
+    indexes.iter().for_each(|index| columns.row(index_cells(index)));
+    columns.text()
+}
+
+/// An index in one shard.
+#[derive(Serialize)]
+pub(crate) struct ShardIndex<'a> {
+    pub(crate) shard: &'a str,
+    #[serde(flatten)]
+    pub(crate) index: &'a IndexSummary,
+}
+
+/// One line per shard and index.
+pub(crate) fn sharded_index_text(indexes: &[ShardIndex<'_>]) -> String {
+    let mut columns = Columns::new(once("SHARD").chain(INDEX_HEADING)).right(&[6, 7]);
+    for ShardIndex { shard, index } in indexes {
+        columns.row(once((*shard).to_owned()).chain(index_cells(index)));
     }
     columns.text()
+}
+
+fn index_cells(index: &IndexSummary) -> [String; 7] {
+    let yes = |is: bool| if is { "yes" } else { "no" }.to_owned();
+    let detail = index.detail.as_ref().map(|detail| format!(": {detail}")).unwrap_or_default();
+    [
+        index.def.name.clone(),
+        index.def.on.to_string(),
+        yes(index.def.unique),
+        yes(index.active),
+        format!("{}{detail}", index.state),
+        count(index.entries),
+        bytes(index.bytes),
+    ]
 }
 
 fn options(info: &TableInfo) -> String {
@@ -149,16 +222,14 @@ fn fields(info: &TableInfo, layout: &Layout) -> Columns {
     columns
 }
 
-fn copies(copies: &[CopyStatus]) -> Columns {
-    let mut columns = Columns::new(["NODE", "COPY", "STATE", "RECORDS", "BYTES"]).right(&[3, 4]);
-    for copy in copies {
-        columns.row([
-            copy.node.to_string(),
-            copy.mode.to_string(),
-            word(&copy.state),
-            copy.records.map_or_else(|| "-".into(), count),
-            copy.bytes.map_or_else(|| "-".into(), bytes),
-        ]);
-    }
-    columns
+const COPY_HEADING: [&str; 5] = ["NODE", "COPY", "STATE", "RECORDS", "BYTES"];
+
+fn copy_cells(copy: &CopyStatus) -> [String; 5] {
+    [
+        copy.node.to_string(),
+        copy.mode.to_string(),
+        word(&copy.state),
+        copy.records.map_or_else(|| "-".into(), count),
+        copy.bytes.map_or_else(|| "-".into(), bytes),
+    ]
 }
