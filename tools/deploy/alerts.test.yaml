@@ -206,3 +206,88 @@ tests:
             exp_annotations:
               summary: "The certificate of n1 ends within a week."
               runbook_url: docs/guide/alerts.md#tabularaftcertificateexpires
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_shard_unreachable{job="tabularaft",instance="n1",shard="b"}', values: 0 1x2 0x5 1x60}
+    alert_rule_test:
+      - {alertname: TabularaftShardUnreachable, eval_time: 30s, exp_alerts: []}
+      - alertname: TabularaftShardUnreachable
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft, shard: b}
+            exp_annotations:
+              summary: "Shard b does not answer with a quorum."
+              runbook_url: docs/guide/alerts.md#tabularaftshardunreachable
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_shard_sealed_slots{job="tabularaft",instance="n1",shard="b"}', values: 0 128x2 0x5 128x60}
+    alert_rule_test:
+      - {alertname: TabularaftSlotsSealed, eval_time: 30s, exp_alerts: []}
+      - alertname: TabularaftSlotsSealed
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft, shard: b}
+            exp_annotations:
+              summary: "Shard b does not serve 128 sealed slots."
+              runbook_url: docs/guide/alerts.md#tabularaftslotssealed
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_shards_move_stuck{job="tabularaft",instance="n1"}', values: 0 1x2 0x5 1x60}
+    alert_rule_test:
+      - {alertname: TabularaftMoveStuck, eval_time: 30s, exp_alerts: []}
+      - alertname: TabularaftMoveStuck
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft}
+            exp_annotations:
+              summary: "A move of slots makes no progress."
+              runbook_url: docs/guide/alerts.md#tabularaftmovestuck
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_shards_unheld_slots{job="tabularaft",instance="n1"}', values: 0 341x2 0x5 341x60}
+    alert_rule_test:
+      - {alertname: TabularaftSlotsWithoutHolder, eval_time: 30s, exp_alerts: []}
+      - alertname: TabularaftSlotsWithoutHolder
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft}
+            exp_annotations:
+              summary: "No shard holds 341 slots."
+              runbook_url: docs/guide/alerts.md#tabularaftslotswithoutholder
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_shards_doubled_slots{job="tabularaft",instance="n1"}', values: 0 512x2 0x5 512x60}
+    alert_rule_test:
+      - {alertname: TabularaftSlotsWithTwoHolders, eval_time: 30s, exp_alerts: []}
+      - alertname: TabularaftSlotsWithTwoHolders
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft}
+            exp_annotations:
+              summary: "Several shards hold the same 512 slots."
+              runbook_url: docs/guide/alerts.md#tabularaftslotswithtwoholders
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_shards_unreconciled{job="tabularaft",instance="n1"}', values: 0 1x2 0x5 1x60}
+    alert_rule_test:
+      - {alertname: TabularaftShardsUnreconciled, eval_time: 30s, exp_alerts: []}
+      - alertname: TabularaftShardsUnreconciled
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: tabularaft}
+            exp_annotations:
+              summary: "The home or a shard waits for a reconciliation."
+              runbook_url: docs/guide/alerts.md#tabularaftshardsunreconciled
+  - interval: 10s
+    input_series:
+      - {series: 'tabularaft_shards_watched{job="tabularaft",instance="n1"}', values: 0x80}
+      - {series: 'tabularaft_shards_watched{job="tabularaft",instance="n2"}', values: 1x20 0x60}
+    alert_rule_test:
+      - {alertname: TabularaftShardsNotWatched, eval_time: 3m, exp_alerts: []}
+      - alertname: TabularaftShardsNotWatched
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: tabularaft}
+            exp_annotations:
+              summary: "No node of the home cluster checks the shards."
+              runbook_url: docs/guide/alerts.md#tabularaftshardsnotwatched

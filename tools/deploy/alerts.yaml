@@ -126,3 +126,52 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} ends within a week."
           runbook_url: docs/guide/alerts.md#tabularaftcertificateexpires
+      - alert: TabularaftShardUnreachable
+        expr: max by (job, shard) (tabularaft_shard_unreachable) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} does not answer with a quorum."
+          runbook_url: docs/guide/alerts.md#tabularaftshardunreachable
+      - alert: TabularaftSlotsSealed
+        expr: max by (job, shard) (tabularaft_shard_sealed_slots) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} does not serve {{ $value }} sealed slots."
+          runbook_url: docs/guide/alerts.md#tabularaftslotssealed
+      - alert: TabularaftMoveStuck
+        expr: max by (job) (tabularaft_shards_move_stuck) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A move of slots makes no progress."
+          runbook_url: docs/guide/alerts.md#tabularaftmovestuck
+      - alert: TabularaftSlotsWithoutHolder
+        expr: max by (job) (tabularaft_shards_unheld_slots) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No shard holds {{ $value }} slots."
+          runbook_url: docs/guide/alerts.md#tabularaftslotswithoutholder
+      - alert: TabularaftSlotsWithTwoHolders
+        expr: max by (job) (tabularaft_shards_doubled_slots) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Several shards hold the same {{ $value }} slots."
+          runbook_url: docs/guide/alerts.md#tabularaftslotswithtwoholders
+      - alert: TabularaftShardsUnreconciled
+        expr: max by (job) (tabularaft_shards_unreconciled) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The home or a shard waits for a reconciliation."
+          runbook_url: docs/guide/alerts.md#tabularaftshardsunreconciled
+      - alert: TabularaftShardsNotWatched
+        expr: max by (job) (tabularaft_shards_watched) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "No node of the home cluster checks the shards."
+          runbook_url: docs/guide/alerts.md#tabularaftshardsnotwatched

@@ -1,19 +1,19 @@
-//! The state of the shards, and a check of it.
+//! The state of the shards.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use futures::future::join_all;
 use serde::Serialize;
-use tabularaft::remote::raw::{self, SLOTS, Slotted};
+use tabularaft::remote::raw;
 
-use crate::definitions::Definitions;
+use crate::checkup::{ANSWER_WITHIN, Checkup};
 use crate::error::ShardError;
-use crate::records::{Catalog, Holding, Move, ONLY, Report};
+use crate::records::{Catalog, Listed, Move};
 use crate::routing::Shard;
 use crate::shards::Shards;
 
-const ANSWER: Duration = Duration::from_secs(3);
+const SILENT: &str = "it has no quorum, or does not answer";
+const HOME_WITHOUT_QUORUM: &str = "the home cluster has no quorum, so no slots are moved";
 
 /// The shards and their moves.
 #[derive(Debug, Clone, Serialize)]
@@ -33,6 +33,9 @@ pub struct Status {
     pub records_copied: u64,
     /// Why its last attempt has failed.
     pub problem: Option<String>,
+    /// What is wrong, each with the way out: an unreachable shard, sealed slots, a stuck move, slots with no holder or with two,
+    /// a cluster that must be reconciled, or a home cluster without a quorum. The shards are ready if the list is empty.
+    pub faults: Vec<String>,
 }
 
 /// One shard.
@@ -59,41 +62,45 @@ pub struct ShardStatus {
 
 /// # Status
 impl Shards {
-    /// Asks each shard, for up to 3 s.
+    /// Asks each shard, and gives it 3 s for each answer. A home cluster that must be reconciled asks no shard, and lists no move.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn status(&self) -> Result<Status, ShardError> {
-        let home = self.router.home.with_timeout(ANSWER);
-        let has_quorum = raw::linearize(&home).await.is_ok();
-        let catalog = self.router.catalog().await?.record;
-        let mut asked = Vec::new();
-        for shard in self.router.shards() {
-            let catalog = &catalog;
-            asked.push(async move { describe(&shard, catalog).await });
+        let has_quorum = raw::linearize(&self.router.home.with_timeout(ANSWER_WITHIN)).await.is_ok();
+        let checkup = Checkup::of(self).await?;
+        let mut described = Vec::new();
+        for (name, listed) in &checkup.catalog.shards {
+            described.push(describe(name, listed, &checkup));
         }
-        let shards = join_all(asked).await;
-        let Catalog { epoch, tables, attempt, moves, .. } = catalog;
-        let moves = if moves.is_empty() { Vec::from_iter(attempt) } else { moves };
-        let report = async { home.table::<Report>().await?.get(ONLY).await }
-            .await
-            .ok()
-            .flatten()
-            .filter(|_| !moves.is_empty())
-            .unwrap_or_default();
-        let problem = if has_quorum {
-            report.problem
-        } else {
-            Some("the home cluster has no quorum, so no slots are moved".to_owned())
-        };
+        let shards = join_all(described).await;
+
+        let mut faults = checkup.faults();
+        let uncounted = shards.iter().filter(|shard| shard.slots.is_some());
+        faults.extend(uncounted.filter_map(|shard| {
+            Some(format!(
+                "the records of shard {} cannot be counted: {}; run `store-admin cluster status` at that shard",
+                shard.name,
+                shard.problem.as_ref()?
+            ))
+        }));
+        if !has_quorum {
+            faults.insert(
+                0,
+                format!("{HOME_WITHOUT_QUORUM}; `store-admin cluster status` names the missing voters"),
+            );
+        }
+
+        let Checkup { catalog, moves, report, .. } = checkup;
         Ok(Status {
-            epoch,
+            epoch: catalog.epoch,
             shards,
-            tables,
+            tables: catalog.tables,
             moves,
             step: Some(report.step).filter(|step| !step.is_empty()),
             records_copied: report.records,
-            problem,
+            problem: if has_quorum { report.problem } else { Some(HOME_WITHOUT_QUORUM.to_owned()) },
+            faults,
         })
     }
 
@@ -104,82 +111,36 @@ impl Shards {
     pub async fn epoch(&self) -> Result<u64, ShardError> {
         Ok(self.catalog().await?.record.epoch)
     }
-
-    /// Checks that exactly one shard serves each slot, that no shard has records of other slots, and that all define
-    /// each table alike. Returns what is wrong.
-    ///
-    /// # Cancel safety
-    /// Safe: dropping the future changes nothing.
-    pub async fn verify(&self) -> Result<Vec<String>, ShardError> {
-        let catalog = self.idle_catalog().await?.record;
-        let mut faults = Vec::new();
-        let mut definitions = Definitions::default();
-        let mut holdings = Vec::new();
-        for shard in self.router.shards() {
-            let holding = shard.read().await?.holding.clone();
-            let name = &shard.name;
-            if !holding.sealed.is_empty() || holding.is_importing {
-                faults.push(format!("shard {name} is in a move that the home cluster does not know"));
-            }
-            for (table, fields) in &catalog.tables {
-                let strays =
-                    shard.count(table, Some(Slotted::new(*fields as usize, holding.others()))).await?;
-                if strays > 0 {
-                    faults.push(format!(
-                        "shard {name} has {strays} records of table {table} in slots that it does not hold"
-                    ));
-                }
-                if holding.held().next().is_some() {
-                    faults.extend(definitions.fault(&shard, table, *fields as usize).await?);
-                }
-            }
-            holdings.push(holding);
-        }
-        let mut by_holders = BTreeMap::<Vec<&str>, usize>::new();
-        for slot in 0..SLOTS {
-            *by_holders
-                .entry(
-                    holdings
-                        .iter()
-                        .filter(|it| it.epoch(slot) > 0)
-                        .map(|it: &Holding| it.name.as_str())
-                        .collect(),
-                )
-                .or_default() += 1;
-        }
-        for (holders, slots) in by_holders.into_iter().filter(|(holders, _)| holders.len() != 1) {
-            faults.push(format!(
-                "{slots} slots are held by {}",
-                if holders.is_empty() { "no shard".to_owned() } else { holders.join(" and ") }
-            ));
-        }
-        match self.epoch().await? == catalog.epoch {
-            true => Ok(faults),
-            false => Err(ShardError::Busy("slots were moved meanwhile; try again".to_owned())),
-        }
-    }
 }
 
-async fn describe(shard: &Shard, catalog: &Catalog) -> ShardStatus {
+async fn describe(name: &str, listed: &Listed, checkup: &Checkup) -> ShardStatus {
     let mut status = ShardStatus {
-        name: shard.name.clone(),
-        cluster: shard.listed.cluster.clone(),
-        seeds: shard.listed.seeds.clone(),
-        draining: catalog.shards.get(&shard.name).is_some_and(|listed| listed.is_draining),
+        name: name.to_owned(),
+        cluster: listed.cluster.clone(),
+        seeds: listed.seeds.clone(),
+        draining: listed.is_draining,
         ..ShardStatus::default()
     };
-    let asked = async {
-        let known = shard.read().await?;
-        status.slots = Some(known.holding.held().count());
-        status.sealed = known.holding.sealed.len();
-        for table in catalog.tables.keys() {
-            status.records += shard.count(table, None).await?;
-        }
-        Ok::<(), ShardError>(())
+    let Some(route) = checkup.survey.answered.get(name) else {
+        let error = checkup.survey.silent.get(name);
+        status.problem = Some(error.map_or_else(|| "it was not asked".to_owned(), ToString::to_string));
+        return status;
     };
-    status.problem = match tokio::time::timeout(ANSWER, asked).await {
-        Ok(asked) => asked.err().map(|error| error.to_string()),
-        Err(_) => Some("it has no quorum, or does not answer".to_owned()),
-    };
+
+    status.slots = Some(route.known.holding.held().count());
+    status.sealed = route.known.holding.sealed.len();
+    match tokio::time::timeout(ANSWER_WITHIN, count_records(&route.shard, &checkup.catalog)).await {
+        Ok(Ok(records)) => status.records = records,
+        Ok(Err(error)) => status.problem = Some(error.to_string()),
+        Err(_) => status.problem = Some(SILENT.to_owned()),
+    }
     status
+}
+
+async fn count_records(shard: &Shard, catalog: &Catalog) -> Result<u64, ShardError> {
+    let mut records = 0;
+    for table in catalog.tables.keys() {
+        records += shard.count(table, None).await?;
+    }
+    Ok(records)
 }

@@ -26,6 +26,7 @@ fn a_table_is_loaded_into_shards_moved_backed_up_and_restored_into_other_shards(
     assert!(home.refused("get item.sharded 10").contains("no record"));
     assert!(home.refused("shards restore monday").contains("--merge"));
     home.done("shards verify");
+    home.done("shards status --require-ready");
     home.done("table transform item.part --add note:string?");
     assert!(home.refused("shards backup tuesday").contains("different fields"));
     let written = (0..10)
@@ -35,6 +36,8 @@ fn a_table_is_loaded_into_shards_moved_backed_up_and_restored_into_other_shards(
     assert_eq!(home.done("scan item.sharded --where note=n").lines().count(), written);
     second.done(&format!("load item.part {}/items", home.dir().display()));
     assert!(home.refused("shards verify").contains("in slots that it does not hold"));
+    drop(second);
+    assert!(home.refused("shards status --require-ready").contains("shards remove b --force"));
 
     other.done("table create taken.part --kind ordered-set --copy ram --field id:u64 --key id");
     other.done(r#"put taken.part {"id":1}"#);

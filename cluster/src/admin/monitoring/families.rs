@@ -65,7 +65,7 @@ fn labelled(label: &'static str, text: impl ToString, value: MetricValue) -> Ser
 
 impl Metrics {
     /// The figures under their names, for a program that exports them in its own way. What the node does not know is left
-    /// out. The number of series grows only with the members.
+    /// out. The number of series grows only with the members and the shards.
     pub fn families(&self) -> Vec<MetricFamily> {
         let mut all = Families::default();
         self.of_cluster(&mut all);
@@ -73,6 +73,7 @@ impl Metrics {
         self.of_writes(&mut all);
         self.of_space(&mut all);
         self.of_work(&mut all);
+        self.of_shards(&mut all);
         all.0
     }
 
@@ -256,5 +257,41 @@ impl Metrics {
             "What large requests and answers hold.",
             gauge(self.request_memory_bytes),
         );
+    }
+
+    fn of_shards(&self, all: &mut Families) {
+        if !self.is_home {
+            return;
+        }
+        all.one(
+            "shards_watched",
+            "1 if the node has checked the shards within 30 s.",
+            gauge(self.shards.is_some()),
+        );
+        let Some(shards) = &self.shards else { return };
+        all.one(
+            "shards_unreconciled",
+            "1 if the home or a shard must be reconciled.",
+            gauge(shards.is_unreconciled),
+        );
+        // An unreconciled home knows nothing more, and a zero would say that all is well.
+        if shards.sealed_slots.is_empty() {
+            return;
+        }
+
+        let by_shard = shards.sealed_slots.iter();
+        all.add(
+            "shard_unreachable",
+            "1 if the shard does not answer with a quorum.",
+            by_shard.clone().map(|(name, sealed)| labelled("shard", name, gauge(sealed.is_none()))),
+        );
+        all.add(
+            "shard_sealed_slots",
+            "The slots that the shard holds and does not serve.",
+            by_shard.filter_map(|(name, sealed)| Some(labelled("shard", name, gauge((*sealed)?)))),
+        );
+        all.one("shards_move_stuck", "1 if a move fails, or has no mover.", gauge(shards.is_move_stuck));
+        all.one("shards_unheld_slots", "The slots that no shard holds.", gauge(shards.unheld_slots));
+        all.one("shards_doubled_slots", "The slots that several shards hold.", gauge(shards.doubled_slots));
     }
 }

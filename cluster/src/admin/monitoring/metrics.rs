@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName, Record, TableName};
 use tabularaft_store::{Member, MemberStatus, TableView, View};
 
+use super::shards::{self, ShardsFigures};
 use crate::admin::backup::scheduled::health as backup_health;
 use crate::base::counters::{Counters, Histogram};
 use crate::base::runtime;
@@ -126,6 +127,10 @@ pub struct Metrics {
     pub clients_limit: u64,
     /// The connections of clients that this node has refused because of that setting, or of its limit on open files.
     pub clients_refused: u64,
+    /// Whether the cluster is the home of shards.
+    pub(super) is_home: bool,
+    /// The shards, if this node has checked them recently.
+    pub(super) shards: Option<ShardsFigures>,
 }
 
 /// Writes by their outcome.
@@ -185,6 +190,18 @@ impl Node {
     pub fn metrics(&self) -> Metrics {
         of(&self.inner)
     }
+
+    /// Replaces the figures of the shards in this node's metrics. `None` says that they are unknown. Not public API.
+    #[doc(hidden)]
+    pub fn note_shards(&self, figures: Option<ShardsFigures>) {
+        self.inner.admin.shards.note(figures);
+    }
+
+    /// Whether this node's cluster is the home of shards. A local read. Not public API.
+    #[doc(hidden)]
+    pub fn is_home_of_shards(&self) -> bool {
+        self.inner.newest_view().is_ok_and(|view| shards::is_home(&view))
+    }
 }
 
 pub(super) fn of(node: &NodeShared) -> Metrics {
@@ -219,6 +236,7 @@ pub(super) fn of(node: &NodeShared) -> Metrics {
         clients: node.transport.seats.clients().into(),
         clients_limit: node.transport.seats.clients_max.into(),
         clients_refused: node.transport.seats.refused.get(),
+        shards: node.admin.shards.fresh_at(runtime::now()),
         ..replica.map(|replica| of_replica(node, &replica)).unwrap_or_default()
     }
 }
@@ -271,6 +289,7 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> Metrics {
         largest_tables: largest_tables(&view),
         locks_held: count(LockRecord::TABLE),
         registrations: count(ServiceRecord::TABLE),
+        is_home: shards::is_home(&view),
         ..Metrics::default()
     }
 }

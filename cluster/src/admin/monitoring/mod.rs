@@ -7,6 +7,7 @@ mod health;
 mod metrics;
 pub(crate) mod observer;
 pub(crate) mod reports;
+pub(crate) mod shards;
 
 pub use crate::base::counters::Histogram;
 pub use crate::node::journal::{Event, EventKind};
@@ -14,3 +15,5 @@ pub use families::{MetricFamily, MetricValue, Series};
 pub use health::{Health, HealthCheck};
 pub use metrics::{Metrics, PeerMetrics, TableMetrics, WriteCounts};
 pub use reports::NodeReport;
+#[doc(hidden)]
+pub use shards::ShardsFigures;

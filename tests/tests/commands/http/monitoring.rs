@@ -11,6 +11,7 @@ use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, SharedString, U
 use serde_json::{Value, json};
 use tabularaft::{Node, Record as _, TableDef};
 use tabularaft_processes::has_program;
+use tabularaft_shards::{Shards, run_mover};
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually, wait_for};
 
@@ -35,7 +36,7 @@ fn names_in(text: &str) -> BTreeSet<String> {
         .collect()
 }
 
-/// Three healthy nodes on which each metric has a series, and their scrapes.
+/// Three healthy nodes on which each metric has a series, and their scrapes. The cluster is its own home and shard.
 async fn healthy_scrapes() -> Vec<String> {
     let cluster = TestCluster::start(3).await;
     cluster.create::<DiscWord>().await;
@@ -45,11 +46,15 @@ async fn healthy_scrapes() -> Vec<String> {
     nodes[leader].create(limited).await.unwrap();
     nodes[leader].table::<DiscWord>().unwrap().insert(&DiscWord::new("a", "w")).await.unwrap();
     nodes[leader].backup_to(Vec::new(), &Default::default()).await.unwrap();
+    Shards::create(&nodes[leader].client(), [("a", vec![cluster[leader].address()])]).await.unwrap();
+    nodes.iter().for_each(|node| drop(tokio::spawn(run_mover(node.clone()))));
     let mut scrapes = Vec::new();
     for node in &nodes {
         let http = Http::serving(node, |_| {}).await;
         let is_complete = |scrape: &String| {
-            scrape.contains("round_trip_seconds{") && series(scrape)["tabularaft_ready"] == 1.0
+            scrape.contains("round_trip_seconds{")
+                && scrape.contains("sealed_slots{")
+                && series(scrape)["tabularaft_ready"] == 1.0
         };
         let scrape =
             || Some(http.get("/metrics").body).filter(is_complete).ok_or("no probe was answered".to_owned());

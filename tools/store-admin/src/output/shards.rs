@@ -44,7 +44,7 @@ pub(crate) fn status(status: &Status) -> String {
         )
     }));
     lines.extend(status.moves.iter().skip(1).map(|later| format!("then: {}", one_move(later))));
-    lines.extend(status.problem.iter().map(|why| format!("problem: {why}")));
+    lines.extend(status.faults.iter().map(|fault| format!("problem: {}", super::escaped(fault))));
     lines.join("\n") + "\n"
 }
 
@@ -55,9 +55,7 @@ pub(crate) fn step(status: &Status) -> &str {
 fn note(shard: &ShardStatus) -> String {
     match &shard.problem {
         Some(why) => why.clone(),
-        None if shard.sealed > 0 => {
-            format!("{} slots are sealed until a mover reaches both shards", shard.sealed)
-        }
+        None if shard.sealed > 0 => format!("{} slots are sealed", shard.sealed),
         None if shard.draining && shard.slots == Some(0) => "drained".to_owned(),
         None if shard.draining => "draining".to_owned(),
         None => String::new(),
