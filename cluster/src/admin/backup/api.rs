@@ -18,7 +18,8 @@ use crate::node::handle::Node;
 /// # Backups
 impl Node {
     /// Writes a backup of this node's tables at one log index, while reads and writes continue. The file
-    /// appears under its name only when it is complete.
+    /// appears under its name only when it is complete. Of a sharded table it has only this cluster's part; `Shards::backup`
+    /// of `tabularaft-shards` covers all shards.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {

@@ -8,8 +8,8 @@ use crate::admin::AdminError;
 use crate::base::text::joined;
 
 /// The tables in which sharding records who owns each slot.
-pub(crate) const SHARD_TABLES: [&str; 4] =
-    ["shards.catalog", "shards.holding", "shards.import", "shards.report"];
+pub(crate) const SHARD_TABLES: [&str; 5] =
+    ["shards.catalog", "shards.directory", "shards.holding", "shards.import", "shards.report"];
 
 /// Adds the reason and the ways out to what a restore would do to a group.
 pub(crate) fn group_refusal(problem: &str, group: &BTreeSet<TableName>) -> AdminError {

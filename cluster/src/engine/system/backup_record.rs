@@ -9,8 +9,8 @@ use super::records::SingletonRecord;
 
 /// The name of their periodic job.
 pub(crate) const BACKUP_JOB: &str = "tabularaft-backup";
-/// The key of a second record, whose `problem` is about a table that has become empty. Release 0.1.2 does not read it.
-const EMPTIED_KEY: &str = "tabularaft-backup/emptied";
+/// The job in a home cluster that backs up all shards. Release 0.1.2 does not run it.
+pub(crate) const SHARDS_BACKUP_JOB: &str = "tabularaft-shards-backup";
 
 /// Persistent: the order of the fields is the format.
 #[derive(Default, Record, Serialize, Deserialize)]
@@ -30,21 +30,26 @@ pub(crate) struct BackupRecord {
 
 impl BackupRecord {
     /// The default before the first attempt.
-    pub(crate) fn of(view: &View) -> Self {
-        read::get(view, BACKUP_JOB).ok().flatten().unwrap_or_default()
+    pub(crate) fn of(view: &View, job: &str) -> Self {
+        read::get(view, job).ok().flatten().unwrap_or_default()
     }
 
     /// Whether a member offers to take the backups.
-    pub(crate) fn has_candidate(view: &View) -> bool {
-        read::named::<SingletonRecord>(view, BACKUP_JOB).is_ok_and(|members| !members.is_empty())
+    pub(crate) fn has_candidate(view: &View, job: &str) -> bool {
+        read::named::<SingletonRecord>(view, job).is_ok_and(|members| !members.is_empty())
     }
 
     /// Names a backup that is kept only because a table has become empty.
-    pub(crate) fn emptied_warning(view: &View) -> Option<String> {
-        read::get::<Self>(view, EMPTIED_KEY).ok()??.problem
+    pub(crate) fn emptied_warning(view: &View, job: &str) -> Option<String> {
+        read::get::<Self>(view, emptied_key(job).as_str()).ok()??.problem
     }
 
-    pub(crate) fn with_emptied_warning(warning: Option<String>) -> Self {
-        Self { job: EMPTIED_KEY.to_owned(), problem: warning, ..Self::default() }
+    pub(crate) fn with_emptied_warning(job: &str, warning: Option<String>) -> Self {
+        Self { job: emptied_key(job), problem: warning, ..Self::default() }
     }
+}
+
+/// The key of a second record, whose `problem` is about a table that has become empty. Release 0.1.2 does not read it.
+fn emptied_key(job: &str) -> String {
+    format!("{job}/emptied")
 }

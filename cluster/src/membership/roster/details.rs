@@ -13,7 +13,7 @@ use crate::engine::replica::Replica;
 use crate::engine::replica::progress::Waiting;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
-use crate::engine::system::backup_record::BackupRecord;
+use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use crate::membership::changes::held_tables;
 use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
@@ -193,11 +193,17 @@ fn drift(node: &NodeShared, view: &View) -> Vec<String> {
 /// See [`NodeDetails::last_backup_unix_ms`].
 pub(crate) fn last_backup_unix_ms(node: &NodeShared) -> Option<u64> {
     let sent = Some(node.transport.counters.last_backup_unix_ms.get()).filter(|at| *at > 0);
-    let verified = node.newest_view().ok().and_then(|view| BackupRecord::of(&view).good_unix_ms);
+    let view = node.newest_view().ok();
+    let verified = view.as_ref().and_then(|view| BackupRecord::of(view, BACKUP_JOB).good_unix_ms);
 
     // A backup that a wrong clock has dated in the future would look fresh until that date.
     let latest_unix_ms = runtime::unix_ms() + CLOCK_SKEW_MAX_MS;
-    sent.into_iter().chain(verified).filter(|at| *at <= latest_unix_ms).max()
+    let own = sent.into_iter().chain(verified).filter(|at| *at <= latest_unix_ms).max()?;
+
+    // A fresh backup of a home must not hide that the backups of its shards have stopped.
+    let view = view.filter(|view| BackupRecord::has_candidate(view, SHARDS_BACKUP_JOB));
+    let of_shards = view.and_then(|view| BackupRecord::of(&view, SHARDS_BACKUP_JOB).good_unix_ms);
+    Some(of_shards.map_or(own, |at| at.min(own)))
 }
 
 /// The tables that this node is copying, for a join or for a new copy.

@@ -71,6 +71,9 @@ pub(crate) struct CredentialsFlag {
 pub(crate) struct BackupListArgs {
     /// The folder or `s3://BUCKET/PREFIX` with the scheduled backups
     pub(crate) location: String,
+    /// List the backups of all shards, which a home cluster takes beside its own backups
+    #[arg(long)]
+    pub(crate) shards: bool,
     #[command(flatten)]
     pub(crate) s3: CredentialsFlag,
     #[command(flatten)]

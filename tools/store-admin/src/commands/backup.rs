@@ -3,7 +3,7 @@
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 
-use tabularaft::{BackupLocation, BackupOptions, BackupReader, BackupReport};
+use tabularaft::{BackupLocation, BackupOptions, BackupReader, BackupReport, TableName};
 
 use crate::args::{BackupArgs, BackupInfoArgs, BackupListArgs, GlobalArgs};
 use crate::failure::{Context as _, Failure, Outcome};
@@ -37,6 +37,7 @@ pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
         with_progress("backup", global, async |tell| client.backup(&args.file, &options, tell).await)
             .await
             .map_err(|failure| Failure::of(&failure))?;
+    warn_of_other_shards(&report, &args.tables);
     if args.output.json {
         return output::print_json(&report);
     }
@@ -59,18 +60,45 @@ async fn to_stdout(global: &GlobalArgs, args: &BackupArgs, options: &BackupOptio
     let client = connect(global).await?;
     let taken =
         with_progress("backup", global, async |tell| client.backup_to(io::stdout(), options, tell).await);
-    let (mut stdout, _) = taken.await.map_err(|failure| Failure::of(&failure))?;
+    let (mut stdout, report) = taken.await.map_err(|failure| Failure::of(&failure))?;
+    warn_of_other_shards(&report, &args.tables);
     stdout.flush().context("cannot write the backup to stdout")
 }
 
+/// A backup of all tables of a home or a shard looks complete, and is not. `named` are the tables that were asked for.
+pub(super) fn warn_of_other_shards(report: &BackupReport, named: &[TableName]) {
+    let has_record_of = |name: &str| {
+        report
+            .tables
+            .iter()
+            .any(|table| table.table.as_str() == name && table.records.is_some_and(|it| it > 0))
+    };
+    let role = match (has_record_of("shards.catalog"), has_record_of("shards.holding")) {
+        _ if !named.is_empty() => return,
+        (true, _) => "the home of shards",
+        (false, true) => "a shard",
+        (false, false) => return,
+    };
+    output::warn(&format!(
+        "this cluster is {role}, and its tables omit the records of the other shards; `store-admin shards backup FOLDER` \
+         at the home backs up all shards, and so does the home's --backup-to"
+    ));
+}
+
 pub(super) async fn list(args: &BackupListArgs) -> Outcome {
-    let location =
-        BackupLocation::open(&args.location, args.s3.instance_credentials).map_err(Failure::new)?;
-    output::show(
-        args.output.json,
-        location.list().await.map_err(Failure::new)?.as_slice(),
-        output::stored_text,
-    )
+    let own = BackupLocation::open(&args.location, args.s3.instance_credentials).map_err(Failure::new)?;
+    let location = if args.shards { own.of_shards().map_err(Failure::new)? } else { own };
+    let backups = location.list().await.map_err(Failure::new)?;
+    output::show(args.output.json, backups.as_slice(), output::stored_text)?;
+
+    if !args.shards
+        && !args.output.json
+        && let Ok(of_shards) = location.of_shards()
+        && of_shards.list().await.is_ok_and(|backups| !backups.is_empty())
+    {
+        output::print("\nthese backups omit the other shards; --shards lists the backups of all shards\n")?;
+    }
+    Ok(())
 }
 
 /// Checks a backup and prints what it holds, without any node.

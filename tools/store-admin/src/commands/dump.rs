@@ -10,6 +10,7 @@ use tabularaft::store::IndexBounds;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
+use super::backup::warn_of_other_shards;
 use super::scan::Pages;
 use super::with_progress;
 use crate::args::{DumpArgs, GlobalArgs};
@@ -37,6 +38,8 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
     let report = with_progress("dump", global, async |tell| client.backup(&backup, &options, tell).await)
         .await
         .map_err(|failure| Failure::of(&failure))?;
+    warn_of_other_shards(&report, &options.tables);
+
     // The thread is not dropped with this future, but it notices that the other end of the channel is.
     let (_wanted, mut given_up) = oneshot::channel::<()>();
     let writing = tokio::task::spawn_blocking(move || {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::listing::Listing;
 use super::location::BackupLocation;
 use super::retention::EmptiedTable;
-use super::stored::{StoredBackup, plain, time_text};
+use super::stored::{Scope, StoredBackup, plain, time_text};
 use super::verification::{is_damage, verify};
 use crate::admin::backup::BackupFailure;
 use crate::base::text::joined;
@@ -136,10 +136,15 @@ impl BackupLocation {
     fn no_backup(&self, cluster: Option<&str>, until_unix_ms: Option<u64>) -> BackupFailure {
         let of = cluster.map(|cluster| format!(" of the cluster {cluster}")).unwrap_or_default();
         let until = until_unix_ms.map(|until| format!(" up to {}", time_text(until))).unwrap_or_default();
-        BackupFailure::Setting(format!(
-            "{} has no scheduled backup{of}{until}; `store-admin backup-list` lists what it has, and any other backup is given by its file",
-            self.text
-        ))
+        let text = &self.text;
+        BackupFailure::Setting(match self.scope {
+            Scope::Cluster => format!(
+                "{text} has no scheduled backup{of}{until}; `store-admin backup-list` lists what it has, and any other backup is given by its file"
+            ),
+            Scope::Shards => format!(
+                "{text} has no scheduled backup of all shards{of}{until}; `store-admin backup-list {text} --shards` lists what it has"
+            ),
+        })
     }
 
     async fn emptied_warnings(&self, listing: &Listing, chosen: &StoredBackup) -> Vec<String> {

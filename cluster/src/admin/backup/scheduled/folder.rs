@@ -39,7 +39,10 @@ impl BackupStorage for Folder {
                 match entry.path().metadata() {
                     Ok(metadata) if metadata.is_file() => files.push((name, metadata.len())),
                     // Left out, a backup would count as deleted. Another cluster may really delete a file meanwhile.
-                    Err(error) if error.kind() != io::ErrorKind::NotFound && name.contains(".backup") => {
+                    Err(error)
+                        if error.kind() != io::ErrorKind::NotFound
+                            && (name.contains(".backup") || name.contains(".shards")) =>
+                    {
                         return Err(io::Error::new(error.kind(), format!("{name}: {error}")));
                     }
                     _ => {}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tabularaft_store::View;
 
-use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord};
+use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use crate::node::shared::NodeShared;
 
 /// With an interval of seconds, a backup is not late because the job has moved to another member.
@@ -13,29 +13,43 @@ const GRACE: Duration = Duration::from_secs(5);
 
 /// Why scheduled backups count as failing.
 pub(crate) fn problem(node: &NodeShared, view: &View) -> Option<String> {
-    if !is_scheduled(node, view) {
-        return None;
-    }
-    BackupRecord::of(view).problem.or_else(|| {
-        node.admin.is_backup_overdue.load(Ordering::Relaxed).then(|| {
+    scheduled_jobs(node, view).into_iter().find_map(|job| problem_of(job, node, view))
+}
+
+/// The problems, and tables that have become empty.
+pub(crate) fn warnings(node: &NodeShared, view: &View) -> Vec<String> {
+    let jobs = scheduled_jobs(node, view).into_iter();
+    jobs.flat_map(|job| [problem_of(job, node, view), BackupRecord::emptied_warning(view, job)])
+        .flatten()
+        .collect()
+}
+
+fn problem_of(job: &str, node: &NodeShared, view: &View) -> Option<String> {
+    let (is_overdue, what, needed) = match job {
+        SHARDS_BACKUP_JOB => (&node.admin.is_shards_backup_overdue, "backup of all shards", "`run_mover`"),
+        _ => (&node.admin.is_backup_overdue, "backup", "all tables"),
+    };
+    BackupRecord::of(view, job).problem.or_else(|| {
+        is_overdue.load(Ordering::Relaxed).then(|| {
             format!(
-                "no scheduled backup has been verified in the last two intervals; if the cluster was down, the next backup \
+                "no scheduled {what} has been verified in the last two intervals; if the cluster was down, the next backup \
                  follows by itself; otherwise check with `store-admin singletons list` that a member with the schedule and \
-                 all tables runs the job {BACKUP_JOB}"
+                 {needed} runs the job {job}"
             )
         })
     })
 }
 
-/// The problem, and a table that has become empty.
-pub(crate) fn warnings(node: &NodeShared, view: &View) -> Vec<String> {
-    let emptied = BackupRecord::emptied_warning(view).filter(|_| is_scheduled(node, view));
-    problem(node, view).into_iter().chain(emptied).collect()
+fn scheduled_jobs(node: &NodeShared, view: &View) -> Vec<&'static str> {
+    // A node with a schedule is no candidate while it lacks a table.
+    let is_scheduled =
+        node.admin.backup_schedule.get().is_some() || BackupRecord::has_candidate(view, BACKUP_JOB);
+    [BACKUP_JOB, SHARDS_BACKUP_JOB].into_iter().filter(|job| is_scheduled && has_work(job, view)).collect()
 }
 
-/// A node with a schedule is no candidate while it lacks a table.
-fn is_scheduled(node: &NodeShared, view: &View) -> bool {
-    node.admin.backup_schedule.get().is_some() || BackupRecord::has_candidate(view)
+/// Only the home of shards backs them up.
+pub(super) fn has_work(job: &str, view: &View) -> bool {
+    job != SHARDS_BACKUP_JOB || view.schema().table("shards.catalog").is_some()
 }
 
 /// Before the first good backup, the time counts for which this node has been a member with a schedule.

@@ -1,19 +1,23 @@
-//! The periodic job that takes the backups.
+//! The periodic jobs that take the backups: one for the cluster's tables, and in a home cluster one for all shards.
 
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use futures::{StreamExt as _, stream};
 use tabularaft_schema::Record as _;
-use tabularaft_store::BackupSource;
+use tabularaft_store::{BackupHeader, BackupSource};
 
 use super::health;
 use super::location::BackupLocation;
 use super::rotation::Rotation;
 use super::schedule::BackupSchedule;
-use super::stored::StoredBackup;
+use super::shard_files::ShardFiles;
+use super::shards_manifest::ShardsManifest;
+use super::stored::{Scope, StoredBackup};
+use crate::admin::AdminError;
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::feed::blocking;
 use crate::admin::handlers::backups::{PART_BYTES, source};
@@ -21,8 +25,8 @@ use crate::admin::handlers::response::with_sources;
 use crate::admin::protocol::ReadMode;
 use crate::base::runtime;
 use crate::coordination::registry::access::{create_system_table, store_view};
-use crate::coordination::singletons::{Schedule, SingletonContext, clock};
-use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord};
+use crate::coordination::singletons::{Schedule, SingletonContext, SingletonHandle, clock};
+use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use crate::engine::system::op::SystemOp;
 use crate::engine::write::{Guard, Op, Request};
 use crate::node::handle::Node;
@@ -36,12 +40,16 @@ const ATTEMPTS_MAX: u64 = 10;
 const CANDIDACY_INTERVAL: Duration = Duration::from_secs(1);
 
 type TaskError = Box<dyn Error + Send + Sync>;
+/// Stores the files of all shards of this node's cluster, and returns their manifest.
+type TakeShards = fn(Node, &ShardFiles) -> BoxFuture<'_, Result<ShardsManifest, String>>;
 
 /// # Scheduled backups
 impl Node {
     /// Lets one member take a backup of all tables in each interval, until this node stops. Call it on each node, with the same
     /// schedule. Each backup is read back and verified before older ones of this cluster are deleted. The status and the metrics
     /// show the last good one, and a failure. The [guide](crate::guide::scheduled_backups) has an example.
+    ///
+    /// In the home of shards, a member that also runs `tabularaft_shards::run_mover` takes a backup of all shards in each interval.
     ///
     /// # Errors
     /// [`BackupFailure::Setting`] if a value is not valid, credentials are missing, or this node has a schedule already. Also
@@ -58,15 +66,23 @@ impl Node {
         if self.inner.admin.backup_schedule.set(schedule.clone()).is_err() {
             return Err(BackupFailure::Setting("this node has a schedule for backups already".to_owned()));
         }
-        let job = Arc::new(Job { schedule, rotation: Rotation::new(location) });
+        let job = Arc::new(Job { schedule, rotation: Rotation::new(location), take_shards: None });
         self.inner.coordination.tasks.spawn("backups", job.offer(self.clone()));
         Ok(())
+    }
+
+    /// Makes this node a candidate for the backups of all shards, whenever it has a schedule and its cluster is a home.
+    #[doc(hidden)]
+    pub fn offer_shard_backups(&self, take: TakeShards) {
+        self.inner.coordination.tasks.spawn("shard backups", Job::offer_for_shards(self.clone(), take));
     }
 }
 
 struct Job {
     schedule: BackupSchedule,
     rotation: Rotation,
+    /// `None` in the job for the cluster's own tables.
+    take_shards: Option<TakeShards>,
 }
 
 /// A learner may lack tables, and a node that has left has none of the cluster's.
@@ -79,46 +95,77 @@ fn holds_all_tables(node: &NodeShared) -> bool {
         })
 }
 
+fn is_home(node: &NodeShared) -> bool {
+    !node.has_left() && store_view(node).is_ok_and(|view| health::has_work(SHARDS_BACKUP_JOB, &view))
+}
+
 impl Job {
     /// Keeps the node a candidate for the job while it can take a whole backup.
     async fn offer(self: Arc<Self>, node: Node) {
-        let looks = Schedule::every(self.schedule.every.min(LOOK_INTERVAL))
-            .repeat_interrupted()
-            .follow_clock_backwards();
         let mut candidacy = None;
         let mut member_since = runtime::now();
+        let mut home_since = member_since;
         loop {
-            if !holds_all_tables(&node.inner) {
-                candidacy = None;
-            } else if candidacy.is_none() {
-                let job = Arc::clone(&self);
-                // It is refused while the candidacy before is still ending.
-                candidacy = node.job(BACKUP_JOB, looks, move |run| Arc::clone(&job).run(run.context)).ok();
-            }
+            self.set_candidacy(&node, holds_all_tables(&node.inner), &mut candidacy);
 
-            // Every node with a schedule judges this, because a job that does not run reports nothing.
-            let is_overdue = self.is_overdue(&node.inner, member_since).await;
-            node.inner.admin.is_backup_overdue.store(is_overdue == Some(true), Ordering::Relaxed);
-            if is_overdue.is_none() {
-                member_since = runtime::now();
-            }
+            // Every node with a schedule judges both jobs, because a job that does not run reports nothing.
+            let is_overdue = self.is_overdue(&node.inner, BACKUP_JOB, &mut member_since).await;
+            node.inner.admin.is_backup_overdue.store(is_overdue, Ordering::Relaxed);
+            let is_overdue = self.is_overdue(&node.inner, SHARDS_BACKUP_JOB, &mut home_since).await;
+            node.inner.admin.is_shards_backup_overdue.store(is_overdue, Ordering::Relaxed);
             runtime::sleep(CANDIDACY_INTERVAL).await;
         }
     }
 
-    /// `None` while the node is no member.
-    async fn is_overdue(&self, node: &NodeShared, member_since: Instant) -> Option<bool> {
-        if node.has_left() || node.is_unformed() {
-            return None;
+    async fn offer_for_shards(node: Node, take: TakeShards) {
+        let job = loop {
+            if let Some(job) = Self::for_shards(&node.inner, take) {
+                break Arc::new(job);
+            }
+            runtime::sleep(CANDIDACY_INTERVAL).await;
+        };
+        let mut candidacy = None;
+        loop {
+            job.set_candidacy(&node, is_home(&node.inner), &mut candidacy);
+            runtime::sleep(CANDIDACY_INTERVAL).await;
         }
+    }
+
+    /// `None` until the node has a schedule, and its cluster is a home.
+    fn for_shards(node: &NodeShared, take: TakeShards) -> Option<Self> {
+        let schedule = node.admin.backup_schedule.get().filter(|_| is_home(node))?.clone();
+        // The schedule was accepted with this location. If it fails now, the backups are reported as overdue.
+        let location = BackupLocation::open(&schedule.to, schedule.instance_credentials).ok()?;
+        Some(Self { schedule, rotation: Rotation::new(location.of_shards().ok()?), take_shards: Some(take) })
+    }
+
+    fn name(&self) -> &'static str {
+        if self.take_shards.is_some() { SHARDS_BACKUP_JOB } else { BACKUP_JOB }
+    }
+
+    fn set_candidacy(self: &Arc<Self>, node: &Node, is_able: bool, candidacy: &mut Option<SingletonHandle>) {
+        if !is_able {
+            *candidacy = None;
+        } else if candidacy.is_none() {
+            let looks = Schedule::every(self.schedule.every.min(LOOK_INTERVAL))
+                .repeat_interrupted()
+                .follow_clock_backwards();
+            let job = Arc::clone(self);
+            // It is refused while the candidacy before is still ending.
+            *candidacy = node.job(self.name(), looks, move |run| Arc::clone(&job).run(run.context)).ok();
+        }
+    }
+
+    /// Moves `due_since` along while the node is no member, or its cluster has no work for the job.
+    async fn is_overdue(&self, node: &NodeShared, job: &str, due_since: &mut Instant) -> bool {
+        let is_member = !node.has_left() && !node.is_unformed();
+        let view = store_view(node).ok().filter(|view| is_member && health::has_work(job, view));
+        let Some(last) = view.map(|view| BackupRecord::of(&view, job)) else {
+            *due_since = runtime::now();
+            return false;
+        };
         let now_ms = clock::now(node).await;
-        let last = BackupRecord::of(&*store_view(node).ok()?);
-        Some(health::is_overdue(
-            self.schedule.every,
-            last.good_unix_ms,
-            now_ms,
-            runtime::now() - member_since,
-        ))
+        health::is_overdue(self.schedule.every, last.good_unix_ms, now_ms, runtime::now() - *due_since)
     }
 
     fn is_due(&self, last: &BackupRecord, now_ms: u64) -> bool {
@@ -132,17 +179,17 @@ impl Job {
     async fn run(self: Arc<Self>, context: SingletonContext) -> Result<(), TaskError> {
         let node = &context.node().inner;
         let now_ms = clock::now(node).await;
-        let last = BackupRecord::of(&*store_view(node)?);
+        let last = BackupRecord::of(&*store_view(node)?, self.name());
         if !self.is_due(&last, now_ms) {
             return Ok(());
         }
         // A drain does not wait for a backup; the next member begins it again.
-        let Some(taken) = runtime::unless(context.stopping(), self.take(node, now_ms)).await else {
+        let Some(taken) = runtime::unless(context.stopping(), self.take(context.node(), now_ms)).await else {
             return Ok(());
         };
 
         let mut record = BackupRecord {
-            job: BACKUP_JOB.to_owned(),
+            job: self.name().to_owned(),
             to: self.schedule.to.clone(),
             tried_unix_ms: now_ms,
             ..last
@@ -150,8 +197,9 @@ impl Job {
         let backup = match taken {
             Ok(backup) => backup,
             Err(why) => {
+                let what = if self.take_shards.is_some() { "backup of all shards" } else { "backup" };
                 let problem =
-                    format!("the last scheduled backup has failed on {}: {}", node.name, with_sources(&why));
+                    format!("the last scheduled {what} has failed on {}: {}", node.name, with_sources(&why));
                 record.problem = Some(problem.clone());
                 write(&context, &record).await?;
                 return Err(problem.into());
@@ -170,7 +218,7 @@ impl Job {
         record.good_unix_ms = Some(now_ms);
         record.problem = None;
         match pruned {
-            Some(Ok(warning)) => write_emptied_warning(&context, warning).await?,
+            Some(Ok(warning)) => write_emptied_warning(&context, self.name(), warning).await?,
             Some(Err(why)) => {
                 record.problem = Some(format!("{} cannot delete old backups: {why}", node.name))
             }
@@ -180,7 +228,44 @@ impl Job {
         record.problem.map_or(Ok(()), |problem| Err(problem.into()))
     }
 
-    async fn take(&self, node: &NodeShared, now_ms: u64) -> Result<StoredBackup, BackupFailure> {
+    async fn take(&self, node: &Node, now_ms: u64) -> Result<StoredBackup, BackupFailure> {
+        match self.take_shards {
+            Some(take) => self.take_of_shards(node, take, now_ms).await,
+            None => self.take_of_cluster(&node.inner, now_ms).await,
+        }
+    }
+
+    async fn take_of_shards(
+        &self,
+        node: &Node,
+        take: TakeShards,
+        now_ms: u64,
+    ) -> Result<StoredBackup, BackupFailure> {
+        let rotation = &self.rotation;
+        let home = home_header(&node.inner)?;
+        let begun = StoredBackup::of(Scope::Shards, &home, now_ms, 0);
+        let before = rotation.location.listing().await.unwrap_or_default();
+        rotation.delete_unfinished(&before, &begun).await;
+
+        let files = rotation.location.shard_files(&begun);
+        let stored = match take(node.clone(), &files).await {
+            Ok(mut manifest) => {
+                manifest.home_log_index = home.log_index.0;
+                let backup = StoredBackup::of(Scope::Shards, &home, now_ms, manifest.records);
+                rotation.store_manifest(&before, backup, &manifest).await
+            }
+            Err(why) => Err(AdminError::not_ready(why).into()),
+        };
+
+        // The files of the shards that have answered may have filled the volume that the home's own backups need.
+        if stored.is_err() {
+            let after = rotation.location.listing().await.unwrap_or_default();
+            rotation.delete_unfinished(&after, &begun).await;
+        }
+        stored
+    }
+
+    async fn take_of_cluster(&self, node: &NodeShared, now_ms: u64) -> Result<StoredBackup, BackupFailure> {
         // Before the view, so that no backup of a later view gets a lower rank. A location that cannot be listed still gets
         // its backup, and the pruning reports the failure.
         let before = self.rotation.location.listing().await.unwrap_or_default();
@@ -194,12 +279,27 @@ impl Job {
     }
 }
 
-async fn write_emptied_warning(context: &SingletonContext, warning: Option<String>) -> Result<(), TaskError> {
-    let shown = BackupRecord::emptied_warning(&*store_view(&context.node().inner)?);
+/// What names and ranks a backup of all shards.
+fn home_header(node: &NodeShared) -> Result<BackupHeader, AdminError> {
+    let view = store_view(node).map_err(|error| AdminError::not_ready(error.to_string()))?;
+    Ok(BackupHeader {
+        cluster_name: node.config.cluster_name.clone(),
+        cluster_id: view.system().cluster.as_ref().map_or(0, |cluster| cluster.id),
+        log_index: view.applied_index(),
+        ..BackupHeader::default()
+    })
+}
+
+async fn write_emptied_warning(
+    context: &SingletonContext,
+    job: &str,
+    warning: Option<String>,
+) -> Result<(), TaskError> {
+    let shown = BackupRecord::emptied_warning(&*store_view(&context.node().inner)?, job);
     if shown == warning {
         return Ok(());
     }
-    write(context, &BackupRecord::with_emptied_warning(warning)).await
+    write(context, &BackupRecord::with_emptied_warning(job, warning)).await
 }
 
 async fn write(context: &SingletonContext, record: &BackupRecord) -> Result<(), TaskError> {

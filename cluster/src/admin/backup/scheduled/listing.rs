@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::stored::StoredBackup;
+use super::stored::{Scope, StoredBackup, stem_of};
 
 #[derive(Default)]
 pub(super) struct Listing {
@@ -10,19 +10,26 @@ pub(super) struct Listing {
     pub(super) backups: Vec<StoredBackup>,
     /// Backups of which only the marker is left.
     pub(super) deleted: Vec<StoredBackup>,
-    /// The files that were never completed, each with the backup that it was to be, or to mark.
+    /// The files that were never completed, each with the backup that it was to be, or to mark. Also the files of
+    /// shards that have no manifest.
     pub(super) unfinished: Vec<(String, StoredBackup)>,
 }
 
 impl Listing {
-    pub(super) fn of(files: &[(String, u64)]) -> Self {
+    /// Leaves out the backups of the other scope.
+    pub(super) fn of(files: &[(String, u64)], scope: Scope) -> Self {
         let mut listing = Self::default();
         let mut unmarked: BTreeMap<_, _> = files
             .iter()
             .filter_map(|(name, bytes)| Some((name.as_str(), StoredBackup::named(name, *bytes)?)))
+            .filter(|(_, backup)| backup.scope() == scope)
             .collect();
+        if scope == Scope::Shards {
+            listing.unfinished = add_shard_files(files, &mut unmarked);
+        }
 
-        for marked in files.iter().filter_map(|(name, _)| StoredBackup::of_marker(name)) {
+        let markers = files.iter().filter_map(|(name, _)| StoredBackup::of_marker(name));
+        for marked in markers.filter(|marked| marked.scope() == scope) {
             // A file of another size is not the file that was verified.
             if unmarked.get(marked.name.as_str()).is_some_and(|file| file.bytes == marked.bytes) {
                 unmarked.remove(marked.name.as_str());
@@ -37,6 +44,7 @@ impl Listing {
         for (name, _) in files {
             let Some(begun) = name.strip_suffix(".part") else { continue };
             let backup = StoredBackup::named(begun, 0).or_else(|| StoredBackup::of_marker(begun));
+            let backup = backup.filter(|backup| backup.scope() == scope);
             listing.unfinished.extend(backup.map(|backup| (name.clone(), backup)));
         }
         listing
@@ -51,6 +59,26 @@ impl Listing {
         markers.sort_by_key(|(other, _)| other.order_key());
         markers
     }
+}
+
+/// Adds the size of each shard's file to its manifest, so that a marker no longer fits once a file is missing. Returns the files
+/// that belong to no manifest.
+fn add_shard_files(
+    files: &[(String, u64)],
+    manifests: &mut BTreeMap<&str, StoredBackup>,
+) -> Vec<(String, StoredBackup)> {
+    let mut by_stem: BTreeMap<&str, &mut StoredBackup> =
+        manifests.iter_mut().map(|(name, manifest)| (stem_of(name), manifest)).collect();
+    let mut orphans = Vec::new();
+    for (name, bytes) in files {
+        let Some(backup) = StoredBackup::of_shard_file(name) else { continue };
+        match by_stem.get_mut(stem_of(&backup.name)) {
+            Some(_) if name.ends_with(".part") => {}
+            Some(manifest) => manifest.bytes += bytes,
+            None => orphans.push((name.clone(), backup)),
+        }
+    }
+    orphans
 }
 
 /// The oldest first: the backups of one cluster by their ranks, and the clusters among each other by time.

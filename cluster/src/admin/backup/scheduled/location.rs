@@ -12,13 +12,16 @@ use super::folder::Folder;
 use super::listing::{Listing, in_order};
 use super::place::Place;
 use super::retention::HistoryEntry;
+use super::shard_files::ShardFiles;
 use super::storage::BackupStorage;
-use super::stored::StoredBackup;
+use super::stored::{Scope, StoredBackup};
 use super::verification::read_header;
 use crate::admin::backup::BackupFailure;
 use crate::base::debug::impl_debug;
 
 const MARKER_BYTES_MAX: usize = 64 << 20;
+/// Persistent: the subfolder with the backups of all shards. Release 0.1.2 and scripts that take the newest file do not look into it.
+const SHARDS_FOLDER: &str = "shards";
 
 /// Where [scheduled backups](crate::Node::schedule_backups) are kept. Its methods need a tokio runtime with I/O and timers.
 #[derive(Clone)]
@@ -27,6 +30,8 @@ pub struct BackupLocation {
     pub(super) storage: Arc<dyn BackupStorage>,
     /// The backup whose name the text ends in.
     pub(super) named: Option<StoredBackup>,
+    pub(super) scope: Scope,
+    pub(super) instance_credentials: bool,
 }
 
 impl_debug!(BackupLocation, text);
@@ -38,7 +43,6 @@ impl BackupLocation {
     ///
     /// # Errors
     /// [`BackupFailure::Setting`] for any other text, and if credentials are missing.
-    #[cfg_attr(not(feature = "s3"), expect(unused_variables, reason = "only a bucket has credentials"))]
     pub fn open(location: &str, instance_credentials: bool) -> Result<Self, BackupFailure> {
         let split =
             location.rsplit_once('/').and_then(|(place, name)| Some((place, StoredBackup::named(name, 0)?)));
@@ -57,7 +61,35 @@ impl BackupLocation {
                 ));
             }
         };
-        Ok(Self { text: location.to_owned(), storage, named })
+        let scope = named.as_ref().map_or(Scope::Cluster, StoredBackup::scope);
+        Ok(Self { text: location.to_owned(), storage, named, scope, instance_credentials })
+    }
+
+    /// The backups of all shards, which a home cluster with this location takes beside its own backups. [`list`](Self::list)
+    /// shows them, and `ShardsBackup` of `tabularaft-shards` reads them.
+    ///
+    /// # Errors
+    /// [`BackupFailure::Setting`] if the location names the backup of one cluster.
+    pub fn of_shards(&self) -> Result<Self, BackupFailure> {
+        if self.scope == Scope::Shards {
+            return Ok(self.clone());
+        }
+        if self.named.is_some() {
+            return Err(BackupFailure::Setting(format!(
+                "{} is the backup of one cluster; name the location of the home cluster's scheduled backups",
+                self.text
+            )));
+        }
+        let subfolder = format!("{}/{SHARDS_FOLDER}", self.text.trim_end_matches('/'));
+        let opened = Self::open(&subfolder, self.instance_credentials)?;
+        // Messages name the location as commands take it.
+        Ok(Self { text: self.text.clone(), scope: Scope::Shards, ..opened })
+    }
+
+    /// The files of a backup of all shards in this location.
+    #[doc(hidden)]
+    pub fn shard_files(&self, backup: &StoredBackup) -> ShardFiles {
+        ShardFiles::scheduled(&self.storage, backup)
     }
 
     /// The backups of all clusters, the oldest first. Other files are left out. The order of one cluster's backups does not depend
@@ -81,7 +113,13 @@ impl BackupLocation {
     /// The folder that has this file.
     pub(crate) fn beside(file: &Path) -> Self {
         let folder = file.parent().filter(|folder| *folder != Path::new("")).unwrap_or(Path::new("."));
-        Self { text: folder.display().to_string(), storage: Arc::new(Folder(folder.to_owned())), named: None }
+        Self {
+            text: folder.display().to_string(),
+            storage: Arc::new(Folder(folder.to_owned())),
+            named: None,
+            scope: Scope::Cluster,
+            instance_credentials: false,
+        }
     }
 
     /// Copies a backup into a folder, for [`Node::restore`](crate::Node::restore), and returns the path of the copy.
@@ -97,7 +135,7 @@ impl BackupLocation {
     }
 
     pub(super) async fn listing(&self) -> Result<Listing, BackupFailure> {
-        Ok(Listing::of(&self.storage.list().await?))
+        Ok(Listing::of(&self.storage.list().await?, self.scope))
     }
 
     /// Gives a backup without a marker its rank and its epoch.

@@ -2,6 +2,9 @@
 //!
 //! A backup is one file, whose name [`StoredBackup`] describes. Once the file has been read back, a marker is stored beside it.
 //! No file is ever changed, so a location may forbid that.
+//!
+//! The home of shards keeps a second series in the subfolder `shards`: backups of all shards. There the named file is a manifest,
+//! which is written after the shards' files and deleted before them. One marker vouches for all files.
 
 mod choice;
 mod contents;
@@ -19,6 +22,8 @@ mod rotation_tests;
 #[cfg(feature = "s3")]
 mod s3;
 mod schedule;
+mod shard_files;
+mod shards_manifest;
 mod storage;
 mod stored;
 mod verification;
@@ -26,4 +31,6 @@ mod verification;
 pub use choice::ChosenBackup;
 pub use location::BackupLocation;
 pub use schedule::BackupSchedule;
+pub use shard_files::{ShardFileReader, ShardFiles};
+pub use shards_manifest::{FileShare, ShardsManifest};
 pub use stored::StoredBackup;

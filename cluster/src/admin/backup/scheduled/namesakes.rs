@@ -2,7 +2,7 @@
 
 use super::listing::Listing;
 use super::location::BackupLocation;
-use super::stored::{StoredBackup, plain};
+use super::stored::{Scope, StoredBackup, plain};
 use super::verification::{is_damage, read_header};
 use crate::admin::backup::BackupFailure;
 
@@ -20,7 +20,9 @@ impl BackupLocation {
     pub(crate) async fn any_backup_of(&self, cluster_name: &str) -> Result<Option<String>, BackupFailure> {
         let cluster = plain(cluster_name);
         let files = self.storage.list().await?;
-        if let Some(backup) = Listing::of(&files).backups.into_iter().rfind(|it| it.cluster == cluster) {
+        if let Some(backup) =
+            Listing::of(&files, Scope::Cluster).backups.into_iter().rfind(|it| it.cluster == cluster)
+        {
             return Ok(Some(backup.name));
         }
 
@@ -47,7 +49,7 @@ impl BackupLocation {
     /// A file that cannot be read is a failure, but the other files still count.
     async fn raise_to_highest(&self, cluster: &str, highest: &mut u16) -> Result<(), BackupFailure> {
         let files = self.storage.list().await?;
-        let listing = Listing::of(&files);
+        let listing = Listing::of(&files, Scope::Cluster);
         let mut unread = manual_backups(&files);
         for backup in listing.backups.iter().chain(&listing.deleted).filter(|it| it.cluster == cluster) {
             *highest = backup.epoch.max(*highest);

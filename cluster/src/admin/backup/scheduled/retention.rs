@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::contents::BackupContents;
 use super::schedule::BackupSchedule;
-use super::stored::{StoredBackup, time_text};
+use super::stored::{Scope, StoredBackup, time_text};
 
 const DAY_MS: u64 = 86_400_000;
 /// 1970 began on a Thursday, and weeks begin on Monday.
@@ -73,10 +73,14 @@ impl<'h> EmptiedTable<'h> {
         let Self { table, records, .. } = *self;
         let cluster_id = &self.backup.cluster_id;
         let time = time_text(self.backup.created_unix_ms);
+        let restore = match self.backup.scope() {
+            Scope::Cluster => "restore",
+            Scope::Shards => "shards restore",
+        };
         (most < records.div_ceil(2)).then(|| {
             format!(
                 "table {table} has become empty or nearly empty after the scheduled backup of {time}, which has {records} of its \
-                 records; `store-admin restore {location} --cluster {cluster_id} --at {time} --table {table}` reads that backup"
+                 records; `store-admin {restore} {location} --cluster {cluster_id} --at {time} --table {table}` reads that backup"
             )
         })
     }

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
+use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use tabularaft_store::{BackupError, BackupHeader};
 
@@ -10,8 +12,9 @@ use super::listing::Listing;
 use super::location::BackupLocation;
 use super::retention::{HistoryEntry, Retention};
 use super::schedule::BackupSchedule;
+use super::shards_manifest::ShardsManifest;
 use super::storage::Pieces;
-use super::stored::StoredBackup;
+use super::stored::{Scope, StoredBackup};
 use super::verification::{VerifiedBackup, is_damage, verify};
 use crate::admin::backup::BackupFailure;
 use crate::base::runtime;
@@ -38,19 +41,45 @@ impl Rotation {
     pub(super) async fn store(
         &self,
         before: &Listing,
+        new: StoredBackup,
+        header: &BackupHeader,
+        pieces: Pieces<'_>,
+    ) -> Result<StoredBackup, BackupFailure> {
+        // First, since what members have left when they died may have filled the volume.
+        self.delete_unfinished(before, &new).await;
+        self.write_and_mark(before, new, header, pieces).await
+    }
+
+    /// As [`store`](Self::store), for a backup of all shards whose other files are stored.
+    pub(super) async fn store_manifest(
+        &self,
+        before: &Listing,
+        new: StoredBackup,
+        manifest: &ShardsManifest,
+    ) -> Result<StoredBackup, BackupFailure> {
+        let text = serde_json::to_vec(manifest).expect("JSON holds strings and numbers");
+        let pieces = stream::iter([Ok(Bytes::from(text))]).boxed();
+        self.write_and_mark(before, new, &manifest.header(), pieces).await
+    }
+
+    /// Deletes the files of this backup's cluster that belong to no whole backup.
+    pub(super) async fn delete_unfinished(&self, listing: &Listing, backup: &StoredBackup) {
+        for (name, begun) in &listing.unfinished {
+            if begun.is_of_same_cluster(backup) {
+                // A file that stays is no reason to take no backup.
+                let _ = self.location.storage.delete(name).await;
+            }
+        }
+    }
+
+    async fn write_and_mark(
+        &self,
+        before: &Listing,
         mut new: StoredBackup,
         header: &BackupHeader,
         pieces: Pieces<'_>,
     ) -> Result<StoredBackup, BackupFailure> {
         let storage = &*self.location.storage;
-        // First, since what members have left when they died may have filled the volume.
-        for (name, begun) in &before.unfinished {
-            if begun.is_of_same_cluster(&new) {
-                // A file that stays is no reason to take no backup.
-                let _ = storage.delete(name).await;
-            }
-        }
-
         storage.write(&new.name, pieces).await?;
         let read = match self.read_back(&new, header).await {
             Ok(read) => read,
@@ -116,6 +145,11 @@ impl Rotation {
             if failures.len() < FILE_FAILURES_MAX {
                 failures.extend(self.delete_unless_kept(entry, place, &retention).await.err());
             }
+        }
+
+        if new.scope() == Scope::Shards {
+            // The files of the shards follow their manifests.
+            self.delete_unfinished(&self.location.listing().await?, new).await;
         }
 
         // After the deletions: the backups of former ids count for the warning, and are never deleted.

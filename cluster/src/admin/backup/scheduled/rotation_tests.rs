@@ -13,7 +13,7 @@ use super::location::BackupLocation;
 use super::rotation::Rotation;
 use super::schedule::BackupSchedule;
 use super::storage::{BackupStorage, Done, Pieces};
-use super::stored::StoredBackup;
+use super::stored::{Scope, StoredBackup};
 use crate::admin::backup::BackupFailure;
 
 const YEAR_MS: u64 = 365 * 86_400_000;
@@ -76,7 +76,13 @@ impl Site {
             refuses_reads: AtomicBool::new(false),
             refuses_deletions: AtomicBool::new(false),
         });
-        let location = BackupLocation { text: "test".to_owned(), storage: storage.clone(), named: None };
+        let location = BackupLocation {
+            text: "test".to_owned(),
+            storage: storage.clone(),
+            named: None,
+            scope: Scope::Cluster,
+            instance_credentials: false,
+        };
         Self { dir, storage, rotation: Rotation::new(location) }
     }
 

@@ -9,11 +9,32 @@ const CLUSTER_CHARS_MAX: usize = 64;
 /// The end of the year 9999, after which RFC 3339 has no dates.
 const LAST_UNIX_MS: u64 = 253_402_300_799_000;
 
+/// What a backup covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Scope {
+    Cluster,
+    /// The sharded tables of all shards of a home cluster.
+    Shards,
+}
+
+impl Scope {
+    pub(super) fn of_file(name: &str) -> Self {
+        if name.ends_with(Self::Shards.suffix()) { Self::Shards } else { Self::Cluster }
+    }
+
+    fn suffix(self) -> &'static str {
+        match self {
+            Self::Cluster => ".backup",
+            Self::Shards => ".shards",
+        }
+    }
+}
+
 /// A backup in a [`BackupLocation`](super::BackupLocation), as its name describes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct StoredBackup {
-    /// `CLUSTER_ID_TIME_RECORDS.backup`. Persistent: never change.
+    /// `CLUSTER_ID_TIME_RECORDS.backup`; the manifest of a backup of all shards ends in `.shards` instead. Persistent: never change.
     pub name: String,
     /// The name of its cluster, with `-` for each character that a file name may not have.
     pub cluster: String,
@@ -23,7 +44,7 @@ pub struct StoredBackup {
     pub created_unix_ms: u64,
     /// The records of all its tables.
     pub records: u64,
-    /// The size of the file.
+    /// The size of the file; for a backup of all shards, that of all its files.
     pub bytes: u64,
     /// Whether a marker says that the backup was read back whole. Release 0.1.2 wrote no markers.
     pub verified: bool,
@@ -38,10 +59,14 @@ pub struct StoredBackup {
 
 impl StoredBackup {
     pub(super) fn new(header: &BackupHeader, created_unix_ms: u64, records: u64) -> Self {
+        Self::of(Scope::Cluster, header, created_unix_ms, records)
+    }
+
+    pub(super) fn of(scope: Scope, header: &BackupHeader, created_unix_ms: u64, records: u64) -> Self {
         let cluster = plain(&header.cluster_name);
         let cluster_id = format!("{:032x}", header.cluster_id);
         let time = time_text(created_unix_ms).replace(':', "-");
-        let name = format!("{cluster}_{cluster_id}_{time}_{records}.backup");
+        let name = format!("{cluster}_{cluster_id}_{time}_{records}{}", scope.suffix());
         Self {
             name,
             cluster,
@@ -57,15 +82,28 @@ impl StoredBackup {
 
     /// `None` for any other file.
     pub(super) fn named(name: &str, bytes: u64) -> Option<Self> {
-        let mut parts = name.strip_suffix(".backup")?.rsplitn(4, '_');
+        let scope = Scope::of_file(name);
+        let mut parts = name.strip_suffix(scope.suffix())?.rsplitn(4, '_');
         let records = parts.next()?.parse().ok()?;
         let (day, time) = parts.next()?.split_once('T')?;
         let created = humantime::parse_rfc3339(&format!("{day}T{}", time.replace('-', ":"))).ok()?;
         let cluster_id = u128::from_str_radix(parts.next()?, 16).ok()?;
         let header =
             BackupHeader { cluster_name: parts.next()?.to_owned(), cluster_id, ..BackupHeader::default() };
-        let found = Self::new(&header, created.duration_since(UNIX_EPOCH).ok()?.as_millis() as u64, records);
+        let found =
+            Self::of(scope, &header, created.duration_since(UNIX_EPOCH).ok()?.as_millis() as u64, records);
         (found.name == name).then_some(Self { bytes, ..found })
+    }
+
+    /// For the file of one shard, also an unfinished one: its backup, with 0 records. `None` for any other file.
+    pub(super) fn of_shard_file(name: &str) -> Option<Self> {
+        let (stem, key) = name.split_once("Z.")?;
+        key.strip_suffix(".part").unwrap_or(key).strip_suffix(".backup")?;
+        Self::named(&format!("{stem}Z_0{}", Scope::Shards.suffix()), 0)
+    }
+
+    pub(super) fn scope(&self) -> Scope {
+        Scope::of_file(&self.name)
     }
 
     /// `.NAME.EPOCH_RANK_BYTES.verified`, so that a listing alone orders the verified backups. The first dot hides the marker
@@ -102,6 +140,17 @@ impl StoredBackup {
     }
 }
 
+/// `CLUSTER_ID_TIME.KEY.backup`: the file of one shard, beside its manifest. The file is written before the number of records is
+/// known. Persistent: never change.
+pub(super) fn shard_file_name(manifest_name: &str, key: &str) -> String {
+    format!("{}.{key}.backup", stem_of(manifest_name))
+}
+
+/// `CLUSTER_ID_TIME`
+pub(super) fn stem_of(name: &str) -> &str {
+    name.rsplit_once('_').map_or(name, |(stem, _)| stem)
+}
+
 pub(super) fn plain(cluster: &str) -> String {
     let kept = |it: char| if it.is_ascii_alphanumeric() || it == '_' { it } else { '-' };
     cluster.chars().take(CLUSTER_CHARS_MAX).map(kept).collect()
@@ -130,6 +179,20 @@ mod tests {
             [format!("{NAME}.part"), format!("._{NAME}"), NAME.replace("_7", "_07"), "monday.backup".into()]
         {
             assert_eq!(StoredBackup::named(&other, 0), None);
+        }
+    }
+
+    #[test]
+    fn the_file_of_a_shard_names_its_backup_and_is_no_backup_itself() {
+        let manifest = StoredBackup::named(&NAME.replace(".backup", ".shards"), 0).unwrap();
+        assert_eq!((manifest.scope(), manifest.records), (Scope::Shards, 7));
+        for key in ["a", "Z.2", "east_7"] {
+            let file = shard_file_name(&manifest.name, key);
+            assert_eq!(stem_of(&StoredBackup::of_shard_file(&file).unwrap().name), stem_of(NAME));
+            assert_eq!(StoredBackup::named(&file, 0), None);
+        }
+        for other in [NAME, &manifest.name, &manifest.marker_name()] {
+            assert_eq!(StoredBackup::of_shard_file(other), None);
         }
     }
 

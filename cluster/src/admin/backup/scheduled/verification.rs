@@ -4,7 +4,9 @@ use futures::TryStreamExt as _;
 use tabularaft_store::{BackupDecoder, BackupError, BackupHeader, BackupItem, BackupTable};
 
 use super::contents::{BackupContents, TableContents};
+use super::shard_files::read_manifest;
 use super::storage::BackupStorage;
+use super::stored::{Scope, shard_file_name};
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::feed::blocking;
 
@@ -19,6 +21,10 @@ pub(super) async fn read_header(
     storage: &dyn BackupStorage,
     name: &str,
 ) -> Result<BackupHeader, BackupFailure> {
+    if Scope::of_file(name) == Scope::Shards {
+        return Ok(read_manifest(storage, name).await?.0.header());
+    }
+
     let mut decoder = BackupDecoder::new(name);
     let mut pieces = storage.read(name).await?;
     while let Some(piece) = pieces.try_next().await? {
@@ -32,6 +38,34 @@ pub(super) async fn read_header(
 }
 
 pub(super) async fn verify(storage: &dyn BackupStorage, name: &str) -> Result<VerifiedBackup, BackupFailure> {
+    match Scope::of_file(name) {
+        Scope::Cluster => verify_file(storage, name).await,
+        Scope::Shards => verify_shards(storage, name).await,
+    }
+}
+
+/// The manifest, and each file that it lists.
+async fn verify_shards(storage: &dyn BackupStorage, name: &str) -> Result<VerifiedBackup, BackupFailure> {
+    let (manifest, mut bytes) = read_manifest(storage, name).await?;
+    let present = storage.list().await?;
+    for (key, share) in &manifest.files {
+        let file = shard_file_name(name, key);
+        // A missing file is a fault of the backup, and a failed read is one of the location.
+        if present.iter().all(|(name, _)| *name != file) {
+            return Err(BackupError::Truncated { file, offset: 0 }.into());
+        }
+
+        let read = verify_file(storage, &file).await?;
+        if read.bytes != share.bytes || manifest.shards.get(key) != Some(&read.header.log_index.0) {
+            let why = format!("it is of another backup than {name}");
+            return Err(BackupError::Damaged { file, offset: 0, why }.into());
+        }
+        bytes += read.bytes;
+    }
+    Ok(VerifiedBackup { header: manifest.header(), contents: manifest.contents(), bytes })
+}
+
+async fn verify_file(storage: &dyn BackupStorage, name: &str) -> Result<VerifiedBackup, BackupFailure> {
     let mut verifier = Verifier {
         decoder: BackupDecoder::new(name),
         header: BackupHeader::default(),

@@ -1,0 +1,103 @@
+//! What the file of one shard contains, gathered while the file is written or checked.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use tabularaft::remote::raw::{Shape, partition_of, slot_of};
+use tabularaft::schema::Layout;
+use tabularaft::store::BackupItem;
+use tabularaft::{BackupHeader, BackupRecord, BackupTable, Record as _};
+
+use crate::records::{Holding, PART_SUFFIX};
+
+#[derive(Default)]
+pub(super) struct FileSummary {
+    pub(super) header: BackupHeader,
+    /// By their places in the file.
+    pub(super) parts: BTreeMap<usize, SavedPart>,
+    /// The names of the other tables, by their places.
+    pub(super) others: BTreeMap<usize, String>,
+    /// The slots of the shard at the log index of the file. Format 1 does not have them.
+    pub(super) holding: Option<Holding>,
+    pub(super) bytes: u64,
+}
+
+/// A shard's part of a table, as a file has it.
+pub(super) struct SavedPart {
+    /// The name of the sharded table.
+    pub(super) table: String,
+    pub(super) shape: Shape,
+    /// How many fields the partition key has.
+    pub(super) fields: u32,
+    records_by_slot: BTreeMap<u16, u64>,
+}
+
+impl FileSummary {
+    /// `tables` has the number of fields of each sharded table's partition key.
+    pub(super) fn add(&mut self, item: BackupItem, tables: &BTreeMap<String, u32>) {
+        match item {
+            BackupItem::Header(header) => self.header = header,
+            BackupItem::Table(table) => self.add_table(table, tables),
+            BackupItem::Layout(layout) => {
+                let last = (self.parts.len() + self.others.len()).saturating_sub(1);
+                if let Some(part) = self.parts.get_mut(&last) {
+                    part.shape.layout = layout;
+                }
+            }
+            BackupItem::Records { table, records } => self.add_records(table, &records),
+            BackupItem::End(end) => self.bytes = end.bytes,
+            _ => {}
+        }
+    }
+
+    fn add_table(&mut self, saved: BackupTable, tables: &BTreeMap<String, u32>) {
+        let place = self.parts.len() + self.others.len();
+        let def = saved.def;
+        let listed = def.name.strip_suffix(PART_SUFFIX).and_then(|name| tables.get_key_value(name));
+        let Some((table, fields)) = listed else {
+            self.others.insert(place, def.name.to_string());
+            return;
+        };
+
+        let shape = Shape { layout: Arc::new(Layout::of_shape(&def.shape)), def };
+        let part =
+            SavedPart { table: table.clone(), shape, fields: *fields, records_by_slot: BTreeMap::new() };
+        self.parts.insert(place, part);
+    }
+
+    fn add_records(&mut self, place: usize, records: &[BackupRecord]) {
+        if let Some(part) = self.parts.get_mut(&place) {
+            for saved in records {
+                let slot = part.slot_of(&saved.record);
+                *part.records_by_slot.entry(slot).or_default() += 1;
+            }
+        } else if self.others.get(&place).is_some_and(|name| name == Holding::TABLE) {
+            self.holding = records.first().and_then(|saved| Holding::decode(&saved.record).ok());
+        }
+    }
+
+    /// The records of each table in these slots.
+    pub(super) fn records_in(&self, slots: &BTreeSet<u16>) -> BTreeMap<String, u64> {
+        self.parts.values().map(|part| (part.table.clone(), part.records_in(slots))).collect()
+    }
+}
+
+impl SavedPart {
+    /// A record without a valid key has some slot too, so that its write fails, and no filter drops it unnoticed.
+    pub(super) fn slot_of(&self, record: &[u8]) -> u16 {
+        let def = &self.shape.def;
+        let Ok(key) = def.key_of_record(record) else { return slot_of(record) };
+        slot_of(partition_of(def, self.fields as usize, key.as_bytes()).unwrap_or(key.as_bytes()))
+    }
+
+    /// The shape in which a missing table is created.
+    pub(super) fn writable_shape(&self) -> Shape {
+        let mut def = (*self.shape.def).clone();
+        def.options.read_only = false;
+        Shape { def: Arc::new(def), layout: Arc::clone(&self.shape.layout) }
+    }
+
+    pub(super) fn records_in(&self, slots: &BTreeSet<u16>) -> u64 {
+        slots.iter().filter_map(|slot| self.records_by_slot.get(slot)).sum()
+    }
+}

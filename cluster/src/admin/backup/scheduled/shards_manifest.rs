@@ -1,0 +1,98 @@
+//! The file that makes the backups of single shards one backup of all shards.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use tabularaft_store::{BackupError, BackupHeader, LogIndex};
+
+use super::contents::{BackupContents, TableContents};
+use crate::admin::backup::BackupFailure;
+
+/// Persistent: the number of slots of every set of shards.
+const SLOTS: u16 = 1_024;
+
+/// Persistent, as JSON: add fields with a default, never change one.
+///
+/// In format 1 every record of every file counts. In format 2 a file also has the table `shards.holding`, and only the
+/// records of the slots in [`files`](Self::files) count.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct ShardsManifest {
+    /// The layout of the backup.
+    pub format: u32,
+    /// How many fields the partition key of each table has.
+    pub tables: BTreeMap<String, u32>,
+    /// The log index of each file, so that no file of another backup is taken for it. A file is known by the name of its
+    /// shard; a shard that was read again has further files `NAME.2`, `NAME.3`, ….
+    pub shards: BTreeMap<String, u64>,
+    /// The records that count, in all files.
+    pub records: u64,
+    /// The share of each file. Each slot belongs to exactly one file. Empty in format 1.
+    #[serde(default)]
+    pub files: BTreeMap<String, FileShare>,
+    /// Orders the scheduled backups of one home cluster.
+    #[serde(default)]
+    pub home_log_index: u64,
+}
+
+/// What one file contributes to a backup of all shards.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct FileShare {
+    /// The size of the file.
+    pub bytes: u64,
+    /// The records of each table in these slots.
+    pub records: BTreeMap<String, u64>,
+    /// The slots that are restored from this file.
+    pub slots: Vec<u16>,
+}
+
+impl ShardsManifest {
+    /// The format that this release writes.
+    pub const FORMAT: u32 = 2;
+
+    pub(super) fn parse(file: &str, text: &[u8]) -> Result<Self, BackupFailure> {
+        #[derive(Deserialize)]
+        struct AnyFormat {
+            format: u32,
+        }
+
+        let damaged = |why: String| BackupError::Damaged { file: file.to_owned(), offset: 0, why };
+        let AnyFormat { format } =
+            serde_json::from_slice(text).map_err(|error| damaged(error.to_string()))?;
+        if !(1..=Self::FORMAT).contains(&format) {
+            return Err(BackupFailure::Setting(format!(
+                "the backup has format {format}; use the release that has written it"
+            )));
+        }
+
+        let manifest: Self = serde_json::from_slice(text).map_err(|error| damaged(error.to_string()))?;
+        if format > 1 && !manifest.is_whole() {
+            return Err(damaged("its files do not add up to all slots and records".to_owned()).into());
+        }
+        Ok(manifest)
+    }
+
+    fn is_whole(&self) -> bool {
+        let mut slots: Vec<u16> = self.files.values().flat_map(|file| &file.slots).copied().collect();
+        slots.sort_unstable();
+        let records = self.files.values().flat_map(|file| file.records.values());
+
+        slots.into_iter().eq(0..SLOTS)
+            && self.files.keys().eq(self.shards.keys())
+            && self.files.values().all(|file| file.records.keys().eq(self.tables.keys()))
+            && records.fold(0, |sum: u64, records| sum.saturating_add(*records)) == self.records
+    }
+
+    /// What ranks the backup among the others of its home.
+    pub(super) fn header(&self) -> BackupHeader {
+        BackupHeader { log_index: LogIndex(self.home_log_index), ..BackupHeader::default() }
+    }
+
+    /// Without versions: those of two shards have no order, and a move changes them.
+    pub(super) fn contents(&self) -> BackupContents {
+        let mut tables = BTreeMap::<String, TableContents>::new();
+        for (table, records) in self.files.values().flat_map(|file| &file.records) {
+            tables.entry(table.clone()).or_default().records += records;
+        }
+        BackupContents { tables }
+    }
+}

@@ -1,0 +1,119 @@
+//! `shards backup`, `shards restore`, `shards refill`
+
+use std::path::Path;
+
+use tabularaft::BackupLocation;
+use tabularaft::admin::shard_backups::ShardFiles;
+use tabularaft_shards::{RefillOptions, Shards, ShardsBackup, ShardsBackupReport};
+
+use crate::args::{GlobalArgs, RefillArgs, ShardsRestoreArgs, ShardsSourceArgs};
+use crate::failure::{Failure, Outcome};
+use crate::files::backup_source::is_url;
+use crate::output::{self, Bar};
+
+pub(super) async fn backup(global: &GlobalArgs, shards: &Shards, folder: &Path) -> Outcome {
+    let mut bar = Bar::new("backup", global.progress);
+    let taken = shards.backup(folder, None, |shard, amount| {
+        bar.phase(&format!("backup of shard {shard}"));
+        bar.show(amount);
+    });
+    let taken = taken.await;
+    bar.finish();
+    output::print(&format!("wrote {} to {}\n", output::records(taken?.records), folder.display()))
+}
+
+pub(super) async fn restore(global: &GlobalArgs, shards: &Shards, args: &ShardsRestoreArgs) -> Outcome {
+    let mut backup = open(&args.source).await?;
+    let wanted = tables_in(&backup, &args.tables)?;
+    for table in backup.tables().clone() {
+        if !wanted.is_empty() && !wanted.contains(&table) {
+            backup.leave_out(&table);
+        }
+    }
+
+    let mut bar = Bar::new("restore", global.progress);
+    let restored = shards.restore_from(&backup, args.merge, |amount| bar.show(amount)).await;
+    bar.finish();
+    let report = restored.map_err(|error| {
+        let advice = if error.may_have_happened() { "; --merge completes the restore" } else { "" };
+        Failure::new(format_args!("{error}{advice}"))
+    })?;
+    tell("restored", &report, &backup)
+}
+
+pub(super) async fn refill(global: &GlobalArgs, shards: &Shards, args: &RefillArgs) -> Outcome {
+    let mut backup = open(&args.source).await?;
+    for table in tables_in(&backup, &args.skipped_tables)? {
+        backup.leave_out(&table);
+    }
+    let mut options = RefillOptions::new(&args.to);
+    options.slots = (!args.slots.is_empty()).then(|| args.slots.iter().cloned().flatten().collect());
+    options.converts = args.convert;
+
+    let mut bar = Bar::new("refill", global.progress);
+    let refilled = shards.refill(&backup, &options, |amount| bar.show(amount)).await;
+    bar.finish();
+    let report = refilled?;
+
+    if report.slots.is_empty() {
+        let which = if args.slots.is_empty() { "every slot" } else { "each of these slots" };
+        return output::print(&format!("{which} has a shard; nothing was changed\n"));
+    }
+    tell(&format!("gave {} slots to shard {}, with", report.slots.len(), args.to), &report, &backup)
+}
+
+async fn open(source: &ShardsSourceArgs) -> Outcome<ShardsBackup> {
+    let path = &source.folder;
+    if !is_url(path) && path.join(ShardFiles::MANIFEST).is_file() {
+        if source.cluster.is_some() || source.at.is_some() {
+            return Err(Failure::usage(format_args!(
+                "--cluster and --at choose among scheduled backups, and {} is a single backup",
+                path.display()
+            )));
+        }
+        return Ok(ShardsBackup::in_folder(path).await?);
+    }
+
+    let is_scheduled =
+        is_url(path) || path.join("shards").is_dir() || path.extension().is_some_and(|end| end == "shards");
+    if !is_scheduled {
+        return Err(Failure::new(format_args!(
+            "{} has neither {} nor a folder `shards`; name a folder that `shards backup` has written, or the location of \
+             the home cluster's scheduled backups",
+            path.display(),
+            ShardFiles::MANIFEST
+        )));
+    }
+
+    let location = BackupLocation::open(&path.to_string_lossy(), source.s3.instance_credentials)
+        .map_err(|failure| Failure::of(&failure))?;
+    let backup = ShardsBackup::scheduled(&location, source.cluster.as_deref(), source.at).await?;
+    backup.chosen().iter().flat_map(|chosen| &chosen.warnings).for_each(|warning| output::warn(warning));
+    Ok(backup)
+}
+
+/// The names without `.sharded`. Fails for a table that the backup lacks.
+fn tables_in(backup: &ShardsBackup, names: &[String]) -> Outcome<Vec<String>> {
+    let mut tables = Vec::new();
+    for name in names {
+        let table = name.strip_suffix(".sharded").unwrap_or(name);
+        if !backup.tables().contains(table) {
+            let known = Vec::from_iter(backup.tables().iter().cloned()).join(", ");
+            return Err(Failure::new(format_args!(
+                "there is no table {table} in the backup; it holds {known}"
+            )));
+        }
+        tables.push(table.to_owned());
+    }
+    Ok(tables)
+}
+
+fn tell(done: &str, report: &ShardsBackupReport, backup: &ShardsBackup) -> Outcome {
+    report.warnings.iter().for_each(|warning| output::warn(warning));
+    let origin = backup.chosen().map(|chosen| format!("from {}\n", chosen.backup.name)).unwrap_or_default();
+    output::print(&format!(
+        "{done} {} of {}\n{origin}",
+        output::records(report.records),
+        output::tables(report.tables)
+    ))
+}
