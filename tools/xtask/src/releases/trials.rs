@@ -29,7 +29,7 @@ pub(crate) fn upgrade(words: &[&str]) -> Result<(), String> {
         let mut tests = command(release, &old, &Build::of_today()?)?;
         if release.has_client {
             add_program(&mut tests, "RELEASE_CLIENT", CLIENT, release, &old)?;
-            tests.arg("typed_client::");
+            tests.args(["typed_client::", "moving_shards::"]);
         }
         step::run(
             tests.args(filters).envs((profile == Profile::AsTests).then_some(("UPGRADE_IS_MEASURED", "1"))),

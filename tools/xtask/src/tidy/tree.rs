@@ -73,6 +73,11 @@ impl Tree {
 /// `None` for a file that is not text, and for one that is deleted but still in git's index. A picture is a file without
 /// text, so that a page can link to it.
 fn read(root: &Path, name: &str) -> Option<SourceFile> {
+    // A linked page is checked in its own place, where its relative links lead somewhere.
+    if name.ends_with(".md") && root.join(name).is_symlink() {
+        return None;
+    }
+
     let mut bytes = fs::read(root.join(name)).ok()?;
     if name.ends_with(".png") {
         bytes.clear();
