@@ -30,7 +30,7 @@ fn each_change_reaches_every_shard_and_completes_a_change_that_only_one_shard_ha
     let [home, second] = start();
     let tables: Vec<Value> = home.json("table list");
     assert_eq!(tables.iter().find(|table| table["name"] == "user").unwrap()["records"], USERS);
-    assert_says(&home.done("table info user"), &["partition key  id", "in a, b:"]);
+    assert_says(&home.done("table info user"), &["partition key id", "in a, b:"]);
     assert_says(&home.done("table info user --definition"), &[r#""name": "user","#]);
 
     assert_says(&home.refused("table set user --ttl 1h"), &["holds 40 records"]);
@@ -100,5 +100,5 @@ fn a_refusal_of_one_shard_changes_no_other_and_other_commands_say_that_the_table
     }
     assert_eq!(part_at(&home), before);
     assert!(!second.done("table info user.part").contains("read-only"));
-    assert_says(&home.done("--timeout 4 table list"), &["sharded: a\n"]);
+    assert_says(&home.done("--timeout 4 table list"), &["user ordered-set disc - - sharded: a"]);
 }

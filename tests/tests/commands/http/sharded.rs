@@ -60,7 +60,8 @@ async fn the_home_and_a_shard_say_that_a_table_is_sharded_only_to_a_token_for_th
     scope.tables.push("disc_word".parse().unwrap());
     let token = admin(&home).await.create_scoped_token("words", TokenRole::Write, scope).await.unwrap();
     let narrow = Http::at(&at_home.url()).token(&token);
-    assert_eq!(refusals(&narrow, "parcel", 403), refusals(&narrow, "letter", 403));
+    let as_for_no_table = refusals(&narrow, "letter", 403).join("\n").replace("letter", "parcel");
+    assert_eq!(refusals(&narrow, "parcel", 403).join("\n"), as_for_no_table);
 
     let wide = admin(&home).await.create_token("all", TokenRole::Read).await.unwrap();
     for (token, is_told) in [(wide, true), (token, false)] {
