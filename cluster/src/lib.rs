@@ -150,6 +150,8 @@ pub use transport::Secret;
 pub use {backup::*, config::*, error::*, events::*, lifecycle::*, membership::*, table::*, transaction::*};
 
 #[doc(hidden)]
+pub use admin::backup::scheduled::{FileShare, ShardFileReader, ShardFiles, ShardsManifest};
+#[doc(hidden)]
 pub use base::backoff::Backoff;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]

@@ -14,12 +14,6 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-/// What `tabularaft-shards` needs for backups of all shards. Not public API.
-#[doc(hidden)]
-pub mod shard_backups {
-    pub use crate::admin::backup::scheduled::{FileShare, ShardFileReader, ShardFiles, ShardsManifest};
-}
-
 pub use crate::engine::replica::held_views::HeldView;
 pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
 // Released programs may name the module by this path.

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use bytes::Bytes;
-use tabularaft::admin::shard_backups::{ShardFileReader, ShardFiles, ShardsManifest};
 use tabularaft::remote::raw::SLOTS;
 use tabularaft::store::BackupItem;
-use tabularaft::{BackupLocation, ChosenBackup, Record as _};
+use tabularaft::{BackupLocation, ChosenBackup, Record as _, ShardFileReader, ShardFiles, ShardsManifest};
 
 use super::summary::{FileSummary, SavedPart};
 use crate::error::{ShardError, refused};

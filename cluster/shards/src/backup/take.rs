@@ -12,9 +12,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tabularaft::admin::shard_backups::{FileShare, ShardFiles, ShardsManifest};
 use tabularaft::remote::raw::{SLOTS, Shape, blocking};
-use tabularaft::{Node, Progress, Record as _, Secret};
+use tabularaft::{FileShare, Node, Progress, Record as _, Secret, ShardFiles, ShardsManifest};
 
 use super::report::ShardsBackupReport;
 use super::summary::FileSummary;

@@ -13,6 +13,7 @@ use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
 use crate::admin::protocol::restore_request::ProgramType;
 use crate::base::text::joined;
+use crate::data::ddl::sharded::declared_for;
 
 /// What concerns the whole cluster.
 pub(super) fn of_cluster(destination: &Destination, epoch: EpochStep) -> Vec<String> {
@@ -182,7 +183,7 @@ fn unreadable(table: &FullDefinition, own: &ProgramType, feature_level: u8) -> O
             false => "cannot use the restored table until `Node::transform` has migrated the records".to_owned(),
         });
     }
-    match table.layout.fit_table(&table.def, &own.layout, &own.def) {
+    match table.layout.fit_table(&table.def, &own.layout, &declared_for(&own.def, &table.def)) {
         Ok(Fit::Exact | Fit::Converted) => None,
         Ok(Fit::Unexpanded) => {
             Some("cannot use the restored table until `Node::create_table` has expanded the table".to_owned())

@@ -2,8 +2,7 @@
 
 use std::path::Path;
 
-use tabularaft::BackupLocation;
-use tabularaft::admin::shard_backups::ShardFiles;
+use tabularaft::{BackupLocation, ShardFiles};
 use tabularaft_shards::{RefillOptions, Shards, ShardsBackup, ShardsBackupReport};
 
 use crate::args::{GlobalArgs, RefillArgs, ShardsRestoreArgs, ShardsSourceArgs};
