@@ -64,7 +64,7 @@ async fn with_two_shards_lost_only_the_slots_that_the_silent_one_may_hold_are_wi
     let report = reconcile(&shards, &options(dir.path(), &[("a", &a)])).await;
     assert_eq!(report.withheld, Vec::from_iter(0..100));
     assert_eq!((report.unreconciled, report.exports.len()), (vec!["a".to_owned(), "b".to_owned()], 0));
-    let items = items(&shards).await;
+    let items = items(&open(&home).await).await;
     assert_eq!(items.get(ids_in(&items, 100..512)[0]).await.unwrap().unwrap().round, 1);
     says(items.with_timeout(SHORT).get(ids_in(&items, 0..100)[0]).await, "shards reconcile");
 

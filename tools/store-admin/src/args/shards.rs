@@ -139,7 +139,7 @@ pub(crate) enum ShardsCommand {
         #[command(flatten)]
         confirmed: YesFlag,
     },
-    /// Settles which shard holds each slot, after a restore or a recovery.
+    /// Settles who holds each slot after a restore or a recovery.
     ///
     /// A shard or a home that was restored or recovered serves no slot and moves no slot until you run this
     /// command. If several shards claim a slot, the shard that got the slot last keeps it. The other shards
@@ -151,7 +151,7 @@ pub(crate) enum ShardsCommand {
     /// The command is refused while a replaced shard or the former home still answers. In a restore drill,
     /// name a restored copy of every shard; the live clusters then stay as they are.
     Reconcile {
-        /// Each shard that has new addresses, with the addresses of some of its members
+        /// Each shard that has new addresses, with some of those addresses
         #[arg(value_name = "NAME=HOST:PORT,…", value_parser = shard)]
         shards: Vec<ShardArg>,
         #[command(flatten)]
@@ -169,7 +169,7 @@ pub(crate) enum ShardsCommand {
         #[command(flatten)]
         args: ReconcileArgs,
     },
-    /// Gives the slots that no shard holds to a shard, without records.
+    /// Gives slots without a holder to a shard, as empty slots.
     ///
     /// Slots have no holder after `shards remove --force`, or after a shard was restored from a backup that is
     /// older than a move to that shard. Their reads and writes fail until you assign them. To get their
@@ -232,7 +232,7 @@ pub(crate) struct OneShard {
 
 #[derive(Debug, Args)]
 pub(crate) struct ReconcileArgs {
-    /// The partition key of a table that neither the home nor a shard has noted, such as `order=customer`.
+    /// A table's partition key, such as `order=customer`.
     ///
     /// Shards of release 0.1.2 note no partition keys. The command finds a key from the records where it can,
     /// and otherwise asks for this flag. Repeat the flag for several tables.
@@ -244,10 +244,11 @@ pub(crate) struct ReconcileArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ExportFlag {
-    /// The folder on this machine for the records that a reconciliation deletes.
+    /// The folder on this machine where deleted records are saved.
     ///
-    /// A shard that has records of slots which it does not hold gets a backup file there. To read the records
-    /// of table `user`, run `store-admin restore FILE --table user.part --into user.part=user_old`.
+    /// A reconciliation deletes a shard's records of slots that the shard does not hold, and first writes them
+    /// to a backup file. To read the records of table `user`,
+    /// run `store-admin restore FILE --table user.part --into user.part=user_old`.
     #[arg(long, value_name = "FOLDER", default_value = ".")]
     pub(crate) export_to: PathBuf,
 }
