@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use tabularaft_processes::{NodeProcess, poll};
+use tabularaft_processes::{NodeProcess, OwnedChild, poll};
 
 use crate::mixed::{released, todays};
 
@@ -50,9 +50,10 @@ fn pause_during_a_move(home: &NodeProcess, shards: [&NodeProcess; 2]) {
     let mut targets = [("a", shards[0]), ("b", shards[1])].into_iter().cycle();
     poll("a move is interrupted", || {
         let (name, target) = targets.next().unwrap();
-        home.done(&format!("shards move 0-767 --to {name} --no-wait"));
-        let has_ended = || home.done("get shards.catalog 0").contains(r#""moves":[]"#);
-        while !is_importing(target) && !has_ended() {}
+        // The command only waits for the mover, so the move continues without the command.
+        let mut waiting =
+            OwnedChild::spawn(&mut home.command(&format!("shards move 0-767 --to {name}"))).unwrap();
+        while !is_importing(target) && waiting.exit_status().is_none() {}
 
         home.process().pause();
         if is_importing(target) {

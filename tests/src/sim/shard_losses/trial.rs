@@ -129,21 +129,24 @@ mod tests {
         }
     }
 
-    /// Each bug meets only the event that shows it, which keeps the search short.
+    /// Each bug meets only the event that shows it. Any change of the messages changes what a seed does, so the seed is only
+    /// where the search begins.
     #[test]
     #[ignore = "`cargo xtask trials` runs it"]
     fn the_trial_of_shard_losses_finds_its_bugs() {
-        for (bug, event, symptom) in [
-            (Mutation::BagCursorTrusted, Event::ChangeStructs, "is missing"),
-            (Mutation::RestoredShardTrusted, Event::LoseOne, "both serve"),
-            (Mutation::TargetTrusted, Event::RestoreStrays, "overwritten, deleted or never written"),
-            (Mutation::TargetTrusted, Event::SetTable, "a rule is in force"),
+        for (bug, event, first_seed, symptom) in [
+            (Mutation::BagCursorTrusted, Event::ChangeStructs, 0, "is missing"),
+            (Mutation::RestoredShardTrusted, Event::LoseOne, 0, "both serve"),
+            (Mutation::TargetTrusted, Event::RestoreStrays, 0, "overwritten, deleted or never written"),
+            (Mutation::TargetTrusted, Event::SetTable, 0, "a rule is in force"),
         ] {
-            let finds = |seed: u64| {
-                run_events(seed, Some(bug), &[event]).is_err_and(|why| why.contains(symptom))
-                    && run_events(seed, None, &[event]).is_ok()
+            let finds = |seed: &u64| {
+                run_events(*seed, Some(bug), &[event]).is_err_and(|why| why.contains(symptom))
+                    && run_events(*seed, None, &[event]).is_ok()
             };
-            assert!((0..100).any(finds), "{bug:?} in {event:?}");
+            let seed = (first_seed..first_seed + 100).find(finds);
+            println!("{bug:?} in {event:?}: found by the seed {seed:?}");
+            assert!(seed.is_some());
         }
     }
 }
