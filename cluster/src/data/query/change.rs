@@ -9,6 +9,7 @@ use tabularaft_store::{TableView, bag_storage_key, key_of_storage_key};
 
 use super::builder::Query;
 use super::compiled::Compiled;
+use super::targets::Targets;
 use crate::base::progress::Progress;
 use crate::data::table::BulkError;
 use crate::data::transaction::{Reading, TransactionError, TxError, TxTable};
@@ -16,7 +17,8 @@ use crate::engine::error::{ReadError, TableError};
 use crate::engine::replica::readable::decode;
 use crate::node::handle::Node;
 
-/// The most records of one step. A step that is too large for a transaction, or loses to other writers, is halved.
+/// The most records of one step, unless an update finds more under one key of a bag. A step that is too large for a
+/// transaction, or loses to other writers, is halved.
 const STEP_RECORDS: usize = 256;
 
 /// Changes one record, which is given with its key in the table's shape.
@@ -49,7 +51,8 @@ impl<R: Record> Query<'_, R> {
     ///
     /// # Errors
     ///
-    /// [`BulkError`] says how many records were deleted before a step failed.
+    /// [`BulkError`] says how many records were deleted before a step failed. In a bag, the next step fails if the
+    /// table's struct has changed since the query ran.
     ///
     /// # Cancel safety
     ///
@@ -61,9 +64,12 @@ impl<R: Record> Query<'_, R> {
     /// Changes the records, and returns how many they were. `change` may be called again for a record when its step is
     /// repeated, and must leave the key as it is. Otherwise as [`Query::delete`].
     ///
+    /// In a bag, all records that the query finds under one key change in one step, even if they are more than 256.
+    ///
     /// # Errors
     ///
-    /// As [`Query::delete`].
+    /// As [`Query::delete`]. If the records under one key of a bag do not fit into one transaction, their step fails with
+    /// [`Rejection::NotApplicable`](crate::Rejection::NotApplicable), and changes none of them.
     ///
     /// # Cancel safety
     ///
@@ -80,30 +86,44 @@ impl<R: Record> Query<'_, R> {
 
     async fn in_steps(&self, change: Option<&Change<'_, R>>) -> Result<u64, BulkError> {
         let node = Node { inner: Arc::clone(self.table.node()) };
-        let keys = self.storage_keys(&node).await.map_err(|cause| BulkError { done: 0, cause })?;
+        let mut targets = self.targets(&node).await.map_err(|cause| BulkError { done: 0, cause })?;
+        if change.is_some() {
+            targets.keep_keys_whole();
+        }
 
-        let (mut left, mut step, mut done) = (keys.as_slice(), STEP_RECORDS, 0);
+        let total = targets.storage_keys.len();
+        let mut left = targets.storage_keys.as_slice();
+        let mut step = STEP_RECORDS;
+        let mut done = 0;
         while !left.is_empty() {
-            let (now, later) = left.split_at(step.min(left.len()));
-            match self.table.transact(None, |table| self.step(table, now, change)).await {
+            let (now, later) = left.split_at(targets.step_length(left, step));
+            let can_halve = targets.step_length(now, 1) < now.len();
+            let stepped = self.table.transact(None, |table| {
+                targets.check_unmoved(table.copy())?;
+                self.step(table, now, change)
+            });
+            match stepped.await {
                 Ok(stepped) => (left, step, done) = (later, (step * 2).min(STEP_RECORDS), done + stepped),
                 Err(TransactionError::Closure(TxError::TooLarge(_)) | TransactionError::Conflict { .. })
-                    if now.len() > 1 =>
+                    if can_halve =>
                 {
                     step = now.len() / 2;
                     continue;
                 }
+                Err(TransactionError::Closure(TxError::TooLarge(limit))) if now.len() > 1 => {
+                    return Err(BulkError { done, cause: targets.key_too_large(now.len(), &limit).into() });
+                }
                 Err(cause) => return Err(BulkError { done, cause }),
             }
             if let Some(on_progress) = &self.on_progress {
-                on_progress(Progress::of_records((keys.len() - left.len()) as u64, keys.len() as u64));
+                on_progress(Progress::of_records((total - left.len()) as u64, total as u64));
             }
         }
         Ok(done)
     }
 
-    /// The storage keys of the records in the newest view.
-    async fn storage_keys(&self, node: &Node) -> Result<Vec<Bytes>, TransactionError> {
+    /// The records that the query finds in the newest view.
+    async fn targets(&self, node: &Node) -> Result<Targets, TransactionError> {
         let newest = || self.table.newest_copy().map_err(TxError::from);
         let mut copy = newest()?;
         // The storage keys of a bag change while its records are rewritten.
@@ -126,7 +146,8 @@ impl<R: Record> Query<'_, R> {
                 Ok(if keys.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
             })
         });
-        Ok(found.map(|()| keys).map_err(TxError::from)?)
+        found.map_err(TxError::from)?;
+        Ok(Targets::new(&copy, keys))
     }
 
     fn passes_tests(&self, copy: &TableView, record: &[u8]) -> Result<bool, ReadError> {

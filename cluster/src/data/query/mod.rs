@@ -13,7 +13,7 @@
 //! | `run.rs` | running the query along it |
 //! | `page_paths.rs` | following it for one page, from the cursor on |
 //! | `builder.rs`, `methods.rs`, `page.rs`, `parallel.rs` | what a typed table offers |
-//! | `change.rs` | deleting and updating what a query finds |
+//! | `change.rs`, `targets.rs` | deleting and updating what a query finds |
 
 // The API pages list methods in this order. The empty line keeps rustfmt from sorting.
 mod methods;
@@ -29,6 +29,7 @@ mod plan;
 mod planner;
 mod ranges;
 mod run;
+mod targets;
 
 pub use builder::{Query, ReadQuery};
 pub use plan::{Access, Plan};

@@ -1,6 +1,6 @@
 //! What a transaction reads of a bag after its own writes, while no record is rewritten yet.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, RangeBounds};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use tabularaft_store::{
 
 use super::{Next, Span, read_after};
 use crate::engine::config::node::NodeConfig;
-use crate::engine::write::Op;
+use crate::engine::write::{Guard, Op};
 
 const TABLE: TableId = TableId(1);
 const KEY: Bytes = Bytes::from_static(&1_u64.to_be_bytes());
@@ -89,6 +89,26 @@ fn own_writes_hide_the_records_of_a_bag_by_their_migrated_form() {
         for mut scores in [by_key, by_index] {
             scores.sort_unstable();
             assert_eq!(scores, [1, 2, 6, 8, 10], "reverse: {reverse}");
+        }
+    }
+}
+
+#[test]
+fn a_scan_that_stops_among_former_records_guards_the_whole_key() {
+    let store = doubled_bag();
+    let view = store.view();
+    let copy = view.table(TABLE).unwrap();
+
+    for reverse in [false, true] {
+        let span = Span { bounds: IndexBounds::ALL, reverse };
+        let ((), guards) = read_after(&NodeConfig::default(), &view, copy, &[], |reading| {
+            reading.scan(&span, &mut |_, _| Ok(ControlFlow::Break(()))).unwrap();
+        });
+
+        let [Guard::Range { low, high, .. }] = guards.as_slice() else { panic!("{guards:?}") };
+        for score in 0..=u8::MAX {
+            let moved = bag_storage_key(&KEY, &record(score));
+            assert!(RangeBounds::<Bytes>::contains(&(low.as_ref(), high.as_ref()), &moved), "{guards:?}");
         }
     }
 }

@@ -19,6 +19,9 @@ use super::writes::Own;
 use crate::engine::error::ReadError;
 use crate::engine::write::Space;
 
+/// If a scan stops within a key of a bag, it guards up to this many records of the key one by one, or else the whole key.
+const GUARDED_RECORDS_MAX: usize = 16;
+
 /// One table as a closure sees it.
 #[derive(Clone, Copy)]
 pub(crate) struct Reading<'t> {
@@ -168,8 +171,12 @@ impl<'t> Reading<'t> {
     pub(super) fn end_scan(&self, space: Space, span: &Span, reached: Reached) -> Result<(), ReadError> {
         let IndexBounds { mut low, mut high } = span.bounds.clone();
         if let Ok(Some(reached)) = &reached {
-            let end = if span.reverse { &mut low } else { &mut high };
-            *end = Bound::Included(reached.clone());
+            let last = self.guarded_at_stop(&space, span, reached);
+            if span.reverse {
+                low = last.low;
+            } else {
+                high = last.high;
+            }
         }
         if let Some(state) = self.state {
             let (low, high) = (low.map(Bytes::from), high.map(Bytes::from));
@@ -183,6 +190,56 @@ impl<'t> Reading<'t> {
         }
         reached?;
         self.check_size()
+    }
+
+    /// What a scan guards at the storage key or entry where it has stopped.
+    ///
+    /// A rewrite moves the records of a bag within their key, which is no change of a range. A record that was read could
+    /// thus leave the range, and be deleted unnoticed. The struct may also change after the read. Guarding the whole key
+    /// of every bag would let each insert under the key of a queue conflict with its workers.
+    fn guarded_at_stop(&self, space: &Space, span: &Span, reached: &[u8]) -> IndexBounds {
+        let only = Bound::Included(reached.to_vec());
+        let only = IndexBounds { low: only.clone(), high: only };
+        if self.copy.def().kind != TableKind::Bag {
+            return only;
+        }
+
+        // An entry of an index ends with the storage key, so this takes the digest off both.
+        let whole_key = IndexBounds::prefix(key_of_storage_key(self.copy.def(), reached));
+        if self.is_bag_with_former_records() {
+            return whole_key;
+        }
+        // A scan of an index guards each record that it visits.
+        if *space != Space::Primary {
+            return only;
+        }
+
+        let mut visited = whole_key.clone().and(span.bounds.clone());
+        if span.reverse {
+            visited.low = only.low.clone();
+        } else {
+            visited.high = only.high.clone();
+        }
+        if self.guard_each(&visited) { only } else { whole_key }
+    }
+
+    /// Records the versions of the stored records between the bounds. `false` if they are too many, or unreadable.
+    fn guard_each(&self, bounds: &IndexBounds) -> bool {
+        let Some(state) = self.state else { return true };
+        let mut versions = Vec::new();
+        for stored in self.copy.in_key_order(bounds.as_bytes(), false, None) {
+            match stored {
+                Ok(stored) if versions.len() < GUARDED_RECORDS_MAX => {
+                    versions.push((Bytes::copy_from_slice(stored.key()), stored.version()));
+                }
+                _ => return false,
+            }
+        }
+
+        for (key, version) in versions {
+            state.borrow_mut().reads.record(self.copy.id(), &key, version);
+        }
+        true
     }
 
     fn merge(&self, span: &Span) -> Visits<'_> {

@@ -272,18 +272,22 @@ impl<'a> PendingEffects<'a> {
 
     /// The second half: writes the migrated form, which keeps version and owner. Any other record at the new storage
     /// key is taken for an equal one, so a record that only has the same bytes in a former version must be removed first.
+    /// Of two equal records the newer one stays, so that the merged record does not expire with the older one.
     pub(super) fn put_migrated(
         &mut self,
         copy: &TableView,
         record: &Rewritten,
         owner: Option<Incarnation>,
     ) -> Result<(), Rejection> {
-        if record.to != record.key && self.version(copy, &record.to)?.is_some() {
+        let equal_version = if record.to == record.key { None } else { self.version(copy, &record.to)? };
+        if equal_version.is_some_and(|version| version >= record.version) {
             return Ok(());
         }
         let (table, version) = (copy.id(), record.version);
         let (key, value) = (record.to.clone(), record.value.clone());
-        self.grow_unchecked(copy, Growth::between(key.len(), None, Some(value.len())));
+        if equal_version.is_none() {
+            self.grow_unchecked(copy, Growth::between(key.len(), None, Some(value.len())));
+        }
         self.bags.note(copy, &key, &value);
         self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone() }));
         self.push(Effect::Put { table, key, value, version, owner });

@@ -1,5 +1,6 @@
 //! What a transaction sees, its outcome, and the outcome of two concurrent ones.
 
+mod bags;
 mod conflicts;
 pub(crate) mod taken_keys;
 
