@@ -25,6 +25,9 @@ const GRACE: Duration = Duration::from_millis(500);
 const SETTLING: Duration = Duration::from_millis(300);
 /// How often seeds that all lead to nodes which have left are dialed again: a load balancer may lead to a member next.
 const REDIALS: u32 = 16;
+/// How often a URL is tried before a refusal counts: a node that has left knows no token of its former cluster. A node
+/// takes 10 wrong tokens a minute from one address.
+const URL_TRIES: u32 = 3;
 /// Part of a warning in the status. Nodes of 0.1.2 tell in no other way that they have left.
 const HAS_LEFT: &str = "has left its cluster";
 
@@ -67,16 +70,26 @@ pub(super) async fn choose_cluster(
     let mut was_in_doubt = false;
     let mut earlier_failure = None;
     let mut redials = 0;
+    let mut failed_dial = None;
+    let mut refusals_left = if matches!(carrier, Carrier::Tunnel(_)) { URL_TRIES - 1 } else { 0 };
     loop {
         let until = deadline.min(runtime::after(patience.pause()));
         // After doubts, each seed gets all of its time.
         let mut survey = Survey::greet(carrier, seeds, until, !was_in_doubt).await;
         survey.ask_statuses(carrier, expected, deadline).await;
 
-        if redials < REDIALS && survey.may_hide_members(expected) {
-            redials += 1;
-            survey.greeted.iter().for_each(|seed| carrier.disconnect(&seed.address));
-            continue;
+        failed_dial = survey.failures.first().cloned().or(failed_dial);
+        if survey.may_hide_members(expected) {
+            let may_redial = redials < REDIALS;
+            if may_redial || failed_dial.is_some() {
+                seeds.iter().for_each(|seed| carrier.disconnect(seed));
+            }
+            if may_redial {
+                redials += 1;
+                continue;
+            }
+            // That dial may have been led to a member which is down, so the node that has left is not chosen.
+            survey.failures.extend(failed_dial.clone());
         }
 
         was_in_doubt |= !survey.greeted.is_empty();
@@ -89,6 +102,11 @@ pub(super) async fn choose_cluster(
                 has_conflicted = true;
                 (failure, SETTLING)
             }
+            Err(Undecided::ForGood(failure)) if refusals_left > 0 => {
+                refusals_left -= 1;
+                seeds.iter().for_each(|seed| carrier.disconnect(seed));
+                (failure, backoff.pause())
+            }
             Err(Undecided::Conflict(failure) | Undecided::ForGood(failure)) => return Err(failure),
         };
         if runtime::after(pause) >= deadline {
@@ -96,6 +114,7 @@ pub(super) async fn choose_cluster(
             return Err(earlier_failure.unwrap_or(failure));
         }
         earlier_failure = Some(failure);
+        survey.disconnect_failed(carrier, seeds);
         runtime::sleep(pause).await;
     }
 }
@@ -156,6 +175,16 @@ impl Survey {
                     self.status_failure = Some(Failure::unavailable(why));
                 }
                 Err(failure) => self.status_failure = Some(failure),
+            }
+        }
+    }
+
+    /// Lets the next survey dial the seeds that have failed: a load balancer may lead to another node then.
+    fn disconnect_failed(&self, carrier: Carrier<'_>, seeds: &[Arc<str>]) {
+        for address in seeds {
+            let greeted = self.greeted.iter().find(|seed| seed.address == *address);
+            if greeted.is_none_or(|seed| seed.status.is_none() && self.status_failure.is_some()) {
+                carrier.disconnect(address);
             }
         }
     }

@@ -191,3 +191,12 @@ fn a_client_with_a_url_needs_no_tokio_runtime_of_its_own() {
     };
     assert_eq!(futures::executor::block_on(count), Ok(0));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_client_tries_again_after_a_node_has_refused_its_token() {
+    let (node, _http) = one_node().await;
+    let token = token(&node, TokenRole::Read).await;
+    let (balancer, url) = Balancer::start(&[node]).await;
+    balancer.fail_next(Fault::InPlaceOfNode(StatusCode::UNAUTHORIZED));
+    tabularaft_http::connect(&url, Some(&token)).await.unwrap();
+}

@@ -7,7 +7,7 @@ use tabularaft::recover::Survivor;
 use tabularaft::remote::Client;
 use tabularaft::{Node, NodeConfig, RemoteError};
 use tabularaft_tests::tables::DiscWord;
-use tabularaft_tests::{NodeDir, PATIENCE, TestCluster};
+use tabularaft_tests::{NodeDir, PATIENCE, TestCluster, retry};
 
 use super::errors::says;
 use super::records::builder;
@@ -145,4 +145,36 @@ async fn a_node_that_has_left_is_not_in_the_cluster_of_its_former_name() {
 async fn a_seed_with_a_node_name_or_several_addresses_is_told_the_right_form() {
     says(Client::connect(["n1@127.0.0.1:1"], None).await, "such as 127.0.0.1:1");
     says(Client::connect(["127.0.0.1:1,127.0.0.1:2"], None).await, "pass a list");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_failed_dial_the_client_waits_for_a_member_behind_the_load_balancer() {
+    let (departed, member) = departed_and_member().await;
+    let dead = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let first = [departed.listen_address(), dead.local_addr().unwrap()];
+    tokio::spawn(async move { while dead.accept().await.is_ok() {} });
+
+    // More connections than a client redials.
+    let nodes = first.into_iter().chain(std::iter::repeat_n(departed.listen_address(), 18));
+    let balancer = balance(nodes.chain(repeat(member.listen_address()))).await;
+    assert_writes_to(&Client::connect([&balancer], None).await.unwrap(), &member, "k").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_load_balancer_that_first_leads_to_a_removed_node_is_dialed_again() {
+    let member = builder("n1").start().await.unwrap();
+    let removed = builder("n2").join(member.listen_address().to_string()).start().await.unwrap();
+    let options = tabularaft::RemoveOptions { live: true, force: false };
+    member.remove(&"n2@localhost".parse().unwrap(), options).await.unwrap();
+    retry("the node learns of its removal", PATIENCE, || async {
+        match removed.wait_for_tables(&[], Duration::from_millis(100)).await {
+            Err(error) if error.to_string().contains("removed") => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    })
+    .await;
+
+    let balancer =
+        balance([removed.listen_address()].into_iter().chain(repeat(member.listen_address()))).await;
+    assert_writes_to(&Client::connect([&balancer], None).await.unwrap(), &member, "k").await;
 }
