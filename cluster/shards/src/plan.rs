@@ -35,27 +35,29 @@ pub(crate) fn balanced(held: BTreeMap<String, Vec<u16>>, drains: impl Fn(&str) -
     moves
 }
 
-/// Slots are spread over all keys, so each step scans all records of both shards. It has to move at least this fraction of
-/// them, and so the scans stay a small part of a move's time.
-const SCANNED_PER_MOVED: u64 = 4;
+/// Slots are spread over all keys, so each step scans all slots of both shards. A step moves at least one of this many, and so
+/// the scans stay a small part of a move's time.
+const SCANNED_PER_MOVED: usize = 4;
 
-/// What decides the steps of a move. The sizes have any one unit.
+/// What decides the steps of a move.
 pub(crate) struct StepSizes {
-    /// All records of the source, and the slots that it holds.
-    pub(crate) source: u64,
+    /// The slots that each shard holds. No step changes their sum, so a step is not divided again.
     pub(crate) source_slots: usize,
-    /// All records of the target.
-    pub(crate) target: u64,
+    pub(crate) target_slots: usize,
+    /// The size of all records of the source, and the least size of a step, in any one unit.
+    pub(crate) source: u64,
     pub(crate) step_min: u64,
 }
 
 /// Divides a move into one to four steps with about equally many slots.
 pub(crate) fn in_steps(whole: &Move, sizes: &StepSizes) -> Vec<Move> {
-    let moved = sizes.source.saturating_mul(whole.slots.len() as u64) / sizes.source_slots.max(1) as u64;
-    let step = ((sizes.source + sizes.target) / SCANNED_PER_MOVED).max(sizes.step_min).max(1);
-    let count = (moved / step).clamp(1, SCANNED_PER_MOVED) as usize;
+    let slots = whole.slots.len();
+    let moved = sizes.source.saturating_mul(slots as u64) / sizes.source_slots.max(1) as u64;
+    let by_size = moved / sizes.step_min.max(1);
+    let by_scans = slots * SCANNED_PER_MOVED / (sizes.source_slots + sizes.target_slots).max(1);
+    let count = by_size.min(by_scans as u64).max(1) as usize;
 
-    let steps = whole.slots.chunks(whole.slots.len().div_ceil(count).max(1));
+    let steps = whole.slots.chunks(slots.div_ceil(count).max(1));
     steps
         .map(|slots| Move { from: whole.from.clone(), to: whole.to.clone(), slots: slots.to_vec() })
         .collect()
@@ -67,19 +69,21 @@ mod tests {
 
     #[test]
     fn a_move_has_as_many_steps_as_its_scans_and_its_size_allow() {
-        // The moved slots of 1,024, the sizes of the source and the target, and the slots of each step.
-        let cases: [(u16, u64, u64, &[usize]); 7] = [
-            (1_024, 4_000, 0, &[256; 4]),
-            (512, 4_000, 0, &[256; 2]),
-            (1_023, 4_000, 0, &[341; 3]),
-            (1_024, 4_000, 4_000, &[512; 2]),
-            (256, 4_000, 0, &[256]),
-            (1_024, 199, 0, &[1_024]),
-            (1, 0, 0, &[1]),
+        // The slots of the move, the source and the target, the size of the source, and the slots of each step.
+        let cases: [(u16, usize, usize, u64, &[usize]); 8] = [
+            (1_024, 1_024, 0, 4_000, &[256; 4]),
+            (512, 1_024, 0, 4_000, &[256; 2]),
+            (1_023, 1_024, 0, 4_000, &[341; 3]),
+            (512, 512, 512, 4_000, &[256; 2]),
+            (256, 1_024, 0, 4_000, &[256]),
+            // The last of four steps, if its slots have all the records.
+            (256, 256, 768, 4_000, &[256]),
+            (1_024, 1_024, 0, 199, &[1_024]),
+            (1, 1, 0, 0, &[1]),
         ];
-        for (slots, source, target, expected) in cases {
+        for (slots, source_slots, target_slots, source, expected) in cases {
             let whole = Move { from: "a".to_owned(), to: "b".to_owned(), slots: (0..slots).collect() };
-            let steps = in_steps(&whole, &StepSizes { source, source_slots: 1_024, target, step_min: 100 });
+            let steps = in_steps(&whole, &StepSizes { source_slots, target_slots, source, step_min: 100 });
 
             assert_eq!(steps.iter().map(|step| step.slots.len()).collect::<Vec<_>>(), expected);
             assert_eq!(steps.into_iter().flat_map(|step| step.slots).collect::<Vec<_>>(), whole.slots);

@@ -121,9 +121,9 @@ impl Shards {
         let Some(wanted) = catalog.moves.first() else { return Ok(false) };
         let ends = MoveEnds::checked(&self.router, wanted, &catalog.tables).await?;
         let sizes = StepSizes {
-            source: cost_of(&ends.source.inventory),
             source_slots: ends.source.holding.held().count(),
-            target: cost_of(&ends.target.inventory),
+            target_slots: ends.target.holding.held().count(),
+            source: cost_of(&ends.source.inventory),
             step_min: if raw::is_simulated() { 8 * RECORD_COST_BYTES } else { STEP_COST_MIN },
         };
         let steps = in_steps(wanted, &sizes);
