@@ -9,5 +9,8 @@ mod s3;
 mod scheduled_backups;
 mod service_commands;
 mod shard_audit;
+mod shard_backups;
+mod shard_drill;
+mod sharded_tables;
 mod shards;
 mod typed_drill;

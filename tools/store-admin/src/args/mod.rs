@@ -19,6 +19,7 @@ mod recover;
 mod secret;
 mod services;
 mod shards;
+mod shards_backup;
 mod singletons;
 mod support;
 mod table;
@@ -49,7 +50,8 @@ pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, KeyRange, LoadArgs, PutA
 pub(crate) use recover::RecoverArgs;
 pub(crate) use secret::SecretCommand;
 pub(crate) use services::{CallArgs, ServicesCommand};
-pub(crate) use shards::{PlanArgs, ShardsCommand};
+pub(crate) use shards::{OneShard, PlanArgs, ReconcileArgs, ShardArg, ShardsCommand};
+pub(crate) use shards_backup::{RefillArgs, ShardsRestoreArgs, ShardsSourceArgs};
 pub(crate) use singletons::SingletonsCommand;
 pub(crate) use support::SupportCommand;
 pub(crate) use table::{
