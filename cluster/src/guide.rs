@@ -77,6 +77,9 @@ chapter!(monitoring, "monitoring.md", "The console, metrics, health checks and t
 chapter!(alerts, "alerts.md", "What to do when an alert fires.");
 chapter!(backup, "backup.md", "Back up and restore records, a node or a whole cluster.");
 chapter!(scheduled_backups, "scheduled-backups.md", "Let a cluster take, verify and retain its own backups.");
+chapter!(operating_shards, "operating-shards.md", "Set up shards, move slots, and watch the shards.");
+chapter!(changing_sharded_tables, "changing-sharded-tables.md", "Change or migrate a table on every shard.");
+chapter!(shard_failures, "shard-failures.md", "What to do when a shard or the home cluster is lost.");
 chapter!(failures, "failures.md", "What the cluster does after each failure, and what you have to do.");
 chapter!(http_api, "http-api.md", "Read, write and watch tables from other languages.");
 chapter!(web_service, "web-service.md", "Sessions, a rate limiter and a job queue in an axum service.");

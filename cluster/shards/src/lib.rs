@@ -8,6 +8,8 @@
 //! | change several records of one partition key | [`ShardedTable::transaction`] |
 //! | add a shard, and move records to it | [`Shards::add`], [`Shards::rebalance`], [`run_mover`] |
 //! | back up and restore the sharded tables | [`Shards::backup`], [`Shards::restore`] |
+//! | find out what is wrong | [`Shards::status`], [`Shards::verify`] |
+//! | continue after a restore, or after the loss of a shard or the home | [`Shards::reconcile`], [`Shards::refill`], [`Shards::rebuild`] |
 //!
 //! # The guide's chapter
 //!
@@ -22,33 +24,55 @@
 #[doc = include_str!("../guide.md")]
 struct Guide;
 
+mod all_parts;
+mod assignment;
 mod backup;
+mod batches;
 mod bulk;
 mod changes;
+mod checkup;
 mod definitions;
+mod directory;
 mod error;
+mod faults;
+mod home;
+mod home_tasks;
+mod inventory;
+mod key_ranges;
+mod migration;
+mod missing_parts;
+mod monitor;
 mod mover;
+mod moves;
 mod partition;
 mod parts;
 mod plan;
+mod purge;
+mod reconcile;
 mod records;
 mod routing;
 mod setback;
 mod shards;
 mod status;
 mod subscription;
+mod survey;
 mod table;
 mod tables;
 mod transaction;
+mod upkeep;
+mod verify;
 mod version;
 
-pub use backup::ShardsBackupReport;
+#[doc(hidden)]
+pub use all_parts::{AllParts, ShardListing, ShardPart};
+pub use backup::{RefillOptions, ShardsBackup, ShardsBackupReport};
 pub use bulk::ShardedBulkError;
 pub use error::ShardError;
-pub use mover::run_mover;
+pub use home_tasks::run_mover;
 pub use partition::Partition;
 #[doc(hidden)]
 pub use parts::Parts;
+pub use reconcile::{ReconcileOptions, ReconcileReport};
 pub use records::Move;
 pub use shards::Shards;
 pub use status::{ShardStatus, Status};

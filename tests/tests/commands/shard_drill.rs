@@ -89,7 +89,7 @@ fn after_the_loss_of_a_shard_and_the_home_only_the_lost_slots_go_back_to_the_bac
     load(&home, &later);
     acknowledged.extend(later);
     let in_lost_slots = dump(&c, "account.part");
-    for id in 0..20 {
+    for id in in_lost_slots.keys().copied().take(2).chain(100..104) {
         home.done(&format!("delete account {id}"));
         acknowledged.remove(&id);
     }
@@ -100,7 +100,10 @@ fn after_the_loss_of_a_shard_and_the_home_only_the_lost_slots_go_back_to_the_bac
     home.lose_disk();
     for command in printed_commands() {
         let command = command.replace("10.0.1.1:7100", &a.address).replace("10.0.4.1:7100", &d.address);
-        new_home.done(&command.replace("/mnt/backups/shop", location));
+        let command = command.replace("/mnt/backups/shop", location);
+        // These two wait for the lost clusters, three times in all.
+        let asks_lost = command.starts_with("shards rebuild") || command.starts_with("shards remove");
+        new_home.done(&if asks_lost { command + " --timeout 5" } else { command });
     }
 
     let mut expected = acknowledged.clone();

@@ -67,7 +67,9 @@ async fn healthy_scrapes() -> Vec<String> {
 async fn real_scrapes_pass_promtool_raise_no_alert_and_have_the_documented_names() {
     let (scrapes, read) = (healthy_scrapes().await, |path| fs::read_to_string(in_tools(path)).unwrap());
     // These nodes have no certificate; the test of TLS looks for that metric.
-    let names = names_in(&(scrapes.concat() + "tabularaft_http_certificate_expiry_timestamp_seconds"));
+    let scraped = scrapes.concat() + "tabularaft_http_certificate_expiry_timestamp_seconds";
+    // The store's own tables have our prefix too.
+    let names = names_in(&scraped.replace("table=\"tabularaft_", "table=\""));
     assert_eq!(names, names_in(&read("../docs/reference/metrics.md")));
     for file in ["deploy/alerts.yaml", "deploy/dashboard.json", "../docs/guide/monitoring.md"] {
         assert_eq!(names_in(&read(file)).difference(&names).collect::<Vec<_>>(), [""; 0], "{file}");
