@@ -12,6 +12,7 @@ use tokio::sync::watch;
 
 use super::backup::scheduled::BackupSchedule;
 use super::handlers::operations::Operations;
+use super::monitoring::shards::NotedShards;
 use crate::base::budget::Share;
 use crate::base::executor::Executor;
 use crate::base::runtime;
@@ -39,6 +40,9 @@ pub(crate) struct AdminState {
     pub(super) backup_schedule: OnceLock<BackupSchedule>,
     /// By this node's schedule, no backup has been verified for two intervals.
     pub(super) is_backup_overdue: AtomicBool,
+    /// The same for the backups of all shards.
+    pub(super) is_shards_backup_overdue: AtomicBool,
+    pub(super) shards: NotedShards,
     /// The sets of tables that the program lets a restore replace only together.
     pub(super) restore_groups: Mutex<BTreeSet<BTreeSet<TableName>>>,
 }
@@ -53,6 +57,8 @@ impl AdminState {
             refusal_logged: Mutex::default(),
             backup_schedule: OnceLock::new(),
             is_backup_overdue: AtomicBool::new(false),
+            is_shards_backup_overdue: AtomicBool::new(false),
+            shards: NotedShards::default(),
             restore_groups: Mutex::default(),
         }
     }
