@@ -98,9 +98,9 @@ async fn a_program_backs_up_the_shards_and_restores_them_into_others() {
     create(&shards).await.bulk_insert(items(200)).await.unwrap();
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("monday");
-    let taken = shards.backup(&folder, None, |_, _| ()).await.unwrap();
+    let taken = shards.backup(&folder, |_, _| ()).await.unwrap();
     assert_eq!((taken.tables, taken.records), (1, 200));
-    says(shards.backup(&folder, None, |_, _| ()).await, "exists");
+    says(shards.backup(&folder, |_, _| ()).await, "exists");
     assert!(!shards.restore(&folder, false, |_| ()).await.unwrap_err().may_have_happened());
 
     let (_other_nodes, others) = start().await;

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft::remote::raw::{SLOTS, Shape, blocking};
-use tabularaft::{FileShare, Node, Progress, Record as _, Secret, ShardFiles, ShardsManifest};
+use tabularaft::{FileShare, Node, Progress, Record as _, ShardFiles, ShardsManifest};
 
 use super::report::ShardsBackupReport;
 use super::summary::FileSummary;
@@ -58,8 +58,6 @@ impl Shards {
     /// read at another moment, and each slot is from one moment. Slots may move meanwhile. `progress` gets the name of
     /// the shard being read.
     ///
-    /// The shards are dialed with the secret of the home's client, so `_secret` is not used.
-    ///
     /// # Errors
     /// [`ShardError::Failed`] if a shard does not answer. [`ShardError::Refused`] if the folder exists, a slot has no holder
     /// or two, or a table has different fields in two shards.
@@ -69,7 +67,6 @@ impl Shards {
     pub async fn backup(
         &self,
         folder: &Path,
-        _secret: Option<Secret>,
         mut progress: impl FnMut(&str, Progress) + Send,
     ) -> Result<ShardsBackupReport, ShardError> {
         if folder.try_exists().map_err(|error| unwritable(folder, error))? {

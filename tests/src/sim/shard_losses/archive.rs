@@ -114,7 +114,7 @@ impl Operator {
         let folder = self.archive.new_path();
         self.insist("back up all shards", |shards| {
             let folder = folder.clone();
-            async move { shards.backup(&folder, None, |_, _| ()).await }
+            async move { shards.backup(&folder, |_, _| ()).await }
         })?;
 
         let mut histories = self.site.outside.lock().ledger.histories.clone();

@@ -75,7 +75,7 @@ impl Site {
 
     pub(super) async fn back_up(&self, name: &str) -> ShardsBackup {
         let folder = self.dir.path().join(name);
-        self.shards.backup(&folder, None, |_, _| ()).await.unwrap();
+        self.shards.backup(&folder, |_, _| ()).await.unwrap();
         ShardsBackup::in_folder(&folder).await.unwrap()
     }
 
@@ -128,7 +128,7 @@ async fn slots_that_move_in_both_directions_during_a_backup_are_in_it_exactly_on
     let site = Site::filled().await;
     let folder = site.dir.path().join("monday");
     let mut has_moved = false;
-    let taken = site.shards.backup(&folder, None, |_, _| {
+    let taken = site.shards.backup(&folder, |_, _| {
         // The view of shard a is fixed by now, and shard b has not been read.
         if !std::mem::replace(&mut has_moved, true) {
             let moves = async {

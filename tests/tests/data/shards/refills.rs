@@ -152,6 +152,6 @@ async fn a_backup_of_format_1_serves_for_a_refill() {
 
     let refilled = site.shards.refill(&backup, &RefillOptions::new("a"), |_| ()).await.unwrap();
     assert!((1..restored.records).contains(&refilled.records), "{refilled:?}");
-    let again = site.shards.backup(&site.dir.path().join("again"), None, |_, _| ()).await.unwrap();
+    let again = site.shards.backup(&site.dir.path().join("again"), |_, _| ()).await.unwrap();
     assert_eq!(again.records, restored.records);
 }

@@ -12,7 +12,7 @@ use crate::output::{self, Bar};
 
 pub(super) async fn backup(global: &GlobalArgs, shards: &Shards, folder: &Path) -> Outcome {
     let mut bar = Bar::new("backup", global.progress);
-    let taken = shards.backup(folder, None, |shard, amount| {
+    let taken = shards.backup(folder, |shard, amount| {
         bar.phase(&format!("backup of shard {shard}"));
         bar.show(amount);
     });
