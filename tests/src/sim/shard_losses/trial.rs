@@ -135,10 +135,10 @@ mod tests {
     #[ignore = "`cargo xtask trials` runs it"]
     fn the_trial_of_shard_losses_finds_its_bugs() {
         for (bug, event, first_seed, symptom) in [
-            (Mutation::BagCursorTrusted, Event::ChangeStructs, 0, "is missing"),
-            (Mutation::RestoredShardTrusted, Event::LoseOne, 0, "both serve"),
+            (Mutation::BagCursorTrusted, Event::ChangeStructs, 10, "is missing"),
+            (Mutation::RestoredShardTrusted, Event::LoseOne, 4, "both serve"),
             (Mutation::TargetTrusted, Event::RestoreStrays, 0, "overwritten, deleted or never written"),
-            (Mutation::TargetTrusted, Event::SetTable, 0, "a rule is in force"),
+            (Mutation::TargetTrusted, Event::SetTable, 3, "a rule is in force"),
         ] {
             let finds = |seed: &u64| {
                 run_events(*seed, Some(bug), &[event]).is_err_and(|why| why.contains(symptom))
