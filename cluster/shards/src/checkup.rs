@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use futures::future::join_all;
 use tabularaft::admin::protocol::{LISTING_ITEMS_MAX, NameFilter};
 
+use crate::definitions::lacks;
 use crate::error::ShardError;
 use crate::mover::MOVER_SINGLETON;
 use crate::records::{Catalog, Move, ONLY, Report};
+use crate::routing::Route;
 use crate::shards::Shards;
 use crate::survey::Survey;
 
@@ -25,6 +28,8 @@ pub(crate) struct Checkup {
     pub(crate) unheld: Vec<u16>,
     /// The slots that certainly have several holders.
     pub(crate) doubled: Vec<u16>,
+    /// One fault for each listed table that a shard with slots lacks.
+    pub(crate) missing_parts: Vec<String>,
     /// The moves that have not ended; the first one runs.
     pub(crate) moves: Vec<Move>,
     /// What the mover says about the first move.
@@ -47,6 +52,7 @@ impl Checkup {
             let is_handing_over = checkup.catalog.attempt.is_some() && checkup.sealed().next().is_some();
             let may_pass = (!is_certain || is_handing_over) && checkup.survey.silent.is_empty();
             if !may_pass || pauses == PAUSES_MAX {
+                checkup.find_missing_parts().await;
                 checkup.ask_mover(shards).await;
                 return Ok(checkup);
             }
@@ -71,6 +77,7 @@ impl Checkup {
             survey: Survey { answered: Default::default(), silent: Default::default() },
             unheld: Vec::new(),
             doubled: Vec::new(),
+            missing_parts: Vec::new(),
             moves: Vec::new(),
             report: Report::default(),
             stuck: None,
@@ -87,6 +94,12 @@ impl Checkup {
             self.doubled = self.survey.doubled(&self.catalog);
         }
         Ok(is_certain)
+    }
+
+    async fn find_missing_parts(&mut self) {
+        let asked: Vec<_> =
+            self.survey.answered.values().map(|route| missing_parts(route, &self.catalog)).collect();
+        self.missing_parts = join_all(asked).await.concat();
     }
 
     async fn ask_mover(&mut self, shards: &Shards) {
@@ -112,6 +125,18 @@ impl Checkup {
             Err(_) => Some("the home cluster does not say whether a mover runs".to_owned()),
         };
     }
+}
+
+/// A shard that has just stopped answering is reported by the next survey.
+async fn missing_parts(route: &Route, catalog: &Catalog) -> Vec<String> {
+    if route.known.holding.held().next().is_none() {
+        return Vec::new();
+    }
+    let Ok(Ok(parts)) = tokio::time::timeout(ANSWER_WITHIN, route.shard.part_names()).await else {
+        return Vec::new();
+    };
+    let missing = catalog.tables.keys().filter(|table| !parts.contains(*table));
+    missing.map(|table| lacks(&route.shard, table)).collect()
 }
 
 async fn is_mover_running(shards: &Shards) -> Result<bool, ShardError> {

@@ -30,6 +30,7 @@ impl Checkup {
         faults.extend(self.stuck_move());
         faults.extend(self.sealed().map(|(name, slots)| self.sealed_slots(name, slots)));
         faults.extend(wrong_holders(&self.survey, &self.unheld, &self.doubled));
+        faults.extend(self.missing_parts.iter().cloned());
         faults
     }
 
@@ -93,7 +94,7 @@ pub(crate) fn wrong_holders(survey: &Survey, unheld: &[u16], doubled: &[u16]) ->
 }
 
 /// Sorted slots as the commands take them: `0-99,512`.
-fn ranges(slots: &[u16]) -> String {
+pub(crate) fn ranges(slots: &[u16]) -> String {
     let runs = slots.chunk_by(|slot, next| slot + 1 == *next);
     let mut ranges: Vec<_> = runs
         .map(|run| match run {

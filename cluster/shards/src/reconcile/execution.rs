@@ -13,6 +13,7 @@ use super::options::{ReconcileOptions, ReconcileReport};
 use super::probe::Found;
 use crate::directory::write_directory;
 use crate::error::ShardError;
+use crate::faults::ranges;
 use crate::missing_parts::create_missing_parts;
 use crate::purge::purge_table;
 use crate::records::{Catalog, Holding, Import, Listed, ONLY, Retired, epoch_of_takeover, takeovers};
@@ -67,10 +68,12 @@ impl<'a> Execution<'a> {
             created.map_err(|error| ShardError::from(error).at(&found.shard.name))?;
 
             let foreign = self.slots_of_other_history(found);
+            let ruled_out = self.slots_ruled_out(found);
             let sealed = found.shard.change(|holding| {
                 // Otherwise another reconciliation has come first.
                 if holding.decided == found.holding.decided {
                     holding.set(&foreign, LOWEST_EPOCH);
+                    holding.set(&ruled_out, 0);
                     holding.seal_all(self.catalog.epoch);
                 }
             });
@@ -80,6 +83,15 @@ impl<'a> Execution<'a> {
             }
         }
         Ok(())
+    }
+
+    /// The slots that a restored copy claims, although a current home knows that they have left the shard. The copy's records of
+    /// them are outdated even if their holder is lost, so they are exported, and the slots can be refilled.
+    fn slots_ruled_out(&self, copy: &Found) -> Vec<u16> {
+        if self.inquiry.is_takeover || self.inquiry.is_original(copy) || Client::trusts_restored_shards() {
+            return Vec::new();
+        }
+        copy.holding.held().filter(|slot| !self.inquiry.catalog.can_hold(&copy.shard.name, *slot)).collect()
     }
 
     /// The slots that the replacement of a shard claims, although the shard did not have them in the end, with epochs that prove
@@ -213,6 +225,7 @@ impl<'a> Execution<'a> {
         if Client::trusts_restored_shards() {
             verdicts.values_mut().for_each(|verdict| *verdict = Verdict::default());
         }
+        self.warn_of_released_slots(&verdicts);
         self.complete_tables(&verdicts).await?;
         if !self.inquiry.leaving(self.options).is_empty() {
             // By then no client that reaches the home uses a retired cluster.
@@ -268,6 +281,25 @@ impl<'a> Execution<'a> {
         Ok(holdings)
     }
 
+    /// The sealed slots that are served again only because a shard that may hold them is given up.
+    fn warn_of_released_slots(&mut self, verdicts: &BTreeMap<String, Verdict>) {
+        let Inquiry { catalog, is_takeover, .. } = &self.inquiry;
+        let given_up = &self.options.give_up;
+        for (name, verdict) in verdicts {
+            let mut slots = verdict.won.clone();
+            slots.retain(|slot| given_up.iter().any(|lost| *is_takeover || catalog.can_hold(lost, *slot)));
+            if !slots.is_empty() {
+                self.report.notes.push(format!(
+                    "shard {name} serves {} slots ({}) again, of which a given-up shard may have had newer records. If a backup \
+                     of all shards is newer than the records of {name}, move these slots to an empty shard, stop that shard, \
+                     give it up with `store-admin shards remove NAME --force`, and run `shards refill`",
+                    slots.len(),
+                    ranges(&slots)
+                ));
+            }
+        }
+    }
+
     fn is_in_doubt(&self, slot: u16) -> bool {
         self.inquiry.silent.keys().any(|name| self.catalog.can_hold(name, slot))
     }
@@ -320,6 +352,7 @@ impl<'a> Execution<'a> {
             return Ok(false);
         };
 
+        leftovers.iter().try_for_each(|table| table.check_writable(shard))?;
         let file = folder.join(format!("shard-{}-epoch-{}.backup", shard.name, self.catalog.epoch));
         let records = export(shard, &leftovers, &file).await?;
         self.report.exports.insert(file, records);

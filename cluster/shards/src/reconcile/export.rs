@@ -45,6 +45,19 @@ impl Leftovers {
         Ok(all)
     }
 
+    /// The command for a sharded table is refused until the reconciliation has ended, so the advice names the part.
+    pub(super) fn check_writable(&self, shard: &Shard) -> Result<(), ShardError> {
+        if !self.shape.def.options.read_only {
+            return Ok(());
+        }
+        refused(format!(
+            "table {table} is read-only in shard {}, which has to delete records of other slots; run `store-admin table set \
+             {table}.part --read-only off` at that shard, and reconcile again",
+            shard.name,
+            table = self.table
+        ))
+    }
+
     fn selection(&self) -> Selection {
         let mut selection = Selection::of_keys(self.shape.clone(), IndexBounds::ALL);
         selection.slots = Some(self.slots.clone());

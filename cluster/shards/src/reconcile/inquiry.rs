@@ -84,7 +84,10 @@ impl Inquiry {
         loop {
             self.is_takeover |= self.found.values().any(|found| self.obeys_later_home(found));
             if self.is_takeover {
-                for directory in self.found.values().filter_map(|found| found.directory.as_ref()) {
+                // The originals last: creating or dropping a table raises no epoch, so a copy's old list may have theirs.
+                let mut sources: Vec<&Found> = self.found.values().collect();
+                sources.sort_by_key(|found| self.is_original(found));
+                for directory in sources.into_iter().filter_map(|found| found.directory.as_ref()) {
                     merge(&mut self.catalog, directory);
                 }
             }
@@ -258,7 +261,7 @@ impl Inquiry {
 }
 
 /// A later epoch replaces the list of shards. Within one epoch nobody knows which list is newer, so both count; a shard gets
-/// slots only in a later epoch than the one that has listed it.
+/// slots only in a later epoch than the one that has listed it. For a table, the directory that is merged last counts.
 fn merge(catalog: &mut Catalog, directory: &Directory) {
     if directory.epoch < catalog.epoch {
         return;

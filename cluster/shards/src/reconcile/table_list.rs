@@ -19,26 +19,29 @@ impl Inquiry {
                 "no shard that answers has a table {table}; leave its partition key out"
             ));
         }
-        let has_original = self.found.values().any(|found| found.holds_slots() && self.is_original(found));
+        let has_original = !self.original_holders().is_empty();
 
         for table in &parts {
             if self.catalog.tables.contains_key(table) {
                 continue;
             }
-            let is_everywhere = self.found.values().all(|it| !it.holds_slots() || it.parts.contains(table));
-            let fields = match self.catalog.dropped.get(table) {
-                // It has been created again, which keeps the partition key.
-                Some(fields) if has_original && is_everywhere => *fields,
-                Some(_) => {
-                    self.notes.push(format!(
-                        "table {table} was dropped, and a shard still has its records; `store-admin table drop {table}.part` \
-                         at that shard deletes them"
+            let stated = options.partition_keys.get(table);
+            let fields = match self.catalog.dropped.get(table).copied() {
+                Some(fields) if stated.is_some_and(|stated| stated.len() != fields as usize) => {
+                    return refused(format!(
+                        "the partition key of table {table} is the first {fields} of its key fields; state these fields"
                     ));
+                }
+                // A table keeps its partition key through a drop.
+                Some(fields) if stated.is_some() || self.was_created_again(table) => fields,
+                Some(_) => {
+                    let notes = self.notes_on_dropped(table).await?;
+                    self.notes.extend(notes);
                     continue;
                 }
                 // A creation was interrupted, or is under way.
                 None if !self.is_takeover && self.records_of(table).await? == 0 => continue,
-                None => self.partition_key_of(table, options.partition_keys.get(table)).await?,
+                None => self.partition_key_of(table, stated).await?,
             };
             self.catalog.dropped.remove(table);
             self.catalog.tables.insert(table.clone(), fields);
@@ -53,6 +56,50 @@ impl Inquiry {
             catalog.tables.retain(|table, _| parts.contains(table));
         }
         Ok(())
+    }
+
+    fn original_holders(&self) -> Vec<&Found> {
+        self.found.values().filter(|found| found.holds_slots() && self.is_original(found)).collect()
+    }
+
+    /// Whether a new home has missed the creation of a table that it knows as dropped. A current home knows its drops, and so
+    /// do the originals: one of them may have been restored with the table, and reconciled since.
+    fn was_created_again(&self, table: &str) -> bool {
+        let originals = self.original_holders();
+        let are_sure_of_drop = originals
+            .iter()
+            .all(|found| found.directory.as_ref().is_some_and(|it| it.dropped.contains_key(table)));
+        let is_everywhere = originals.iter().all(|found| found.parts.iter().any(|part| part == table));
+        self.is_takeover && is_everywhere && !are_sure_of_drop
+    }
+
+    /// Advises a deletion only at a restored copy, and only if no original has records that may be in use.
+    async fn notes_on_dropped(&self, table: &str) -> Result<Vec<String>, ShardError> {
+        let mut with_records = Vec::new();
+        for found in self.with_part(table) {
+            if found.shard.count(table, None).await? > 0 {
+                with_records.push(found);
+            }
+        }
+        let may_be_in_use =
+            self.has_only_copies() || with_records.iter().any(|found| self.is_original(found));
+
+        let mut notes = Vec::new();
+        for found in with_records {
+            let name = &found.shard.name;
+            notes.push(if may_be_in_use {
+                format!(
+                    "table {table} is noted as dropped, but shard {name} has records of the table; `store-admin shards \
+                     reconcile --partition-key {table}=FIELDS` lists the table again, so that you can check its records"
+                )
+            } else {
+                format!(
+                    "table {table} was dropped, and the restored shard {name} still has its records; `store-admin table drop \
+                     {table}.part` at that shard deletes them"
+                )
+            });
+        }
+        Ok(notes)
     }
 
     fn with_part<'a>(&'a self, table: &'a str) -> Vec<&'a Found> {

@@ -102,6 +102,14 @@ async fn a_move_is_stuck_without_a_mover_and_while_it_fails() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_shard_with_slots_that_lacks_a_table_is_a_fault() {
+    let ([_home, a, _b], shards) = start().await;
+    let part = "shard_room.part".parse().unwrap();
+    a.drop_table(&part).await.unwrap();
+    await_faults(&shards, &["shard a lacks table shard_room"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_restored_home_does_not_look_healthy() {
     let dir = tempfile::tempdir().unwrap();
     let [home, a] = clusters().await;

@@ -191,6 +191,23 @@ async fn the_schedule_keeps_the_last_whole_backup_while_a_shard_is_lost_and_says
     site.home.shutdown().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shard_file_that_is_copied_back_before_its_manifest_stays() {
+    let site = Site::filled().await;
+    let of_shards = site.schedule(site.dir.path()).of_shards().unwrap();
+    let mut last = only_backup_after(&of_shards, 0).await;
+    let (stem, _) = last.name.rsplit_once('_').unwrap();
+    let file = site.dir.path().join("shards").join(format!("{stem}.a.backup"));
+    eventually("the file is pruned with its manifest", PATIENCE, || !file.exists()).await;
+
+    fs::write(&file, b"the first bytes").unwrap();
+    for _ in 0..3 {
+        last = only_backup_after(&of_shards, last.created_unix_ms).await;
+    }
+    assert!(file.exists());
+    site.home.shutdown().await;
+}
+
 /// A location with one scheduled backup of `items(1)` in the subfolder `shards`.
 async fn fixture() -> PathBuf {
     let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/shards-backup-v2");

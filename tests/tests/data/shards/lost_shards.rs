@@ -48,7 +48,7 @@ async fn a_restored_shard_gives_up_the_slots_that_have_moved_and_exports_their_r
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_two_shards_lost_only_the_slots_that_the_silent_one_may_hold_are_withheld() {
+async fn with_two_shards_lost_the_restored_one_serves_only_the_slots_that_it_had_in_the_end() {
     let dir = tempfile::tempdir().unwrap();
     let [home, mut a, mut b] = clusters().await;
     let shards = create(&home, &[("a", &a), ("b", &b)]).await;
@@ -62,15 +62,14 @@ async fn with_two_shards_lost_only_the_slots_that_the_silent_one_may_hold_are_wi
 
     let a = restored(&of_a).await;
     let report = reconcile(&shards, &options(dir.path(), &[("a", &a)])).await;
-    assert_eq!(report.withheld, Vec::from_iter(0..100));
-    assert_eq!((report.unreconciled, report.exports.len()), (vec!["a".to_owned(), "b".to_owned()], 0));
+    assert_eq!((report.withheld.len(), report.unheld.len(), report.exports.len()), (0, 0, 1));
     let items = items(&open(&home).await).await;
     assert_eq!(items.get(ids_in(&items, 100..512)[0]).await.unwrap().unwrap().round, 1);
-    says(items.with_timeout(SHORT).get(ids_in(&items, 0..100)[0]).await, "shards reconcile");
+    items.with_timeout(SHORT).get(ids_in(&items, 0..100)[0]).await.unwrap_err();
 
     let b = restored(&of_b).await;
     let report = reconcile(&shards, &options(dir.path(), &[("b", &b)])).await;
-    assert_eq!((report.unreconciled.len(), report.exports.len()), (0, 1));
+    assert_eq!((report.unreconciled.len(), report.exports.len()), (0, 0));
     check_rounds(&shards, |slot| Some(if (100..512).contains(&slot) { 1 } else { 2 })).await;
 }
 
@@ -115,6 +114,7 @@ async fn a_target_that_is_lost_after_the_seal_is_given_up_and_the_source_serves_
     assert_eq!(reconcile(&shards, &options(dir.path(), &[])).await.withheld, attempt.slots);
     let report = reconcile(&shards, &give_up).await;
     assert_eq!((report.unreconciled.len(), report.unheld.len(), report.exports.len()), (0, 0, 0));
+    assert!(report.notes.iter().any(|note| note.contains("serves 512 slots (0-511) again")), "{report:?}");
     check_rounds(&shards, |_| Some(1)).await;
 }
 

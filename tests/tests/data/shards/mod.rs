@@ -10,6 +10,7 @@ mod migrations;
 mod move_checks;
 mod move_proof;
 mod moving;
+mod old_backups;
 mod refills;
 
 use serde::{Deserialize, Serialize};

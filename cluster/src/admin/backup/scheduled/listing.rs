@@ -75,7 +75,7 @@ fn add_shard_files(
         match by_stem.get_mut(stem_of(&backup.name)) {
             Some(_) if name.ends_with(".part") => {}
             Some(manifest) => manifest.bytes += bytes,
-            None => orphans.push((name.clone(), backup)),
+            None => orphans.push((name.clone(), StoredBackup { bytes: *bytes, ..backup })),
         }
     }
     orphans

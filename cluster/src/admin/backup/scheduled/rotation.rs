@@ -14,21 +14,21 @@ use super::retention::{HistoryEntry, Retention};
 use super::schedule::BackupSchedule;
 use super::shards_manifest::ShardsManifest;
 use super::storage::Pieces;
-use super::stored::{Scope, StoredBackup};
+use super::stored::{Scope, StoredBackup, stem_of};
 use super::verification::{VerifiedBackup, is_damage, verify};
 use crate::admin::backup::BackupFailure;
 use crate::base::runtime;
 
 /// One file that cannot be read or deleted does not keep the others. A location that refuses everything is not asked for long.
 const FILE_FAILURES_MAX: usize = 3;
-/// A file that ends early may be on its way in. It is deleted once it has not grown for this long.
+/// A file that ends early, or a shard's file without a manifest, may be on its way in. It is deleted once it has not grown for this long.
 const COPY_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 pub(super) struct Rotation {
     pub(super) location: BackupLocation,
     /// As last read. Markers never change.
     history: Mutex<Vec<HistoryEntry>>,
-    /// The files that end early, each with its size and since when it has had that size.
+    /// The files that may be on their way in, each with its size and since when it has had that size.
     short_files: Mutex<BTreeMap<String, (u64, Instant)>>,
 }
 
@@ -64,8 +64,15 @@ impl Rotation {
 
     /// Deletes the files of this backup's cluster that belong to no whole backup.
     pub(super) async fn delete_unfinished(&self, listing: &Listing, backup: &StoredBackup) {
+        self.delete_remains(listing, backup, &[stem_of(&backup.name)]).await;
+    }
+
+    /// A shard's file without a manifest may belong to a backup that an operator is copying back. So it goes at once only if its
+    /// stem is one of `own_stems`, the backups that this member has just begun or pruned.
+    async fn delete_remains(&self, listing: &Listing, backup: &StoredBackup, own_stems: &[&str]) {
         for (name, begun) in &listing.unfinished {
-            if begun.is_of_same_cluster(backup) {
+            let is_own = name.ends_with(".part") || own_stems.contains(&stem_of(&begun.name));
+            if begun.is_of_same_cluster(backup) && (is_own || !self.may_still_grow(name, begun.bytes)) {
                 // A file that stays is no reason to take no backup.
                 let _ = self.location.storage.delete(name).await;
             }
@@ -149,7 +156,9 @@ impl Rotation {
 
         if new.scope() == Scope::Shards {
             // The files of the shards follow their manifests.
-            self.delete_unfinished(&self.location.listing().await?, new).await;
+            let present = history.iter().filter(|entry| entry.is_present);
+            let stems: Vec<_> = present.map(|entry| stem_of(&entry.backup.name)).collect();
+            self.delete_remains(&self.location.listing().await?, new, &stems).await;
         }
 
         // After the deletions: the backups of former ids count for the warning, and are never deleted.
@@ -181,9 +190,10 @@ impl Rotation {
     /// Marks each whole backup of this cluster that has no marker, and deletes each damaged one. A backup that cannot be read
     /// stays, and does not count.
     async fn verify_unmarked(&self, listing: &mut Listing, new: &StoredBackup) -> Vec<BackupFailure> {
-        self.short_files
-            .lock()
-            .retain(|name, _| listing.backups.iter().any(|it| !it.verified && it.name == *name));
+        self.short_files.lock().retain(|name, _| {
+            listing.backups.iter().any(|it| !it.verified && it.name == *name)
+                || listing.unfinished.iter().any(|(file, _)| file == name)
+        });
 
         let mut failures = Vec::new();
         for backup in &mut listing.backups {
@@ -202,7 +212,7 @@ impl Rotation {
                 Ok(())
             }
             Err(BackupFailure::File(BackupError::Truncated { .. } | BackupError::Foreign { .. }))
-                if self.may_still_grow(backup) =>
+                if self.may_still_grow(&backup.name, backup.bytes) =>
             {
                 Ok(())
             }
@@ -216,11 +226,11 @@ impl Rotation {
         }
     }
 
-    fn may_still_grow(&self, backup: &StoredBackup) -> bool {
+    fn may_still_grow(&self, name: &str, size: u64) -> bool {
         let now = runtime::now();
         let mut short_files = self.short_files.lock();
-        let (bytes, since) = short_files.entry(backup.name.clone()).or_insert((backup.bytes, now));
-        if std::mem::replace(bytes, backup.bytes) != backup.bytes {
+        let (bytes, since) = short_files.entry(name.to_owned()).or_insert((size, now));
+        if std::mem::replace(bytes, size) != size {
             *since = now;
         }
         now - *since < COPY_PAUSE_MAX
