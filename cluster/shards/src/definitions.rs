@@ -113,7 +113,7 @@ fn topic(difference: &Difference) -> &'static str {
     }
 }
 
-/// The one comparison of two parts: the kind, the key, the fields, the record versions, the copy mode, the expiry, the limits
+/// The one comparison of two parts: the kind, the key, the fields, the record version, the copy mode, the expiry, the limits
 /// and the indexes. If it finds nothing, both parts give a record the same bytes, and keep that record equally long.
 pub(crate) fn differences(ours: &Shape, theirs: &Shape) -> Vec<Difference> {
     let mut all = comparable(ours).differences(&comparable(theirs));
@@ -141,11 +141,12 @@ fn comparable(Shape { def, layout }: &Shape) -> TableDef {
 }
 
 /// What only the layout says. Shards may run at different feature levels, so the details of the later levels are left out.
+/// So is the oldest record version: it decides which programs a shard serves, and changes no record.
 fn layout_properties(Shape { layout, .. }: &Shape) -> BTreeMap<String, String> {
-    let mut properties = BTreeMap::from([
-        ("the oldest record version".to_owned(), layout.oldest_version().to_string()),
-        ("the field of the expiry".to_owned(), layout.expires().unwrap_or("none").to_owned()),
-    ]);
+    let mut properties = BTreeMap::from([(
+        "the field of the expiry".to_owned(),
+        layout.expires().unwrap_or("none").to_owned(),
+    )]);
     for field in layout.without_details().fields() {
         properties.insert(format!("field {}", field.name), field.of.to_string());
     }

@@ -5,7 +5,7 @@ use tabularaft::remote::raw::{self, RawTable};
 use tabularaft::{ClusterPosition, ReadError, Record as _, Versioned};
 
 use crate::error::ShardError;
-use crate::records::{Catalog, FirstCatalog, Listed, Report};
+use crate::records::{Catalog, FirstCatalog, Holding, Listed, Report, only_record};
 
 /// Below feature level 4, the record versions of a cluster's epoch `e` stay below `(e + 1) * VERSIONS_PER_EPOCH`. A history
 /// that begins at level 4 adds the time to its versions, which is several times as much.
@@ -53,6 +53,18 @@ pub(crate) fn no_shards() -> ShardError {
          or let it replace a lost home with `shards rebuild`"
             .to_owned(),
     )
+}
+
+/// For a cluster without a catalog, which may be a shard.
+pub(crate) async fn not_a_home(client: &Client) -> ShardError {
+    match only_record::<Holding>(client).await {
+        Ok(Some(holding)) => ShardError::Refused(format!(
+            "this cluster is shard {}, and the home of no shards; ask a node of the home cluster, or replace a lost home \
+             with `store-admin shards rebuild`",
+            holding.name
+        )),
+        _ => no_shards(),
+    }
 }
 
 pub(crate) fn not_reconciled() -> ShardError {

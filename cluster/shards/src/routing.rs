@@ -97,7 +97,9 @@ impl Shard {
         match error {
             ReadError::Remote(RemoteError::OtherCluster) => ShardError::Refused(format!(
                 "the nodes at the seeds of shard {name} are in a cluster with another id; after a restore or a recovery run \
-                 `store-admin shards reconcile`, and name other nodes with `shards set-seeds {name}=HOST:PORT`"
+                 `store-admin shards reconcile`, and name other nodes with `shards set-seeds {name}=HOST:PORT`; if that \
+                 cluster is empty, first restore the shard's backup there, or give the shard up with `shards remove {name} \
+                 --force`"
             )),
             other => ShardError::from(other).at(name),
         }

@@ -7,7 +7,7 @@ use tabularaft::remote::Client;
 use tabularaft::{Rejection, Versioned, WriteError};
 
 use crate::error::{ShardError, refused};
-use crate::home::no_shards;
+use crate::home::not_a_home;
 use crate::records::{Catalog, open_expanded};
 use crate::routing::Router;
 
@@ -41,7 +41,7 @@ impl Shards {
 
     pub(crate) async fn of(home: &Client) -> Result<Self, ShardError> {
         home.check_secret()?;
-        let catalogs = open_expanded(home).await?.ok_or_else(no_shards)?;
+        let Some(catalogs) = open_expanded(home).await? else { return Err(Box::pin(not_a_home(home)).await) };
         Ok(Self { router: Arc::new(Router::new(home.clone(), catalogs)) })
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures::future::{Either, select};
 use tabularaft::remote::Client;
+use tabularaft::{ReadError, RemoteError};
 
 use crate::error::{ShardError, refused};
 use crate::home::{has_catalog_table, listing_of};
@@ -82,7 +83,15 @@ impl Prober<'_> {
         listed: &Listed,
         client: &Client,
     ) -> Result<Option<Found>, ShardError> {
-        let present = listing_of(client).await?;
+        let present = match listing_of(client).await {
+            Err(ReadError::Remote(RemoteError::OtherCluster)) => {
+                return refused(format!(
+                    "the nodes at the seeds of shard {name} are in another cluster; restore the shard's backup into that \
+                     cluster first, or give the shard up with `store-admin shards remove {name} --force`"
+                ));
+            }
+            present => present?,
+        };
         let holding = only_record::<Holding>(client).await?;
         let Some(holding) = holding.filter(|it| it.home == self.id && it.name == name) else {
             return Ok(None);

@@ -23,6 +23,7 @@ mod report;
 mod restore;
 mod restore_api;
 pub(crate) mod scheduled;
+mod shard_parts;
 mod take;
 mod warnings;
 

@@ -22,6 +22,7 @@ use super::new_table::NewTable;
 use super::options::RestoreSettings;
 use super::plan::{How, Planned, check_group, plan};
 use super::report::{RestoreOutcome, RestoreReport, Restored, RestoredTable};
+use super::shard_parts::{self, ShardHolding};
 use super::{hidden_table, warnings};
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminRequest, OperationStatus, RestoreRequest, TableRef, TableSwap};
@@ -39,6 +40,7 @@ pub(super) struct RestoreTask<'a> {
 pub(super) struct Overview {
     pub(super) records: u64,
     pub(super) counters: Option<Counters>,
+    pub(super) holding: Option<ShardHolding>,
 }
 
 /// A restore that is under way. Its maps go by the places of the tables in the backup.
@@ -54,6 +56,7 @@ struct Restore<'a> {
     /// Where the records of each planned table go.
     targets: BTreeMap<usize, LoadTarget>,
     summaries: BTreeMap<usize, TableSummary>,
+    slot_warnings: Vec<String>,
 }
 
 /// Restores the tables in `items`; a dry run only reports what that would do.
@@ -65,6 +68,7 @@ pub(super) async fn restore(
 ) -> Result<RestoreOutcome, BackupFailure> {
     let (definitions, first) = definitions(&mut items).await?;
     let mut restore = Restore::plan(task, overview, definitions).await?;
+    restore.check_slots().await?;
     let mut loader = Loader::new(task.endpoint);
 
     if task.settings.dry_run {
@@ -80,6 +84,8 @@ pub(super) async fn restore(
         // The digests are those of the backup's records, so they are compared before any migration.
         restore.compare().await?;
         restore.prepare(on_progress).await?;
+        // Slots may have arrived while the records were loaded.
+        restore.check_slots().await?;
         restore.put_into_use().await
     };
     if let Err(failure) = done.await {
@@ -174,7 +180,15 @@ impl<'a> Restore<'a> {
             new_tables,
             targets,
             summaries,
+            slot_warnings: Vec::new(),
         })
+    }
+
+    async fn check_slots(&mut self) -> Result<(), BackupFailure> {
+        let saved = self.overview.holding.as_ref();
+        self.slot_warnings =
+            shard_parts::check(self.task.endpoint, &self.planned, &self.destination, saved).await?;
+        Ok(())
     }
 
     async fn raise_numbers(&self) -> Result<(), AdminError> {
@@ -359,6 +373,7 @@ impl<'a> Restore<'a> {
         let counters = self.overview.counters.as_ref();
         let mut warnings = warnings::of_cluster(destination, self.epoch);
         warnings.extend(warnings::of_sequences(counters, settings.skip_ids, destination.is_origin));
+        warnings.extend(self.slot_warnings.iter().cloned());
         for table in self.new_tables.values() {
             warnings.extend(warnings::of_table(table, destination));
         }

@@ -15,6 +15,7 @@ use super::feed::{self, Pull, WAITING_MAX, blocking};
 use super::options::{OnExisting, RestoreOptions, RestoreSettings};
 use super::report::{RestoreOutcome, RestoreReport};
 use super::restore::{Overview, RestoreTask, restore};
+use super::shard_parts::ShardHolding;
 use crate::admin::AdminClient;
 use crate::admin::protocol::{OperationStatus, ReadMode};
 use crate::node::handle::Node;
@@ -217,7 +218,9 @@ fn from_file<'a>(
 fn check_file(path: &Path) -> Result<Overview, BackupFailure> {
     let mut reader = BackupReader::open(path)?;
     let counters = Counters::read(&mut reader)?;
-    Ok(Overview { counters, records: reader.verify()?.records })
+    let records = reader.verify()?.records;
+    let holding = ShardHolding::read(&mut BackupReader::open(path)?)?;
+    Ok(Overview { records, counters, holding })
 }
 
 async fn read_file(
@@ -242,7 +245,7 @@ fn import<'a>(
 
         // The counters are read after the table's view is taken, so that they cover every id in the table.
         let overview = match Counters::fetch(Endpoint::Remote(source)).await {
-            Ok(counters) => Overview { counters, records: pull.records_total },
+            Ok(counters) => Overview { counters, records: pull.records_total, holding: None },
             Err(failure) => {
                 pull.end().await;
                 return Err(failure);

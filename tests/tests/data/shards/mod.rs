@@ -12,6 +12,7 @@ mod move_proof;
 mod moving;
 mod old_backups;
 mod refills;
+mod restored_parts;
 
 use serde::{Deserialize, Serialize};
 use tabularaft::{Node, Record};

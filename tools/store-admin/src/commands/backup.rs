@@ -88,7 +88,14 @@ pub(super) fn warn_of_other_shards(report: &BackupReport, named: &[TableName]) {
 pub(super) async fn list(args: &BackupListArgs) -> Outcome {
     let own = BackupLocation::open(&args.location, args.s3.instance_credentials).map_err(Failure::new)?;
     let location = if args.shards { own.of_shards().map_err(Failure::new)? } else { own };
-    let backups = location.list().await.map_err(Failure::new)?;
+    // The first backup of all shards creates the subfolder.
+    let folder = Path::new(&args.location);
+    let lacks_subfolder =
+        args.shards && folder.is_dir() && matches!(folder.join("shards").try_exists(), Ok(false));
+    let backups = if lacks_subfolder { Vec::new() } else { location.list().await.map_err(Failure::new)? };
+    if args.shards && !args.output.json && backups.is_empty() {
+        return output::print("no scheduled backups of all shards\n");
+    }
     output::show(args.output.json, backups.as_slice(), output::stored_text)?;
 
     if !args.shards

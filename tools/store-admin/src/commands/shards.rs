@@ -96,10 +96,20 @@ async fn balance(global: &GlobalArgs, shards: &Shards, drain: Option<&str>, args
         None => shards.rebalance().await?,
     };
     output::show(args.json, moves.as_slice(), text::plan)?;
-    if args.dry_run || args.no_wait {
+    let waits = !args.dry_run && !args.no_wait;
+    if waits {
+        wait(global, shards).await?;
+    }
+    // No plan has the slots without a holder. They cannot be listed during a move.
+    if let Ok(unheld) = shards.unheld_slots().await
+        && !unheld.is_empty()
+    {
+        shards_reconcile::warn_of_unheld(&unheld);
+    }
+    if !waits {
         return Ok(());
     }
-    wait(global, shards).await?;
+
     let status = shards.status().await?;
     let is_left = |shard: &ShardStatus| Some(shard.name.as_str()) == drain && !shard.draining;
     match status.shards.iter().any(is_left) || shards.plan(None).await.is_ok_and(|left| !left.is_empty()) {

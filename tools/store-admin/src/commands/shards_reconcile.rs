@@ -1,5 +1,6 @@
 //! `shards reconcile`, `shards rebuild`, `shards remove --force` and `shards assign`
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use tabularaft::remote::Client;
@@ -83,20 +84,27 @@ pub(super) fn show(report: &ReconcileReport) -> Outcome {
         output::warn(&format!("withheld, because a shard that does not answer may be the holder: {count}"));
     }
     if !report.unheld.is_empty() {
-        output::warn(&format!(
-            "without a holder: {}; `store-admin shards refill BACKUP --to NAME` fills such slots from a backup, and \
-             `store-admin shards assign --to NAME` lets them begin empty",
-            slots_text(&report.unheld)
-        ));
+        warn_of_unheld(&report.unheld);
     }
-    if report.unreconciled.is_empty() {
+
+    let pending: BTreeSet<&str> =
+        report.unreconciled.iter().chain(report.silent.keys()).map(String::as_str).collect();
+    if pending.is_empty() {
         return output::print("the shards are reconciled\n");
     }
     output::print(&format!(
         "not reconciled yet: {}. Run `store-admin shards reconcile` again when all shards answer, or give up a lost shard \
          with `store-admin shards remove NAME --force`\n",
-        report.unreconciled.join(", ")
+        Vec::from_iter(pending).join(", ")
     ))
+}
+
+pub(super) fn warn_of_unheld(slots: &[u16]) {
+    output::warn(&format!(
+        "without a holder: {}; `store-admin shards refill BACKUP --to NAME` fills such slots from a backup, and \
+         `store-admin shards assign --to NAME` lets them begin empty",
+        slots_text(slots)
+    ));
 }
 
 fn slots_text(slots: &[u16]) -> String {

@@ -1,0 +1,129 @@
+//! Guards the parts of sharded tables. A restore keeps the slots of a live shard, so a backup must cover these slots.
+
+use std::io::Read;
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{Record, TableName};
+use tabularaft_store::BackupReader;
+
+use super::destination::Destination;
+use super::endpoint::{Endpoint, unexpected};
+use super::error::BackupFailure;
+use super::options::BackupOptions;
+use super::plan::{How, Planned};
+use super::take::take;
+use crate::admin::AdminError;
+use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode};
+use crate::base::text::joined;
+use crate::data::ddl::sharded::{HOLDING, PART_SUFFIX};
+
+/// The slots of a shard, as the crate `tabularaft-shards` stores them.
+// Persistent: the order of the fields is the format.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "shards.holding", copy = "disc", crate = "tabularaft_schema")]
+pub(super) struct ShardHolding {
+    #[key]
+    key: u8,
+    home: String,
+    name: String,
+    /// For each slot the epoch in which the shard got the slot, or 0.
+    epochs: Vec<u64>,
+    sealed: Vec<u16>,
+    is_importing: bool,
+    decided: u64,
+}
+
+impl ShardHolding {
+    /// `None` if the backup does not name the slots of a shard.
+    pub(super) fn read(reader: &mut BackupReader<impl Read>) -> Result<Option<Self>, BackupFailure> {
+        let Some(position) = reader.tables().iter().position(|table| table.def.name == HOLDING) else {
+            return Ok(None);
+        };
+        while let Some((table, records)) = reader.next_records()? {
+            if let Some(saved) = records.first().filter(|_| table == position) {
+                return Ok(Self::decode(&saved.record).ok());
+            }
+        }
+        Ok(None)
+    }
+
+    /// `None` if the node's cluster is no shard.
+    async fn fetch(endpoint: Endpoint<'_>) -> Result<Option<Self>, BackupFailure> {
+        let tables = match endpoint.ask(AdminRequest::TableList).await? {
+            AdminReply::Tables(tables) => tables,
+            other => return Err(unexpected(&other).into()),
+        };
+        let Some(table) = tables.into_iter().find(|table| table.name == HOLDING) else { return Ok(None) };
+
+        let options = BackupOptions { tables: vec![table.name], read: ReadMode::Linearizable };
+        let (bytes, _) = take(endpoint, HOLDING.to_owned(), Vec::new(), &options, &mut |_| {}).await?;
+        Self::read(&mut BackupReader::new(HOLDING, bytes.as_slice())?)
+    }
+
+    fn epoch(&self, slot: usize) -> u64 {
+        self.epochs.get(slot).copied().unwrap_or(0)
+    }
+
+    fn held(&self) -> impl Iterator<Item = usize> {
+        (0..self.epochs.len()).filter(|slot| self.epoch(*slot) > 0)
+    }
+}
+
+/// Refuses to replace a part that has records, if the shard has got slots since the backup. Returns the warnings.
+pub(super) async fn check(
+    endpoint: Endpoint<'_>,
+    planned: &[Planned],
+    destination: &Destination,
+    saved: Option<&ShardHolding>,
+) -> Result<Vec<String>, BackupFailure> {
+    let replacing = planned.iter().filter(|planned| planned.how.replaces().is_some());
+    let parts: Vec<&Planned> = replacing.filter(|planned| planned.def.name.ends_with(PART_SUFFIX)).collect();
+    if parts.is_empty() {
+        return Ok(Vec::new());
+    }
+    let Some(live) = Box::pin(ShardHolding::fetch(endpoint)).await? else { return Ok(Vec::new()) };
+
+    let shard = &live.name;
+    let names = joined(parts.iter().map(|planned| &planned.def.name), ", ");
+    let Some(saved) = saved else {
+        return Ok(vec![format!(
+            "the backup has no table {HOLDING}, so its slots are unknown; in {names}, shard {shard} loses the records of \
+             any slot that the shard has got since the backup"
+        )]);
+    };
+
+    let mut warnings = Vec::new();
+    let gained = live.held().filter(|slot| saved.epoch(*slot) != live.epoch(*slot)).count();
+    if gained > 0 {
+        // An empty part, such as a ram table after a recovery, has nothing to lose.
+        if let Some(part) = parts.iter().find(|planned| loses_records(planned, destination)) {
+            return Err(refusal(shard, gained, &part.def.name).into());
+        }
+        warnings.push(format!(
+            "shard {shard} has got {gained} of its slots since the backup, so {names} may lack the records of these slots"
+        ));
+    }
+
+    let gone = saved.held().filter(|slot| live.epoch(*slot) == 0).count();
+    if gone > 0 {
+        warnings.push(format!(
+            "{gone} of the backup's slots have moved away from shard {shard}, so no client sees their records in {names}; \
+             `store-admin shards reconcile` at the home exports and deletes these records"
+        ));
+    }
+    Ok(warnings)
+}
+
+fn loses_records(planned: &Planned, destination: &Destination) -> bool {
+    let is_empty = destination.tables.get(&planned.def.name).is_some_and(|live| live.records == Some(0));
+    matches!(planned.how, How::Load { .. }) && !is_empty
+}
+
+fn refusal(shard: &str, gained: usize, part: &TableName) -> AdminError {
+    AdminError::refused(format!(
+        "shard {shard} has got {gained} of its slots since the backup, and replacing table {part} would lose their \
+         records; restore the table under another name with `--table {part} --into {part}=NEW`, or stop this shard, \
+         restore the backup into a new cluster and run `store-admin shards reconcile {shard}=HOST:PORT`, or restore a \
+         backup of all shards with `store-admin shards restore`"
+    ))
+}
