@@ -51,8 +51,8 @@ fn each_change_reaches_every_shard_and_completes_a_change_that_only_one_shard_ha
 
     home.done("table transform user.part --add note:string?");
     assert_says(&home.refused("table transform user --add age:u64?"), &["shard a", "no shard was changed"]);
-    for flags in ["--now", "", "--record-version 2"] {
-        assert_says(&home.done(&format!("table transform user --add note:string? {flags}")), &["version 2"]);
+    for flags in [" --now", "", " --record-version 2"] {
+        assert_says(&home.done(&format!("table transform user --add note:string?{flags}")), &["version 2"]);
     }
     assert_eq!(part_at(&home), part_at(&second));
     assert_says(&part_at(&second).to_string(), &["note", "city", "1000"]);
