@@ -79,7 +79,7 @@ async fn forgotten_tables(shard: &Shard, catalog: &Catalog) -> Result<Vec<String
         if records > 0 {
             faults.push(format!(
                 "shard {} has {records} records of table {table}, which the home cluster does not list; run \
-                 `store-admin shards reconcile --partition-key {table}=FIELDS`, or rename or drop {table}{PART_SUFFIX} at that shard",
+                 `store-admin shards reconcile --partition-key {table}=FIELDS`, or rename {table}{PART_SUFFIX} at that shard",
                 shard.name
             ));
         }

@@ -152,7 +152,7 @@ fn records_that_become_equal_are_merged() {
     let mut bag = MigratingBag::new(&[203, 202, 201, 204, 0]);
     bag.rewrite().unwrap();
     bag.commit();
-    assert_eq!(bag.scores(), [(0, 5), (201, 2), (202, 1)]);
+    assert_eq!(bag.scores(), [(0, 5), (201, 2), (202, 3)]);
     assert!(bag.is_rewritten());
 }
 

@@ -12,8 +12,9 @@ use super::values::until;
 /// Which backup of all shards is read.
 #[derive(Debug, Args)]
 pub(crate) struct ShardsSourceArgs {
-    /// The backup: a folder that `shards backup` has written, or the home's location of scheduled backups.
+    /// The backup of all shards: a folder, or a location.
     ///
+    /// Give a folder that `shards backup` has written, or the home's location of scheduled backups.
     /// That location is a folder on this machine or `s3://BUCKET/PREFIX`, as given to `node run --backup-to`.
     /// The command takes the newest verified backup of all shards there, unless --at chooses an earlier one.
     pub(crate) folder: PathBuf,
@@ -37,7 +38,7 @@ pub(crate) struct ShardsSourceArgs {
 pub(crate) struct ShardsRestoreArgs {
     #[command(flatten)]
     pub(crate) source: ShardsSourceArgs,
-    /// Restore only this sharded table; repeat for several [default: all tables]
+    /// Restore only this sharded table; repeat for several [default: all]
     #[arg(long = "table", value_name = "T")]
     pub(crate) tables: Vec<String>,
     /// Also restore into tables that have records.
@@ -55,9 +56,9 @@ pub(crate) struct RefillArgs {
     /// The shard that gets the slots
     #[arg(long, value_name = "NAME")]
     pub(crate) to: String,
-    /// Refill only these slots, such as `0-99,512` [default: all slots that no shard holds].
+    /// Refill only these slots, such as `0-99,512`.
     ///
-    /// Use this flag to divide the lost slots among several shards. A slot that has a shard stays as it is.
+    /// The default is all slots that no shard holds. Use this flag to divide the lost slots among several shards. A slot that has a shard stays as it is.
     #[arg(long, value_name = "SLOTS", value_delimiter = ',', value_parser = slots)]
     pub(crate) slots: Vec<RangeInclusive<u16>>,
     /// Leave this table empty in the refilled slots; repeat for several.
@@ -66,7 +67,7 @@ pub(crate) struct RefillArgs {
     /// refill cannot add the table's records.
     #[arg(long = "skip-table", value_name = "T")]
     pub(crate) skipped_tables: Vec<String>,
-    /// Also refill a table that was contracted or has lost a field since the backup.
+    /// Also refill a table that was contracted or has lost a field since.
     ///
     /// Fields are matched by their names: a new field gets its default, and the values of a removed field are
     /// dropped. No migration runs, so do not give this flag if a program has migrated the table since.
