@@ -380,3 +380,26 @@ impl Holding {
 pub(crate) fn stored_name(table: &str) -> Result<TableName, ShardError> {
     format!("{table}{PART_SUFFIX}").parse().or_else(refused)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A fixture is a record in JSON, a space, and its bytes in hexadecimal.
+    fn check_fixture<R: Record + PartialEq + std::fmt::Debug>(name: &str) {
+        let path = format!("{}/../../tests/fixtures/shards-tables-v2/{name}.txt", env!("CARGO_MANIFEST_DIR"));
+        let fixture = std::fs::read_to_string(path).unwrap();
+        let (json, hex) = fixture.trim_end().rsplit_once(' ').unwrap();
+        let record: R = serde_json::from_str(json).unwrap();
+
+        let bytes = record.encode().unwrap();
+        assert_eq!(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), hex);
+        assert_eq!(R::decode(&bytes).unwrap(), record);
+    }
+
+    #[test]
+    fn the_catalog_and_the_directory_are_stored_as_in_their_fixtures() {
+        check_fixture::<Catalog>("catalog");
+        check_fixture::<Directory>("directory");
+    }
+}
