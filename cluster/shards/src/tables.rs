@@ -99,13 +99,13 @@ impl Shards {
                 defined.map_err(|error| error.at(&shard.name))?;
                 steps.note_one();
             }
-            if before.is_some() {
-                return Ok(());
+            if before.is_none() {
+                match self.save(&catalog).await {
+                    Err(ShardError::Busy(_)) => continue,
+                    saved => saved?,
+                }
             }
-            match self.save(&catalog).await {
-                Err(ShardError::Busy(_)) => continue,
-                saved => saved?,
-            }
+            // Also for a listed table: the call that has listed the table may have ended before this step.
             self.publish().await;
             return Ok(());
         }
