@@ -17,16 +17,26 @@ pub(crate) async fn create_missing_parts(
     models: &[Arc<Shard>],
     tables: &BTreeMap<String, u32>,
 ) -> Result<Vec<String>, ShardError> {
-    let name = &shard.name;
     let known = shard.read().await?;
     let serves_slots = known.holding.held().count() > known.holding.sealed.len();
+    complete_parts(shard, models, tables, !serves_slots).await
+}
+
+/// As [`create_missing_parts`]. Without `may_create` it only expands the parts that the shard has.
+pub(crate) async fn complete_parts(
+    shard: &Shard,
+    models: &[Arc<Shard>],
+    tables: &BTreeMap<String, u32>,
+    may_create: bool,
+) -> Result<Vec<String>, ShardError> {
+    let name = &shard.name;
     let mut notes = Vec::new();
     for table in tables.keys() {
         let Some(model) = first_part(shard, models, table).await? else { continue };
         let model = model.shape();
         let own = shard.part(table).await?.map(|part| part.shape());
         let is_newer = own.as_ref().is_some_and(|own| own.layout.version() > model.layout.version());
-        if is_newer || (own.is_none() && serves_slots) {
+        if is_newer || (own.is_none() && !may_create) {
             continue;
         }
 
@@ -41,6 +51,15 @@ pub(crate) async fn create_missing_parts(
         }
     }
     Ok(notes)
+}
+
+pub(crate) async fn lacks_a_part(shard: &Shard, tables: &BTreeMap<String, u32>) -> Result<bool, ShardError> {
+    for table in tables.keys() {
+        if shard.part(table).await?.is_none() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 async fn first_part(

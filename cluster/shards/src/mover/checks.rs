@@ -54,6 +54,18 @@ impl MoveEnds {
         Ok(ends)
     }
 
+    /// A target without parts gets those of its first source, so each later source must define its tables as that source does.
+    pub(super) async fn check_after(
+        &self,
+        earlier_source: &MoveEnd,
+        tables: &BTreeMap<String, u32>,
+    ) -> Result<(), ShardError> {
+        for table in tables.keys() {
+            alike_parts(&self.source.shard, &earlier_source.shard, &earlier_source.holding, table).await?;
+        }
+        Ok(())
+    }
+
     /// The source says which tables there are. A home that has forgotten a table would leave its records behind.
     fn check_all_tables_known(&self, tables: &BTreeMap<String, u32>) -> Result<(), ShardError> {
         let mut parts = self.source.inventory.parts();

@@ -9,7 +9,7 @@ use tabularaft::remote::raw;
 use tabularaft::singletons::SingletonContext;
 
 use super::attempt::Attempt;
-use super::checks::MoveEnds;
+use super::checks::{MoveEnd, MoveEnds};
 use crate::error::ShardError;
 use crate::inventory::Inventory;
 use crate::plan::{StepSizes, in_steps};
@@ -67,10 +67,16 @@ impl Shards {
     /// Refuses planned moves that the mover would refuse, or for which together a target has no room.
     pub(crate) async fn check_moves(&self, catalog: &Catalog) -> Result<(), ShardError> {
         let mut promised_bytes = BTreeMap::<&str, u64>::new();
+        let mut last_sources = BTreeMap::<&str, MoveEnd>::new();
         for wanted in &catalog.moves {
             let ends = MoveEnds::checked(&self.router, wanted, &catalog.tables).await?;
+            if let Some(earlier) = last_sources.get(wanted.to.as_str()) {
+                ends.check_after(earlier, &catalog.tables).await?;
+            }
+
             let promised = promised_bytes.entry(&wanted.to).or_default();
             *promised += ends.check_space(&wanted.slots, &catalog.tables, *promised).await?;
+            last_sources.insert(&wanted.to, ends.source);
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use super::probe::Found;
 use crate::directory::write_directory;
 use crate::error::ShardError;
 use crate::faults::ranges;
-use crate::missing_parts::create_missing_parts;
+use crate::missing_parts::{complete_parts, create_missing_parts, lacks_a_part};
 use crate::purge::purge_table;
 use crate::records::{Catalog, Holding, Import, Listed, ONLY, Retired, epoch_of_takeover, takeovers};
 use crate::routing::{CATALOG_AGE_MAX, Known, Shard};
@@ -226,7 +226,7 @@ impl<'a> Execution<'a> {
             verdicts.values_mut().for_each(|verdict| *verdict = Verdict::default());
         }
         self.warn_of_released_slots(&verdicts);
-        self.complete_tables(&verdicts).await?;
+        let mut unfinished = self.complete_tables(&verdicts).await?;
         if !self.inquiry.leaving(self.options).is_empty() {
             // By then no client that reaches the home uses a retired cluster.
             tokio::time::sleep(CATALOG_AGE_MAX).await;
@@ -244,7 +244,6 @@ impl<'a> Execution<'a> {
 
         self.report.withheld = verdicts.values().flat_map(|verdict| verdict.withheld.clone()).collect();
         self.report.withheld.sort_unstable();
-        let mut unfinished = Vec::new();
         for (shard, known) in &settled {
             let is_clean = self.clean(shard, known).await.map_err(|error| error.at(&shard.name))?;
             if !is_clean || !known.holding.sealed.is_empty() {
@@ -312,19 +311,34 @@ impl<'a> Execution<'a> {
         all
     }
 
-    /// A shard gets the tables that it has missed before it serves again.
-    async fn complete_tables(&mut self, verdicts: &BTreeMap<String, Verdict>) -> Result<(), ShardError> {
+    /// A shard gets the tables that it has missed before it serves again. Returns the shards that still lack a table which a
+    /// silent shard may have. They stay unreconciled, and so get the table from a later reconciliation although they serve.
+    async fn complete_tables(
+        &mut self,
+        verdicts: &BTreeMap<String, Verdict>,
+    ) -> Result<Vec<String>, ShardError> {
         let mut models: Vec<_> = self.inquiry.found.values().filter(|found| found.holds_slots()).collect();
         models.sort_by_key(|found| !self.inquiry.is_listed(found));
         let models: Vec<_> = models.into_iter().map(|found| Arc::clone(&found.shard)).collect();
 
+        let tables = &self.catalog.tables;
+        let mut lacking = Vec::new();
         for (shard, verdict) in self.with_verdicts(verdicts) {
-            if !verdict.won.is_empty() || !verdict.withheld.is_empty() {
-                let notes = create_missing_parts(&shard, &models, &self.catalog.tables).await?;
-                self.report.notes.extend(notes);
+            let has_waited = self.inquiry.catalog.unreconciled.contains(&shard.name)
+                && models.iter().any(|holder| holder.name == shard.name);
+            if has_waited {
+                self.report.notes.extend(complete_parts(&shard, &models, tables, true).await?);
+            } else if !verdict.won.is_empty() || !verdict.withheld.is_empty() {
+                self.report.notes.extend(create_missing_parts(&shard, &models, tables).await?);
+            } else {
+                continue;
+            }
+
+            if !self.inquiry.silent.is_empty() && lacks_a_part(&shard, tables).await? {
+                lacking.push(shard.name.clone());
             }
         }
-        Ok(())
+        Ok(lacking)
     }
 
     async fn change(&self, shard: &Shard, change: impl Fn(&mut Holding)) -> Result<Arc<Known>, ShardError> {
@@ -383,6 +397,7 @@ impl<'a> Execution<'a> {
             possible.insert(name, slots);
         }
         unfinished.sort();
+        unfinished.dedup();
 
         let epoch = self.catalog.epoch;
         let conclude = |catalog: &mut Catalog| {

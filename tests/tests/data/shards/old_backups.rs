@@ -81,3 +81,22 @@ async fn slots_that_went_to_a_lost_shard_are_not_served_from_an_old_backup_even_
     let report = reconcile(&shards, &named).await;
     assert_eq!((report.unheld, report.exports.len()), (Vec::from_iter(0..100), 1));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shard_that_is_reconciled_alone_gets_a_newer_table_once_the_other_shard_is_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let [home, mut a, mut b] = clusters().await;
+    let shards = create(&home, &[("a", &a), ("b", &b)]).await;
+    let without_table = back_up(&a, dir.path(), "a").await;
+    shards.create_table::<Line>(&["order"]).await.unwrap();
+    let with_table = back_up(&b, dir.path(), "b").await;
+    a.kill(0).await;
+    b.kill(0).await;
+
+    let a = restored(&without_table).await;
+    assert_eq!(reconcile(&shards, &options(dir.path(), &[("a", &a)])).await.unreconciled, ["a"]);
+
+    let b = restored(&with_table).await;
+    reconcile(&shards, &options(dir.path(), &[("b", &b)])).await;
+    assert_eq!(shards.verify().await.unwrap(), [""; 0]);
+}
