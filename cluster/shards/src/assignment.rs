@@ -100,9 +100,11 @@ impl Shards {
 
         let (shard, known) = target.ok_or_else(|| overtaken(to))?;
         let tables = catalog.record.tables;
-        let holders = survey.answered.values().filter(|route| route.known.holding.held().next().is_some());
-        let holders: Vec<_> = holders.map(|route| Arc::clone(&route.shard)).collect();
-        create_missing_parts(&shard, &holders, &tables).await?;
+        // If all slots were lost, only a shard without slots knows the tables.
+        let mut models: Vec<_> = survey.answered.values().collect();
+        models.sort_by_key(|route| route.known.holding.held().next().is_none());
+        let models: Vec<_> = models.into_iter().map(|route| Arc::clone(&route.shard)).collect();
+        create_missing_parts(&shard, &models, &tables).await?;
         Ok(Assignment { shard, known, slots, tables })
     }
 }
