@@ -186,8 +186,7 @@ impl<'a> Restore<'a> {
 
     async fn check_slots(&mut self) -> Result<(), BackupFailure> {
         let saved = self.overview.holding.as_ref();
-        self.slot_warnings =
-            shard_parts::check(self.task.endpoint, &self.planned, &self.destination, saved).await?;
+        self.slot_warnings = shard_parts::check(self.task.endpoint, &self.planned, saved).await?;
         Ok(())
     }
 

@@ -6,14 +6,13 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Record, TableName};
 use tabularaft_store::BackupReader;
 
-use super::destination::Destination;
 use super::endpoint::{Endpoint, unexpected};
 use super::error::BackupFailure;
 use super::options::BackupOptions;
 use super::plan::{How, Planned};
 use super::take::take;
-use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode};
+use crate::admin::{AdminError, TableSummary};
 use crate::base::text::joined;
 use crate::data::ddl::sharded::{HOLDING, PART_SUFFIX};
 
@@ -49,10 +48,7 @@ impl ShardHolding {
 
     /// `None` if the node's cluster is no shard.
     async fn fetch(endpoint: Endpoint<'_>) -> Result<Option<Self>, BackupFailure> {
-        let tables = match endpoint.ask(AdminRequest::TableList).await? {
-            AdminReply::Tables(tables) => tables,
-            other => return Err(unexpected(&other).into()),
-        };
+        let tables = list_tables(endpoint).await?;
         let Some(table) = tables.into_iter().find(|table| table.name == HOLDING) else { return Ok(None) };
 
         let options = BackupOptions { tables: vec![table.name], read: ReadMode::Linearizable };
@@ -73,7 +69,6 @@ impl ShardHolding {
 pub(super) async fn check(
     endpoint: Endpoint<'_>,
     planned: &[Planned],
-    destination: &Destination,
     saved: Option<&ShardHolding>,
 ) -> Result<Vec<String>, BackupFailure> {
     let replacing = planned.iter().filter(|planned| planned.how.replaces().is_some());
@@ -85,7 +80,21 @@ pub(super) async fn check(
 
     let shard = &live.name;
     let names = joined(parts.iter().map(|planned| &planned.def.name), ", ");
+    if live.is_importing {
+        let why = format!(
+            "slots are being moved to shard {shard}; run `store-admin shards wait` at the home first"
+        );
+        return Err(AdminError::refused(why).into());
+    }
+
+    // After the slots were read, so that the records of each gained slot are counted.
+    let tables = list_tables(endpoint).await?;
+    // An empty part, such as a ram table after a recovery, has nothing to lose.
+    let endangered = parts.iter().find(|planned| loses_records(planned, &tables));
     let Some(saved) = saved else {
+        if let Some(part) = endangered.filter(|_| live.held().next().is_some()) {
+            return Err(unknown_slots(shard, &part.def.name).into());
+        }
         return Ok(vec![format!(
             "the backup has no table {HOLDING}, so its slots are unknown; in {names}, shard {shard} loses the records of \
              any slot that the shard has got since the backup"
@@ -95,8 +104,7 @@ pub(super) async fn check(
     let mut warnings = Vec::new();
     let gained = live.held().filter(|slot| saved.epoch(*slot) != live.epoch(*slot)).count();
     if gained > 0 {
-        // An empty part, such as a ram table after a recovery, has nothing to lose.
-        if let Some(part) = parts.iter().find(|planned| loses_records(planned, destination)) {
+        if let Some(part) = endangered {
             return Err(refusal(shard, gained, &part.def.name).into());
         }
         warnings.push(format!(
@@ -114,9 +122,24 @@ pub(super) async fn check(
     Ok(warnings)
 }
 
-fn loses_records(planned: &Planned, destination: &Destination) -> bool {
-    let is_empty = destination.tables.get(&planned.def.name).is_some_and(|live| live.records == Some(0));
+async fn list_tables(endpoint: Endpoint<'_>) -> Result<Vec<TableSummary>, AdminError> {
+    match endpoint.ask(AdminRequest::TableList).await? {
+        AdminReply::Tables(tables) => Ok(tables),
+        other => Err(unexpected(&other)),
+    }
+}
+
+fn loses_records(planned: &Planned, tables: &[TableSummary]) -> bool {
+    let is_empty = tables.iter().any(|live| live.name == planned.def.name && live.records == Some(0));
     matches!(planned.how, How::Load { .. }) && !is_empty
+}
+
+fn unknown_slots(shard: &str, part: &TableName) -> AdminError {
+    AdminError::refused(format!(
+        "the backup has no table {HOLDING}, so its slots are unknown, and replacing table {part} would lose the records of \
+         any slot that shard {shard} has got since; use a backup of the whole shard, or `--merge`, or restore the table \
+         under another name with `--table {part} --into {part}=NEW`"
+    ))
 }
 
 fn refusal(shard: &str, gained: usize, part: &TableName) -> AdminError {

@@ -65,7 +65,13 @@ async fn sealed_unheld_and_doubled_slots_and_a_dead_shard_are_shown_until_the_wa
     })
     .await;
     change_holding(&b, |holding| holding.epochs[20..23].fill(1)).await;
-    let faults = ["1 slots (1) are sealed in shard a", "by no shard (10-11)", "by a and b (20-22)"];
+    let faults = [
+        "1 slots (1) are sealed in shard a",
+        "by no shard (10-11)",
+        "by a and b (20-22)",
+        "b lacks table shard_room",
+        "b lacks table shard_seat",
+    ];
     await_faults(&shards, &faults).await;
     let slots = "shard_sealed_slots{a}=1 shards_unheld_slots=2 shards_doubled_slots=3";
     await_gauges(&home, &format!("{HEALTHY} {slots}")).await;

@@ -113,7 +113,7 @@ async fn what_shards_cannot_do_is_refused_with_its_reason() {
     says(shards.table::<RamWord>().await, "no sharded table");
     says(shards.add("c", seeds(&nodes[1])).await, "is the shard a");
     says(Shards::create(&nodes[2].client(), [("a", seeds(&nodes[1]))]).await, "of the home cluster");
-    says(Shards::open(&nodes[1].client()).await, "shards create");
+    says(Shards::open(&nodes[1].client()).await, "this cluster is shard a");
     says(shards.remove("a").await, "holds 1024 slots");
     says(shards.set_seeds("a", seeds(&nodes[2])).await, "not the shard");
 

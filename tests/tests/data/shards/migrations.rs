@@ -92,7 +92,8 @@ async fn a_node_migrates_and_restores_its_part_of_a_set_and_the_other_shard_foll
     let (nodes, shards) = with_ropes().await;
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("ropes");
-    let only_ropes = BackupOptions { tables: vec![part()], ..BackupOptions::default() };
+    let only_ropes =
+        BackupOptions { tables: vec![part(), "shards.holding".parse().unwrap()], ..BackupOptions::default() };
     nodes[1].backup(&file, &only_ropes).await.unwrap();
 
     nodes[1].transform_named::<Rope>(&part()).await.unwrap();
@@ -101,7 +102,11 @@ async fn a_node_migrates_and_restores_its_part_of_a_set_and_the_other_shard_foll
     shards.transform::<Rope>().await.unwrap();
     check_migrated(&shards).await;
 
-    let replace = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+    let replace = RestoreOptions {
+        tables: vec![part()],
+        on_existing: OnExisting::Replace,
+        ..RestoreOptions::default()
+    };
     nodes[1].restore(&file, &replace).await.unwrap();
     check_migrated(&shards).await;
 }

@@ -49,7 +49,7 @@ async fn a_part_is_not_replaced_by_a_backup_from_before_its_shard_got_slots() {
 
     let options = BackupOptions { tables: vec![part_name::<Memo>()], ..BackupOptions::default() };
     two.b.backup(&only_part, &options).await.unwrap();
-    assert!(replace_part(&two.b, &only_part).await.unwrap().contains("its slots are unknown"));
+    says(replace_part(&two.b, &only_part).await, "its slots are unknown");
 
     // The same slots, in a later epoch.
     move_all(&two, "a").await;

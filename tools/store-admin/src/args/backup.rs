@@ -71,7 +71,7 @@ pub(crate) struct CredentialsFlag {
 pub(crate) struct BackupListArgs {
     /// The folder or `s3://BUCKET/PREFIX` with the scheduled backups
     pub(crate) location: String,
-    /// List the backups of all shards, which a home cluster takes beside its own backups
+    /// List the backups of all shards instead of the home's own backups
     #[arg(long)]
     pub(crate) shards: bool,
     #[command(flatten)]
