@@ -7,7 +7,7 @@ use tabularaft::remote::Client;
 use tabularaft::remote::raw::SLOTS;
 
 use super::decision::{Verdict, decide};
-use super::export::{Leftovers, export};
+use super::export::{Leftovers, export, unused_file};
 use super::inquiry::Inquiry;
 use super::options::{ReconcileOptions, ReconcileReport};
 use super::probe::Found;
@@ -367,7 +367,7 @@ impl<'a> Execution<'a> {
         };
 
         leftovers.iter().try_for_each(|table| table.check_writable(shard))?;
-        let file = folder.join(format!("shard-{}-epoch-{}.backup", shard.name, self.catalog.epoch));
+        let file = unused_file(folder, &shard.name, self.catalog.epoch);
         let records = export(shard, &leftovers, &file).await?;
         self.report.exports.insert(file, records);
         for Leftovers { table, slots, .. } in leftovers {

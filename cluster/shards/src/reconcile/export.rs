@@ -1,7 +1,7 @@
 //! Saves a shard's records of slots that it does not hold. The file is an ordinary backup.
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tabularaft::BackupError;
@@ -105,14 +105,19 @@ impl Leftovers {
     }
 }
 
+/// A name that no file in the folder has. A drill, or another rebuilt home, may have used the same epoch.
+pub(super) fn unused_file(folder: &Path, shard: &str, epoch: u64) -> PathBuf {
+    let mut file = folder.join(format!("shard-{shard}-epoch-{epoch}.backup"));
+    let mut number = 1;
+    while file.try_exists().unwrap_or(false) {
+        number += 1;
+        file = folder.join(format!("shard-{shard}-epoch-{epoch}-{number}.backup"));
+    }
+    file
+}
+
 /// Returns the number of records. The file is on disk then.
 pub(super) async fn export(shard: &Shard, leftovers: &[Leftovers], file: &Path) -> Result<u64, ShardError> {
-    if file.try_exists().unwrap_or(false) {
-        return refused(format!(
-            "{} exists; choose another folder, or run the command again",
-            file.display()
-        ));
-    }
     let position = raw::linearize(&shard.client).await?;
     let header = BackupHeader {
         cluster_name: format!("shard {}", shard.name),
