@@ -85,11 +85,14 @@ fn differences(old: &Crates, new: &Crates) -> (usize, Vec<String>) {
     let former =
         |path| old_names.get(&old_items.get(path)?.definition(old_items.get(path)?.json.get("id")?)?);
     let kept = new_items.iter().filter_map(|(path, item)| Some((*item, former(path)?)));
-    let new_names = names(kept.chain(new_items.iter().map(|(path, item)| (*item, path))));
-    let (old_facts, new_facts) = (facts(&old_items, &old_names), facts(&new_items, &new_names));
+    let new_names = names(kept);
+    let (old_facts, new_facts) = (facts(old, &old_items, &old_names), facts(new, &new_items, &new_names));
     let broken = old_facts.iter().filter_map(|(what, then)| match new_facts.get(what) {
         None => Some(format!("removed: {what}")),
-        Some(now) if now != then => Some(format!("changed: {what}\n    was: {then}\n    is:  {now}")),
+        // Of a re-export that the release's documents do not resolve, only the name is known.
+        Some(now) if now != then && then.trim_end() != "use" => {
+            Some(format!("changed: {what}\n    was: {then}\n    is:  {now}"))
+        }
         Some(_) => None,
     });
     (old_facts.len(), broken.collect())
@@ -106,16 +109,18 @@ fn names<'a>(named: impl Iterator<Item = (Item<'a>, &'a String)>) -> BTreeMap<St
     names
 }
 
-fn facts(items: &BTreeMap<String, Item<'_>>, names: &BTreeMap<String, String>) -> Facts {
+fn facts(crates: &Crates, items: &BTreeMap<String, Item<'_>>, names: &BTreeMap<String, String>) -> Facts {
     let mut facts = Facts::new();
     for (path, item) in items {
         let name = |id: &Value| {
             let definition = item.definition(id).unwrap_or_default();
-            // Types without a public path, and those of other crates, may move within their crate.
+            // Types of other projects may move within their crate. Our own types without a public path may move anywhere,
+            // and rustdoc does not even name the crate of a type in a hidden module.
             let short = || {
+                let origin = definition.split("::").next().filter(|origin| !crates.0.contains_key(*origin));
                 format!(
                     "{}::{}",
-                    definition.split("::").next().unwrap_or_default(),
+                    origin.unwrap_or_default(),
                     definition.rsplit("::").next().unwrap_or_default()
                 )
             };
@@ -345,6 +350,15 @@ mod tests {
             let (_, broken) = differences(&released, &api(&RELEASED.replace(then, now)));
             assert!(broken.iter().any(|line| line.starts_with(expected)), "{now}: {broken:#?}");
         }
+    }
+
+    #[test]
+    fn a_type_may_leave_a_hidden_module_but_not_become_another_type() {
+        let hidden = "#[doc(hidden)] pub mod a { pub mod b { pub struct X; pub struct Y; } }
+            #[doc(inline)] pub use a::b; pub fn get() -> b::X { todo!() }";
+        let shown = "pub mod b { pub struct X; pub struct Y; } pub fn get() -> b::X { todo!() }";
+        assert_eq!(differences(&api(hidden), &api(shown)).1, [""; 0]);
+        assert_eq!(differences(&api(hidden), &api(&shown.replace("-> b::X", "-> b::Y"))).1.len(), 1);
     }
 
     #[test]

@@ -15,6 +15,12 @@ const LEFT_OUT: [&str; 9] = [
     "const",
 ];
 
+/// Ends a name that rustdoc has not resolved with the last segment of the path in the source.
+fn completed(name: String, written: &Value) -> String {
+    let last = written.as_str().and_then(|path| path.rsplit("::").next()).unwrap_or_default();
+    if name.ends_with("::") { name + last } else { name }
+}
+
 /// Renders types, generics and signatures. `name` gives the public name of the type or trait with an id.
 pub(super) fn render(value: &Value, name: &dyn Fn(&Value) -> String) -> String {
     let list =
@@ -32,7 +38,7 @@ pub(super) fn render(value: &Value, name: &dyn Fn(&Value) -> String) -> String {
         Value::Array(parts) => list(parts.iter().map(|part| render(part, name)).collect()),
         Value::Object(members) => {
             let member = |(key, value): (&String, &Value)| match (key.as_str(), value) {
-                ("path", _) => members.get("id").map(name).unwrap_or_default(),
+                ("path", _) => completed(members.get("id").map(name).unwrap_or_default(), value),
                 // Callers do not name parameters.
                 ("inputs", Value::Array(inputs)) if members.contains_key("is_c_variadic") => {
                     let types = inputs.iter().filter_map(|input| input.get(1));
