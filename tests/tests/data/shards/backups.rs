@@ -198,13 +198,13 @@ async fn a_shard_file_that_is_copied_back_before_its_manifest_stays() {
     let mut last = only_backup_after(&of_shards, 0).await;
     let (stem, _) = last.name.rsplit_once('_').unwrap();
     let file = site.dir.path().join("shards").join(format!("{stem}.a.backup"));
-    eventually("the file is pruned with its manifest", PATIENCE, || !file.exists()).await;
+    eventually("the file is pruned with its manifest", PATIENCE, || !file.try_exists().unwrap()).await;
 
     fs::write(&file, b"the first bytes").unwrap();
     for _ in 0..3 {
         last = only_backup_after(&of_shards, last.created_unix_ms).await;
     }
-    assert!(file.exists());
+    assert!(file.try_exists().unwrap());
     site.home.shutdown().await;
 }
 
