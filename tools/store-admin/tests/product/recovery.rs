@@ -115,8 +115,7 @@ fn a_leader_that_a_recovery_has_left_behind_is_notified_and_can_join_again() {
         status["leader"].as_str().map(str::to_owned)
     };
     wait_for_blocking("the second node leads", PATIENCE, || {
-        first.restart(&[]);
-        wait_for_blocking("there is a leader", PATIENCE, || leader().is_some());
+        first.admin(&["cluster", "transfer-leader", &name(1)]);
         leader() == Some(name(1))
     });
     first.kill();
