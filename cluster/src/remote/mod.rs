@@ -29,8 +29,8 @@ mod transaction;
 #[doc(hidden)]
 pub mod tunnel;
 mod tx_table;
-mod watcher;
 mod untyped;
+mod watcher;
 
 #[doc(hidden)]
 pub use carrier::Tunnel;
