@@ -50,6 +50,7 @@ mod plan;
 mod purge;
 mod reconcile;
 mod records;
+mod released_writes;
 mod routing;
 mod setback;
 mod shards;

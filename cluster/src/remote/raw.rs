@@ -20,6 +20,8 @@ pub use super::slots::{SLOTS, Slotted, partition_of, slot_of};
 use super::source::Source;
 use super::transaction::Run;
 pub use super::untyped::{Row, Rows, UntypedTable, Writes};
+// The name under which the `store-admin` of release 0.1.2 imports the trait.
+pub use super::untyped::UntypedTable as Merged;
 use super::{Client, RemoteIndex, RemoteQuery, RemoteSubscription, RemoteTable, RemoteTx};
 use crate::admin::protocol::{WatchCursor, WatchedKind};
 use crate::base::debug::impl_debug;

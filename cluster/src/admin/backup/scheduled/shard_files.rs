@@ -132,6 +132,8 @@ pub struct ShardFileReader<'a> {
     items: VecDeque<BackupItem>,
 }
 
+impl_debug!(ShardFileReader<'a>);
+
 impl ShardFileReader<'_> {
     /// `None` once the whole file has been read and verified.
     ///
