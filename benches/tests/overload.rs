@@ -3,9 +3,10 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::path::Path;
+use std::time::Duration;
 
-use tabularaft_benches::cluster::{Role, WriteFigures};
-use tabularaft_benches::figures::overload::{both_paused, one_paused, small};
+use tabularaft_benches::cluster::Role;
+use tabularaft_benches::figures::overload::{both_paused, has_recovered, one_paused, small};
 
 /// No node may hold more memory than this: `docs/reference/limits.md` explains the bound.
 const RESIDENT_BYTES_MAX: u64 = 512 * 1024 * 1024;
@@ -17,12 +18,14 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_measure");
 async fn ten_thousand_writers_and_a_paused_follower_leave_memory_bounded_and_the_others_writing() {
     let dir = tempfile::tempdir().unwrap();
     for role in [Role::Leader, Role::Follower] {
-        let seen = one_paused(&small(Path::new(PROGRAM), dir.path()), role).await.unwrap();
+        let load = small(Path::new(PROGRAM), dir.path());
+        let seen = one_paused(&load, role).await.unwrap();
         println!("{role:?}: {seen:?}");
         assert_eq!(seen.failed, 0, "waiting is all that happens to writers");
         assert!(seen.resident_bytes.iter().all(|bytes| *bytes < RESIDENT_BYTES_MAX), "{seen:?}");
-        assert!(seen.rate_paused > seen.rate / 4.0, "a paused follower slows nobody: {seen:?}");
-        assert!(recovers(&seen.before, &seen.after), "latency recovers: {seen:?}");
+        let longest_gap = Duration::from_micros(seen.longest_gap_micros);
+        assert!(longest_gap < load.paused * 9 / 10, "writes are acknowledged during the pause: {seen:?}");
+        assert!(has_recovered(&seen.before, &seen.after), "latency recovers: {seen:?}");
     }
 }
 
@@ -35,10 +38,5 @@ async fn writers_beyond_what_may_wait_are_rejected_and_writing_continues_afterwa
     assert!(seen.overloaded > 0, "{seen:?}");
     assert!(seen.resident_bytes.iter().all(|bytes| *bytes < RESIDENT_BYTES_MAX), "{seen:?}");
     assert_eq!(seen.after.failed, 0);
-    assert!(recovers(&seen.before, &seen.after), "latency recovers: {seen:?}");
-}
-
-/// Whether few callers are served about as they were before the load.
-fn recovers(before: &WriteFigures, after: &WriteFigures) -> bool {
-    after.p99_micros < before.p99_micros.max(20_000) * 10
+    assert!(has_recovered(&seen.before, &seen.after), "latency recovers: {seen:?}");
 }

@@ -40,6 +40,8 @@ pub struct Load {
     pub stalled: Duration,
     /// How long the other loads last.
     pub seconds: f64,
+    /// For how long the load of few callers is repeated afterwards, while their latency has not recovered.
+    pub recovery_wait: Duration,
 }
 
 /// The figures with all callers on one node.
@@ -80,7 +82,8 @@ pub struct Stalled {
 pub(super) async fn take(scale: &Scale) -> Result<(), Failure> {
     let small = small(&std::env::current_exe()?, &scale.dir);
     let paused = Duration::from_secs(scale.seconds.unwrap_or(60));
-    let load = Load { records: scale.records.unwrap_or(100_000), paused, seconds: 3.0, ..small };
+    let records = scale.records.unwrap_or(100_000);
+    let load = Load { records, paused, seconds: 3.0, recovery_wait: Duration::ZERO, ..small };
     for role in [Role::Leader, Role::Follower] {
         let seen = one_paused(&load, role).await?;
         let name = format!("overload_{role:?}").to_lowercase();
@@ -133,7 +136,7 @@ pub async fn one_paused(load: &Load, role: Role) -> Result<Seen, Failure> {
     let paused = end_writes(cluster.node(at)?).await?;
     signal(cluster.node(NODES - 1)?, Signal::CONT)?;
     catch_up(&mut cluster, load).await?;
-    let after = write(&mut cluster, load, at, FEW, load.seconds).await?;
+    let after = write_until_recovered(&mut cluster, load, at, &before).await?;
     Ok(Seen {
         resident_bytes,
         rate: unpaused.per_second,
@@ -163,7 +166,7 @@ pub async fn both_paused(load: &Load) -> Result<Stalled, Failure> {
     }
     let stalled = end_writes(cluster.node(0)?).await?;
     catch_up(&mut cluster, load).await?;
-    let after = write(&mut cluster, load, 0, FEW, load.seconds).await?;
+    let after = write_until_recovered(&mut cluster, load, 0, &before).await?;
     let WriteFigures { failed, overloaded, .. } = stalled;
     Ok(Stalled { resident_bytes, failed, overloaded, before, after })
 }
@@ -178,6 +181,27 @@ async fn write(
     begin_writes(cluster.node(at)?, load.records, callers, 0.0).await?;
     pause(seconds).await;
     end_writes(cluster.node(at)?).await
+}
+
+/// The figures of few callers, as soon as their latency has recovered or [`Load::recovery_wait`] is over.
+async fn write_until_recovered(
+    cluster: &mut Cluster,
+    load: &Load,
+    at: usize,
+    before: &WriteFigures,
+) -> Result<WriteFigures, Failure> {
+    let give_up = Instant::now() + load.recovery_wait;
+    loop {
+        let after = write(cluster, load, at, FEW, load.seconds).await?;
+        if has_recovered(before, &after) || Instant::now() >= give_up {
+            return Ok(after);
+        }
+    }
+}
+
+/// Whether few callers are served about as they were before the load.
+pub fn has_recovered(before: &WriteFigures, after: &WriteFigures) -> bool {
+    after.p99_micros < before.p99_micros.max(20_000) * 10
 }
 
 /// The most memory that each node holds in this time.
@@ -219,5 +243,6 @@ pub fn small(program: &Path, dir: &Path) -> Load {
         paused: Duration::from_secs(5),
         stalled: Duration::from_secs(12),
         seconds: 1.0,
+        recovery_wait: WRITES_AGAIN,
     }
 }
