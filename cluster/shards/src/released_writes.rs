@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use tabularaft::remote::raw::{Edit, UntypedTable as _, Writes};
-use tabularaft::{RemoteError, TransactionError, WriteError};
+use tabularaft::{TransactionError, WriteError};
 
 use crate::parts::Parts;
 
@@ -15,26 +15,22 @@ impl Parts {
         self.write(Writes::Delete(keys.to_vec())).await
     }
 
-    /// Inserts records of one shape. Other edits are refused.
+    /// Makes the edits, those of each shard atomically. After an error, the other shards may have made their edits.
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn edit(&self, edits: &[Edit]) -> Result<(), TransactionError> {
-        let Some(Edit::Put(first) | Edit::Delete(first)) = edits.first() else { return Ok(()) };
-        let mut records = Vec::new();
-        for edit in edits {
-            match edit {
-                Edit::Put(row) if row.shape.layout.encodes_as(&first.shape.layout) => {
-                    records.push(row.record.clone())
-                }
-                _ => {
-                    let why = "only insertions of one shape can be made together; use `write`".to_owned();
-                    return Err(TransactionError::Write(RemoteError::Invalid(why).into()));
-                }
-            }
-        }
-
-        let written = self.write(Writes::Put(first.shape.clone(), records)).await;
-        written.map(drop).map_err(TransactionError::Write)
+        let slots = edits.iter().map(|edit| self.slot(place_of(edit))).collect();
+        let edited = self.run_on_each_shard(slots, |table, route, share| async move {
+            let own: Vec<_> =
+                edits.iter().filter(|edit| share.has(&self.shape.def, place_of(edit))).cloned().collect();
+            route.shard.client.transaction(|tx| std::future::ready(table.edit(&tx, &own))).await
+        });
+        edited.await.map(drop).map_err(|stopped| stopped.cause)
     }
+}
+
+fn place_of(edit: &Edit) -> &[u8] {
+    let (Edit::Put(row) | Edit::Delete(row)) = edit;
+    &row.place
 }
