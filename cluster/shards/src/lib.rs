@@ -44,6 +44,7 @@ mod missing_parts;
 mod monitor;
 mod mover;
 mod moves;
+mod page_reader;
 mod partition;
 mod parts;
 mod plan;

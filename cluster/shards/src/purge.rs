@@ -1,14 +1,13 @@
 //! Deletes a shard's records of slots that it does not hold.
 
-use tabularaft::ReadError;
-use tabularaft::remote::raw::{Edit, RawTable, Selection, Slotted, UntypedTable as _};
+use futures::future::join;
+use tabularaft::remote::raw::{Edit, RawTable, Row, Rows, Slotted, UntypedTable as _};
 use tabularaft::schema::TableKind;
-use tabularaft::store::IndexBounds;
-use tokio::time::Instant;
 
-use crate::batches::{Batches, batch_records};
+use crate::batches::Batches;
 use crate::error::ShardError;
 use crate::key_ranges::KeyRanges;
+use crate::page_reader::{PageReader, SlotPage};
 use crate::routing::{Known, Shard};
 
 /// The pages of a node of release 0.1.2 can skip records of a bag that is being rewritten, so a bag gets further passes.
@@ -32,52 +31,47 @@ pub(crate) async fn purge_part(
     part: &RawTable,
     slots: Slotted,
 ) -> Result<KeyRanges, ShardError> {
-    let mut strays = Selection::of_keys(part.shape(), IndexBounds::ALL);
-    strays.slots = Some(slots);
-    strays.limit = batch_records();
-
+    let strays = PageReader::new(shard, part, &slots);
     let passes = if part.shape().def.kind == TableKind::Bag { BAG_PASSES_MAX } else { 1 };
     let mut ranges = KeyRanges::default();
     for _ in 0..passes {
-        let deleted = delete_all(shard, part, &strays, &mut ranges).await;
-        if deleted.map_err(|error| error.at(&shard.name))? == 0 {
+        if delete_all(shard, part, &strays, &mut ranges).await? == 0 {
             break;
         }
     }
     Ok(ranges)
 }
 
-/// One pass over the part. Returns how many records it has deleted.
+/// One pass over the part, which reads each page while the page before it is deleted. Returns how many records it has deleted.
 async fn delete_all(
     shard: &Shard,
     part: &RawTable,
-    strays: &Selection,
+    strays: &PageReader<'_>,
     ranges: &mut KeyRanges,
 ) -> Result<usize, ShardError> {
     let mut deleted = 0;
-    let mut after = None;
+    let mut page = strays.read(None).await?;
     loop {
-        let began = Instant::now();
-        let page = part.page(strays.clone(), after).await.map_err(failed_page)?;
-        ranges.note_page(&part.shape().def, page.next.as_deref(), began.elapsed());
+        let SlotPage { rows: Rows { rows, next }, took, .. } = page;
+        ranges.note_page(&part.shape().def, next.as_deref(), took);
+        deleted += rows.len();
 
-        let edits: Vec<_> = page.rows.into_iter().map(Edit::Delete).collect();
-        let mut batches = Batches::new(&edits);
-        while let Some(batch) = batches.current() {
-            let outcome = shard.client.transaction(|tx| std::future::ready(part.edit(&tx, batch))).await;
-            batches.advance(outcome)?;
+        let deleting = delete(shard, part, rows);
+        if next.is_none() {
+            return deleting.await.map(|()| deleted);
         }
-        deleted += edits.len();
-
-        let Some(next) = page.next else { return Ok(deleted) };
-        after = Some(next);
+        let (outcome, following) = join(deleting, strays.read(next)).await;
+        outcome?;
+        page = following?;
     }
 }
 
-/// The cursor of a scan does not always outlast a change of the table's struct.
-pub(crate) fn failed_page(error: ReadError) -> ShardError {
-    match error {
-        ReadError::Cursor => ShardError::Busy("a table was altered, so its scan starts again".to_owned()),
-        other => other.into(),
+async fn delete(shard: &Shard, part: &RawTable, rows: Vec<Row>) -> Result<(), ShardError> {
+    let edits: Vec<_> = rows.into_iter().map(Edit::Delete).collect();
+    let mut batches = Batches::new(&edits);
+    while let Some(batch) = batches.current() {
+        let outcome = shard.client.transaction(|tx| std::future::ready(part.edit(&tx, batch))).await;
+        batches.advance(outcome).map_err(|error| ShardError::from(error).at(&shard.name))?;
     }
+    Ok(())
 }

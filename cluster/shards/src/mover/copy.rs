@@ -8,10 +8,11 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join;
 use parking_lot::Mutex;
 use tabularaft::ClusterPosition;
 use tabularaft::admin::protocol::WatchCursor;
-use tabularaft::remote::raw::{self, Edit, RawTable, Selection, Shape, Slotted, UntypedTable as _};
+use tabularaft::remote::raw::{self, Edit, RawTable, Rows, Shape, Slotted, UntypedTable as _};
 use tabularaft::store::IndexBounds;
 use tokio::time::Instant;
 
@@ -22,12 +23,15 @@ use crate::batches::batch_records;
 use crate::definitions::adopt;
 use crate::error::ShardError;
 use crate::key_ranges::KeyRanges;
-use crate::purge::{failed_page, purge_part};
+use crate::page_reader::{PageReader, SlotPage};
+use crate::purge::purge_part;
 use crate::records::Report;
 use crate::routing::Shard;
 
 /// Beyond this even the changes of one log index are split.
 const BATCH_BYTES_MAX: usize = 8 << 20;
+/// Changes and a page that are larger together get a batch each.
+const SHARED_BATCH_BYTES_MAX: usize = 2 << 20;
 /// The slots are sealed after a round of catching up that is this short, or after so many rounds.
 const SHORT_ROUND: Duration = Duration::from_millis(100);
 const ROUNDS_MAX: u32 = 16;
@@ -101,10 +105,7 @@ impl<'a> SlotCopy<'a> {
     pub(super) async fn copy_tables(&mut self) -> Result<(), ShardError> {
         for number in 0..self.tables.len() {
             self.report.lock().step = format!("copying table {}", self.table(number).name);
-            let mut after = self.copy_page(number, None).await?;
-            while after.is_some() {
-                after = self.copy_page(number, after).await?;
-            }
+            self.copy_table(number).await?;
         }
         Ok(())
     }
@@ -151,32 +152,36 @@ impl<'a> SlotCopy<'a> {
         self.importer
     }
 
-    /// Copies one page of a table, and returns where the next begins.
-    async fn copy_page(
-        &mut self,
-        number: usize,
-        after: Option<Vec<u8>>,
-    ) -> Result<Option<Vec<u8>>, ShardError> {
+    /// Reads each page while the page before it is written.
+    async fn copy_table(&mut self, number: usize) -> Result<(), ShardError> {
         let table = self.table(number);
-        let mut selection = Selection::of_keys(table.from.shape(), IndexBounds::ALL);
-        selection.slots = Some(table.slots.clone());
-        selection.limit = batch_records();
+        let reader = PageReader::new(self.source, &table.from, &table.slots);
+        let mut page = reader.read(None).await?;
+        while let Some(after) = page.rows.next.clone() {
+            // No write is dropped for a read that fails.
+            let (written, next) = join(self.write_page(number, page), reader.read(Some(after))).await;
+            written?;
+            page = next?;
+        }
+        self.write_page(number, page).await
+    }
 
-        let began = Instant::now();
-        let read = table.from.page_and_position(selection, after).await;
-        let (page, at) = read.map_err(|error| failed_page(error).at(&self.source.name))?;
-        let took = began.elapsed();
-        self.follow(at).await?;
+    async fn write_page(&mut self, number: usize, page: SlotPage) -> Result<(), ShardError> {
+        let SlotPage { rows: Rows { rows, next }, at, took } = page;
+        self.report.lock().records += rows.len() as u64;
 
         let table = self.tables.get_mut(number).expect("each table has a copy");
-        self.report.lock().records += page.rows.len() as u64;
-        self.importer.write(&table.to, page.rows.into_iter().map(Edit::Put).collect()).await?;
+        let records = rows.into_iter().map(Edit::Put).collect();
+        let written = table.follow(&mut self.importer, at, records).await;
+        written.map_err(|error| error.at(&self.source.name))?;
 
         let shape = table.from.shape();
-        let high = page.next.as_ref().map_or(Bound::Unbounded, |next| end_of_key(&shape, next));
+        let high = next.as_ref().map_or(Bound::Unbounded, |next| end_of_key(&shape, next));
         table.copied = Some(IndexBounds { low: Bound::Unbounded, high });
-        table.ranges.note_page(&shape.def, page.next.as_deref(), took);
-        Ok(page.next)
+        table.ranges.note_page(&shape.def, next.as_deref(), took);
+
+        // The other tables keep up too, or their changes would leave the source's history.
+        self.follow(at).await
     }
 
     async fn prove_range(&mut self, number: usize, keys: IndexBounds) -> Result<(), ShardError> {
@@ -193,7 +198,8 @@ impl<'a> SlotCopy<'a> {
 
     async fn follow(&mut self, upto: ClusterPosition) -> Result<(), ShardError> {
         for table in &mut self.tables {
-            table.follow(&mut self.importer, upto).await.map_err(|error| error.at(&self.source.name))?;
+            let followed = table.follow(&mut self.importer, upto, Vec::new()).await;
+            followed.map_err(|error| error.at(&self.source.name))?;
         }
         Ok(())
     }
@@ -204,8 +210,14 @@ impl<'a> SlotCopy<'a> {
 }
 
 impl TableCopy<'_> {
-    /// Applies the changes up to a position, and no later one.
-    async fn follow(&mut self, importer: &mut Importer, upto: ClusterPosition) -> Result<(), ShardError> {
+    /// Applies the changes up to a position, and no later one. Then writes `page`, which was read at that position. The page
+    /// shares a batch with the last changes, because the time of a move under writers is that of its commits.
+    async fn follow(
+        &mut self,
+        importer: &mut Importer,
+        upto: ClusterPosition,
+        page: Vec<Edit>,
+    ) -> Result<(), ShardError> {
         let def = self.from.shape().def;
         let mut batch = Vec::new();
         let mut bytes = 0;
@@ -216,6 +228,10 @@ impl TableCopy<'_> {
             }
             let is_due = self.waiting.front().is_some_and(|(index, _)| *index <= upto.index().0);
             let Some((index, edit)) = is_due.then(|| self.waiting.pop_front()).flatten() else {
+                if bytes + page.iter().map(size_of_edit).sum::<usize>() > SHARED_BATCH_BYTES_MAX {
+                    importer.write(&self.to, std::mem::take(&mut batch)).await?;
+                }
+                batch.extend(page);
                 return importer.write(&self.to, batch).await;
             };
             let edit = edit.ok_or_else(|| {
@@ -232,7 +248,7 @@ impl TableCopy<'_> {
                 continue;
             }
 
-            let size = row.place.len() + row.record.len();
+            let size = size_of_edit(&edit);
             let is_full = batch.len() >= batch_records() || bytes >= BATCH_BYTES_MAX / 8;
             if (is_full && index != last_index) || bytes + size > BATCH_BYTES_MAX {
                 importer.write(&self.to, std::mem::take(&mut batch)).await?;
@@ -243,6 +259,11 @@ impl TableCopy<'_> {
             batch.push(edit);
         }
     }
+}
+
+fn size_of_edit(edit: &Edit) -> usize {
+    let (Edit::Put(row) | Edit::Delete(row)) = edit;
+    row.place.len() + row.record.len()
 }
 
 async fn linearize(shard: &Shard) -> Result<ClusterPosition, ShardError> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tabularaft::remote::raw::{Edit, RawTable};
 use tabularaft::remote::{RemoteTable, RemoteTx};
 use tabularaft::schema::TableId;
-use tabularaft::{TransactionError, TxError, WriteError};
+use tabularaft::{Durability, TransactionError, TxError, WriteError};
 
 use crate::batches::Batches;
 use crate::error::ShardError;
@@ -98,6 +98,8 @@ impl Importer {
             // A request with an unknown outcome has written the batch.
             Ordering::Greater => Ok(()),
             Ordering::Equal => {
+                // The hand-over is synced, and with it every batch before it. It also finds out if a batch was lost.
+                tx.set_durability(Durability::Written);
                 part.edit(&tx, batch)?;
                 let import = Import { key: ONLY, epoch: self.epoch, batches: self.batches + 1 };
                 tx.open(&self.imports)?.insert(&import).await
