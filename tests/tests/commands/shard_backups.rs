@@ -29,7 +29,13 @@ fn restore_one_table(home: &NodeProcess, location: &str) {
     assert!(home.done(&format!("shards restore {named} --table left")).starts_with("restored 1 record"));
     assert_eq!(home.done("scan left"), "{\"id\":7}\n");
     assert_eq!(home.done("scan right"), "");
-    assert!(home.done(&format!("shards refill {location} --to a")).contains("nothing was changed"));
+
+    // The schedule may have stored an empty backup before the restore, and the newest backup is refused if it is empty.
+    let refilled = poll("the newest backup has the restored record", || {
+        let output = home.admin(&format!("shards refill {location} --to a"));
+        if output.status.success() { Ok(output.stdout) } else { Err(format!("{output:?}")) }
+    });
+    assert!(String::from_utf8_lossy(&refilled).contains("nothing was changed"));
 }
 
 #[test]
