@@ -32,6 +32,7 @@ pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
     let (ident, name, root) = (&input.ident, &table.name, &table.crate_path);
     let key_type = key_type(&fields);
     let ordered = fields.iter().map(|field| field.shape(root, quote!(ORDERED)));
+    let stored_indexes = table.stored_indexes;
     let table_def = table_def(&table, &fields)?;
     let key = key(&table, &fields);
     let declaration = declaration(&table, &fields, &serde);
@@ -44,6 +45,8 @@ pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
             const TABLE: &'static str = #name;
 
             const ORDERED: bool = #(#ordered)&*;
+
+            const STORED_INDEXES: bool = #stored_indexes;
 
             fn table_def() -> #root::TableDef {
                 #table_def

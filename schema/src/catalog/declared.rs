@@ -19,6 +19,10 @@ pub(super) fn settle(def: &mut TableDef, present: &Layout, next: &Layout, is_fin
         history.migrations.clone_from(&next.history.migrations);
     }
     let Some(own) = next.history.declared.last() else { return history };
+    let last = history.declared.last().map(|declared| declared.version);
+    if last.is_none_or(|last| own.version > last || (is_final && own.version < last)) {
+        history.stored_indexes = history.stored_indexes.following(next.history.stored_indexes);
+    }
     remember(&mut history, def, own);
     if is_final {
         finish_settings(&history, def, own.version);

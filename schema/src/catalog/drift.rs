@@ -72,10 +72,15 @@ fn superseded(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String>
     let newest = layout.history.declared.last().map(Declared::settings).unwrap_or_default();
     let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
     let changed = pairs.filter(|(wanted, now)| wanted != now && newest.contains(now));
-    let settings = changed.map(|(wanted, _)| {
-        let setting = format!("{} {}", wanted.name(), wanted.value());
-        format!("{setting}, {follows} `store-admin table set {} --{setting}`", def.name)
-    });
+    let option = layout.history.stored_indexes;
+    let stores_indexes = own.layout.stores_indexes();
+    let is_changed = stores_indexes != option.is_on && option.is_on == option.is_declared;
+    let changed = changed.map(|(wanted, _)| wanted);
+    let settings =
+        changed.chain(is_changed.then_some(Setting::stored_indexes(stores_indexes))).map(|wanted| {
+            let setting = format!("{} {}", wanted.name(), wanted.value());
+            format!("{setting}, {follows} `store-admin table set {} --{setting}`", def.name)
+        });
 
     let expires = layout.new_expiry_in(&own.layout).map(|field| {
         format!(
@@ -97,16 +102,37 @@ fn settings(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
             true if history.waiting.contains(name) => at_contraction(def),
             // An operator has set it.
             true if !history.unexplained.contains(name) => return None,
-            _ => format!(
-                "run `store-admin table set {} --{name} {}`, or change the declaration",
-                def.name,
-                wanted.value()
-            ),
+            _ => by_command(def, wanted),
         };
-        Some(format!("{name} {}, and the table has {}; {way_out}", wanted.value(), now.value()))
+        Some(differing(wanted, now, &way_out))
     };
     let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
-    pairs.filter(|(wanted, now)| wanted != now).filter_map(warning).collect()
+    let warnings = pairs.filter(|(wanted, now)| wanted != now).filter_map(warning);
+    warnings.chain(stored_indexes(def, layout, own)).collect()
+}
+
+fn stored_indexes(def: &TableDef, layout: &Layout, own: &Declaration) -> Option<String> {
+    let option = layout.history.stored_indexes;
+    let stores_indexes = own.layout.stores_indexes();
+    // If the table remembers this declaration, an operator has set the option since.
+    if stores_indexes == option.is_on || stores_indexes == option.is_declared {
+        return None;
+    }
+    let wanted = Setting::stored_indexes(stores_indexes);
+    Some(differing(wanted, Setting::stored_indexes(option.is_on), &by_command(def, wanted)))
+}
+
+fn by_command(def: &TableDef, wanted: Setting) -> String {
+    format!(
+        "run `store-admin table set {} --{} {}`, or change the declaration",
+        def.name,
+        wanted.name(),
+        wanted.value()
+    )
+}
+
+fn differing(wanted: Setting, now: Setting, way_out: &str) -> String {
+    format!("{} {}, and the table has {}; {way_out}", wanted.name(), wanted.value(), now.value())
 }
 
 fn indexes(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {

@@ -107,11 +107,14 @@ pub(super) fn reshape(
 
 fn as_planned(table: &Table, present: &Layout, def: &TableDef, layout: &Layout) -> Outcome {
     let unbuilt = table.def.indexes.iter().filter(|index| table.building.contains(&index.name));
+    // The digest by which the leader checks a plan leaves this option out, so an operator may have set it since.
+    let mut layout = layout.clone();
+    layout.history.stored_indexes = present.history.stored_indexes.following(layout.history.stored_indexes);
     Outcome {
         def: def.clone(),
-        layout: layout.clone(),
-        unbuilt: unbuilt.filter_map(|index| index.renamed(present, layout)).collect(),
+        unbuilt: unbuilt.filter_map(|index| index.renamed(present, &layout)).collect(),
         is_rewritten: def.shape != table.def.shape,
+        layout,
     }
 }
 
@@ -139,7 +142,8 @@ fn as_settled(table: &Table, present: &Layout, change: &LayoutChange) -> Result<
     let unbuilt: Vec<IndexDef> =
         def.indexes.iter().filter(|index| table.building.contains(&index.name)).cloned().collect();
     let history = settle(&mut def, present, layout, !matches!(change, LayoutChange::Expand(..)));
-    let layout = Layout::clone(layout).with_history(history);
+    let layout =
+        Layout::clone(layout).with_history(history).with_declared(layout.is_declared || present.is_declared);
     if present.expires().or(layout.expires()).is_some() {
         layout.set_expiry_index(&mut def);
     }
@@ -255,5 +259,12 @@ pub(super) fn layouts_of(
     };
     let fits = stored.len() == shapes().count()
         && stored.iter().zip(shapes()).all(|(layout, shape)| layout.shape(shape.version) == *shape);
-    if fits { Ok(stored) } else { Err("a table has layouts of other shapes than its own") }
+    if !fits {
+        return Err("a table has layouts of other shapes than its own");
+    }
+    if stored.last().is_some_and(|present| present.is_declared) {
+        return Ok(stored);
+    }
+    // They are stored only for the option `stored_indexes`, and no program has declared the former ones either.
+    Ok(stored.iter().map(|layout| Arc::new(Layout::clone(layout).with_declared(false))).collect())
 }

@@ -97,10 +97,31 @@ impl Schema {
         Ok(next)
     }
 
-    /// The layouts of a table that are stored: none, unless a program has declared it.
+    pub(super) fn set_stored_indexes(
+        &self,
+        name: &TableName,
+        is_on: bool,
+    ) -> Result<Option<Self>, SchemaError> {
+        let table = self.require(name)?;
+        let mut layouts = self.layouts_of(table).to_vec();
+        let Some(present) = layouts.last_mut().filter(|present| present.stores_indexes() != is_on) else {
+            return Ok(None);
+        };
+        *present = Arc::new(present.with_stored_indexes(is_on));
+        present.check_table(&table.def)?;
+
+        // Those who cache what they know of a table notice a change of its layout by the address of its definition.
+        let def = Arc::new(TableDef::clone(&table.def));
+        let mut next = self.next_version();
+        next.insert(Table { def, ..Table::clone(table) }, layouts);
+        Ok(Some(next))
+    }
+
+    /// The layouts of a table that are stored: none, unless a program has declared it or it stores its indexes.
     pub(super) fn stored_layouts(&self, table: &Table) -> Option<&[Arc<Layout>]> {
-        Some(self.layouts_of(table))
-            .filter(|layouts| layouts.last().is_some_and(|layout| layout.is_declared()))
+        Some(self.layouts_of(table)).filter(|layouts| {
+            layouts.last().is_some_and(|layout| layout.is_declared() || layout.stores_indexes())
+        })
     }
 
     pub(super) fn bytes_of(&self, table: &Table) -> usize {

@@ -81,7 +81,7 @@ pub fn losses(live: Definition<'_>, next: Definition<'_>, running: &[(NodeName, 
     all.extend(of_identity(live, next));
     all.extend(indexes(live).filter_map(|index| of_lost_index(index, live, next)));
     all.extend(indexes(next).filter_map(|index| of_new_index(index, live, next)));
-    all.extend(of_settings(live.def, next.def));
+    all.extend(of_settings(live, next));
     all.extend(of_expiry(live.layout, next.layout));
 
     let broken = running.iter().filter(|(_, program)| !next.layout.serves(program));
@@ -175,15 +175,24 @@ fn flags_of(index: &IndexDef) -> String {
     if index.unique { format!("{on} --unique") } else { on }
 }
 
-fn of_settings(live: &TableDef, next: &TableDef) -> Vec<Loss> {
-    let pairs = Setting::of(live).into_iter().zip(Setting::of(next));
-    pairs.filter(|(now, new)| now != new).map(|(now, new)| of_setting(live, now, new)).collect()
+fn of_settings(live: Definition<'_>, next: Definition<'_>) -> Vec<Loss> {
+    let pairs = settings(live).into_iter().zip(settings(next));
+    pairs.filter(|(now, new)| now != new).map(|(now, new)| of_setting(live.def, now, new)).collect()
+}
+
+fn settings(of: Definition<'_>) -> Vec<Setting> {
+    let mut all = Setting::of(of.def);
+    all.push(Setting::stored_indexes(of.layout.stores_indexes()));
+    all
 }
 
 /// A harmless change never has the words of a harmful one, since an operator accepts losses by their words.
 fn of_setting(live: &TableDef, now: Setting, new: Setting) -> Loss {
     let (kind, verb) = match (new, new.loses_nothing_of(live)) {
-        (Setting::Copy(_) | Setting::Option(TableOption::LoadOrder(_)), true) => (LossKind::Harmless, "sets"),
+        (
+            Setting::Copy(_) | Setting::Option(TableOption::LoadOrder(_) | TableOption::StoredIndexes(_)),
+            true,
+        ) => (LossKind::Harmless, "sets"),
         (_, true) => (LossKind::Harmless, "relaxes"),
         (Setting::Copy(_), false) => (LossKind::Durability, "sets"),
         (Setting::Option(TableOption::TtlMs(_)), false) => (LossKind::Expiry, "sets"),

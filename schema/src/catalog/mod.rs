@@ -12,4 +12,6 @@ pub(crate) mod schema;
 pub(crate) mod schema_format;
 #[cfg(test)]
 mod schema_tests;
+#[cfg(test)]
+mod stored_indexes_tests;
 pub(crate) mod table;

@@ -14,6 +14,7 @@ use crate::layout::table_layout::Layout;
 use crate::name::{NodeName, TableName};
 use crate::table::copy_mode::CopyMode;
 use crate::table::definition::TableDef;
+use crate::table::options::TableOption;
 
 /// All tables of a cluster, at one version. A schema never changes; [`apply`](Schema::apply) makes the next one.
 ///
@@ -134,6 +135,9 @@ impl Schema {
             SchemaChange::ReplaceTable { table, replaces } => self.replace_table(table, replaces).map(Some),
             SchemaChange::SetDefaultCopy { table, mode } => {
                 self.alter(table, |table| Ok(set_default_copy(table, *mode)))
+            }
+            SchemaChange::SetOption { table, option: TableOption::StoredIndexes(is_on) } => {
+                self.set_stored_indexes(table, *is_on)
             }
             SchemaChange::SetOption { table, option } => {
                 self.alter(table, |table| set_option(table, *option))

@@ -1,6 +1,6 @@
 //! A layout with less than it knows, for those who cannot or must not use the rest.
 
-use super::history::History;
+use super::history::{History, StoredIndexes};
 use super::table_layout::Layout;
 use crate::logical::logical_type::LogicalType;
 use crate::table::definition::TableDef;
@@ -24,7 +24,8 @@ impl Layout {
     pub fn for_json(&self, def: &TableDef) -> Self {
         let changed =
             self.with_each_field(|field| drop(field.default.take_if(|_| def.key.contains(&field.name))));
-        changed.with_history(History::default())
+        let stored_indexes = StoredIndexes { is_on: self.stores_indexes(), is_declared: false };
+        changed.with_history(History { stored_indexes, ..History::default() })
     }
 
     /// Without the marks of an open expansion.

@@ -40,7 +40,7 @@ impl Serialize for Layout {
             record: self.record.clone(),
             details: (fields != self.fields()).then(|| self.fields().to_vec()),
             fields,
-            history: (self.history != History::default()).then(|| self.history.clone()),
+            history: (self.history != History::default()).then(|| self.encoded_history()),
         };
         match serializer.is_human_readable() {
             true => form.serialize(serializer),
@@ -62,6 +62,6 @@ impl<'de> Deserialize<'de> for Layout {
         }
         let layout = Self::from_parts(version, oldest, record, details.unwrap_or(fields), true);
         layout.validate().map_err(D::Error::custom)?;
-        Ok(layout.with_history(history.unwrap_or_default()))
+        Ok(layout.with_encoded_history(history.unwrap_or_default()))
     }
 }

@@ -27,6 +27,9 @@ pub(crate) struct History {
     /// The versions from and to which the registered migrations lead that records take on their way to this layout.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) migrations: Vec<(u32, u32)>,
+    /// Since feature level 4. The layout serialises it as entries of `unexplained`.
+    #[serde(skip)]
+    pub(crate) stored_indexes: StoredIndexes,
 }
 
 /// What one record version has declared beside its fields.
@@ -40,16 +43,38 @@ pub(crate) struct Declared {
     pub(crate) indexes: Vec<IndexDef>,
 }
 
+/// The option `stored_indexes`, and what tells a changed declaration of it from an operator's setting.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StoredIndexes {
+    pub(crate) is_on: bool,
+    /// What the newest record version has declared.
+    pub(crate) is_declared: bool,
+}
+
+impl StoredIndexes {
+    pub(crate) const fn declared(is_on: bool) -> Self {
+        Self { is_on, is_declared: is_on }
+    }
+
+    /// The state once another record version counts. An operator's setting stays unless the declaration changes.
+    ///
+    /// Persistent: every node computes this when it applies a change of a layout.
+    pub(crate) const fn following(self, next: Self) -> Self {
+        if next.is_declared == self.is_declared { self } else { Self::declared(next.is_declared) }
+    }
+}
+
 impl History {
     /// That of the program with this definition.
-    pub(crate) fn of(def: &TableDef) -> Self {
+    pub(crate) fn of(def: &TableDef, stores_indexes: bool) -> Self {
         let declared = Declared {
             version: def.shape.version,
             copy: def.copy,
             options: def.options.clone(),
             indexes: def.indexes.clone(),
         };
-        Self { declared: vec![declared], ..Self::default() }
+        let stored_indexes = StoredIndexes::declared(stores_indexes);
+        Self { declared: vec![declared], stored_indexes, ..Self::default() }
     }
 
     /// The last declaration wants a setting, and the table stays as it is `now`. The status warns while the two differ.

@@ -118,6 +118,7 @@ impl Layout {
         let refused = |problem: String| TableDefError::Layout { table: def.name.clone(), problem };
         self.validate().map_err(refused)?;
         self.check_expiry(def).map_err(refused)?;
+        self.check_stored_indexes(def).map_err(refused)?;
         if self.shape(def.shape.version) != def.shape || self.version > def.shape.version {
             return Err(refused(
                 "the layout has other fields than the shape, or a higher version".to_owned(),

@@ -8,6 +8,7 @@ pub(crate) mod indexes;
 pub(crate) mod keys;
 pub(crate) mod path;
 pub(crate) mod records;
+pub(crate) mod stored_indexes;
 pub(crate) mod table_layout;
 mod unmigrated;
 mod versions;

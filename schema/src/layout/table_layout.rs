@@ -54,6 +54,9 @@ pub struct Layout {
     pub(crate) limited_fields: usize,
 }
 
+/// Persistent: the property of a definition in JSON.
+const STORED_INDEXES: &str = "stored_indexes";
+
 fn hash_of(value: impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
@@ -131,6 +134,16 @@ impl Layout {
 
     pub(crate) fn with_history(self, history: History) -> Self {
         Self { history, ..self }
+    }
+
+    /// The same as the layout of a record type, or as one that only stands for a shape.
+    pub(crate) fn with_declared(self, is_declared: bool) -> Self {
+        if self.is_declared == is_declared {
+            return self;
+        }
+        let fields = self.fields().to_vec();
+        Self::from_parts(self.version, self.oldest, self.record, fields, is_declared)
+            .with_history(self.history)
     }
 
     pub(crate) const fn has_tagged_enums(&self) -> bool {
@@ -257,15 +270,19 @@ impl Layout {
         check_defaults(&self.root)
     }
 
-    /// A definition in JSON, with this layout as its property `layout` unless the shape says it all.
+    /// A definition in JSON, with this layout as its property `layout` unless the shape says it all, and with
+    /// `stored_indexes` if that option is on.
     #[doc(hidden)]
     #[must_use]
     pub fn with_definition(&self, def: &TableDef) -> Json {
         let mut json = serde_json::json!(def);
         // Programs read the definition of a plain table as a `TableDef`, which refuses other properties.
         let is_plain = self.clone().with_history(History::default()).is_only(&def.shape);
+        if let Some(object) = json.as_object_mut().filter(|_| self.stores_indexes()) {
+            object.insert(STORED_INDEXES.to_owned(), Json::Bool(true));
+        }
         if let Some(object) = json.as_object_mut().filter(|_| !is_plain) {
-            object.insert("layout".to_owned(), serde_json::json!(self));
+            object.insert("layout".to_owned(), serde_json::json!(self.with_stored_indexes(false)));
         }
         json
     }
@@ -277,8 +294,12 @@ impl Layout {
     #[doc(hidden)]
     pub fn read_definition(mut json: Json) -> serde_json::Result<(TableDef, Self)> {
         let layout = json.as_object_mut().and_then(|object| object.shift_remove("layout"));
+        let option = json.as_object_mut().and_then(|object| object.shift_remove(STORED_INDEXES));
         let def: TableDef = serde_json::from_value(json)?;
         let layout = layout.map_or_else(|| Ok(Self::of_shape(&def.shape)), serde_json::from_value)?;
+        // The `store-admin` of release 0.1.2 leaves the option in the layout.
+        let stores_indexes = option.map_or(Ok(layout.stores_indexes()), serde_json::from_value)?;
+        let layout = layout.with_stored_indexes(stores_indexes);
         layout.check_table(&def).map_err(<serde_json::Error as serde::de::Error>::custom)?;
         Ok((def, layout))
     }

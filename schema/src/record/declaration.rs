@@ -72,9 +72,11 @@ impl Declaration {
         let is_postcard = !serde.skips && fields.iter().all(|field| field.of.is_postcard());
         let version = def.shape.version;
         let layout = Layout::from_parts(version, version, Some(def.name.to_string()), fields, true);
+        // A client sends this layout as its declaration.
+        let layout = layout.with_stored_indexes(R::STORED_INDEXES);
         let is_opaque = layout.root.has(LogicalType::is_json) || !by_hand.as_ref().is_some_and(Vec::is_empty);
         Self {
-            declared: Arc::new(layout.clone().with_history(History::of(&def))),
+            declared: Arc::new(layout.clone().with_history(History::of(&def, R::STORED_INDEXES))),
             bare: Arc::new(layout.without_details()),
             reader: is_opaque.then_some(|record| R::decode(record).map(drop)),
             has_derived: serde.has_derived,
@@ -89,8 +91,9 @@ impl Declaration {
     /// The declaration of another program's type. It encodes and decodes nothing.
     #[must_use]
     pub fn foreign(def: TableDef, layout: Arc<Layout>) -> Self {
+        let history = History::of(&def, layout.stores_indexes());
         Self {
-            declared: Arc::new((*layout).clone().with_history(History::of(&def))),
+            declared: Arc::new((*layout).clone().with_history(history).with_declared(true)),
             bare: Arc::new(layout.without_details()),
             reader: None,
             has_derived: false,

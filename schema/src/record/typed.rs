@@ -47,6 +47,7 @@ use crate::table::definition::TableDef;
 /// | `version = 1` | the record version; raise it when the fields change | `1` |
 /// | `owned` | records are deleted with the incarnation that wrote them | no |
 /// | `local_content` | every node has a private content | no |
+/// | `stored_indexes` | disc-only copies keep their field indexes and their expiry index on disk | no |
 /// | `load_order = 0` | tables of higher order are loaded earlier | `0` |
 /// | `record_bytes_max = 65536` | the most bytes a record may have | none |
 /// | `index(name = "…", function = "…")` | a secondary index over what a [registered function](crate::register_index_function) makes of a record; `unique` may follow | none |
@@ -82,6 +83,10 @@ pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// Whether serde always writes equal records as equal bytes. False if a `HashMap` or a set is inside; then
     /// [`encode`](Self::encode) puts them in order.
     const ORDERED: bool = true;
+
+    /// Whether the type declares the option [`StoredIndexes`](crate::TableOption::StoredIndexes), for which a
+    /// [`TableDef`] has no field.
+    const STORED_INDEXES: bool = false;
 
     /// The definition of the table.
     fn table_def() -> TableDef;

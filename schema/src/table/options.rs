@@ -46,10 +46,15 @@ pub enum TableOption {
     RecordsMax(Option<u64>),
     /// See [`TableOptions::bytes_max`].
     BytesMax(Option<u64>),
+    /// Whether disc-only copies keep their field indexes and their expiry index on disk, and not in memory. Off by default,
+    /// because it multiplies the writes to the disk. It needs feature level 4, and excludes `local_content`.
+    ///
+    /// [`TableOptions`] has no field for it; [`Layout::stores_indexes`](crate::Layout::stores_indexes) has its value.
+    StoredIndexes(bool),
 }
 
 impl TableOptions {
-    /// These options with one of them changed.
+    /// These options with one of them changed. [`TableOption::StoredIndexes`] changes none of them.
     #[must_use]
     pub fn with(&self, option: TableOption) -> Self {
         let mut options = self.clone();
@@ -60,6 +65,7 @@ impl TableOptions {
             TableOption::TtlMs(ttl_ms) => options.ttl_ms = ttl_ms,
             TableOption::RecordsMax(records) => options.records_max = records,
             TableOption::BytesMax(bytes) => options.bytes_max = bytes,
+            TableOption::StoredIndexes(_) => {}
         }
         options
     }

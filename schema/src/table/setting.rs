@@ -23,6 +23,11 @@ impl Setting {
         Self::all(def.copy, &def.options)
     }
 
+    /// Not among [`all`](Self::all), since the layout has it.
+    pub(crate) const fn stored_indexes(is_on: bool) -> Self {
+        Self::Option(TableOption::StoredIndexes(is_on))
+    }
+
     /// Persistent. It is also the flag of `store-admin table set`.
     pub(crate) const fn name(self) -> &'static str {
         match self {
@@ -33,6 +38,7 @@ impl Setting {
             Self::Option(TableOption::TtlMs(_)) => "ttl",
             Self::Option(TableOption::RecordsMax(_)) => "records-max",
             Self::Option(TableOption::BytesMax(_)) => "bytes-max",
+            Self::Option(TableOption::StoredIndexes(_)) => "stored-indexes",
         }
     }
 
@@ -41,7 +47,9 @@ impl Setting {
         let time = |ms| humantime::format_duration(Duration::from_millis(ms)).to_string().replace(' ', "");
         let text = match self {
             Self::Copy(mode) => Some(mode.to_string()),
-            Self::Option(TableOption::ReadOnly(is_on)) => Some(if is_on { "on" } else { "off" }.to_owned()),
+            Self::Option(TableOption::ReadOnly(is_on) | TableOption::StoredIndexes(is_on)) => {
+                Some(if is_on { "on" } else { "off" }.to_owned())
+            }
             Self::Option(TableOption::LoadOrder(order)) => Some(order.to_string()),
             Self::Option(TableOption::RecordBytesMax(bytes)) => bytes.map(|bytes| bytes.to_string()),
             Self::Option(TableOption::TtlMs(ms)) => ms.map(time),
@@ -72,7 +80,7 @@ impl Setting {
         match self {
             Self::Copy(mode) => mode.is_on_disk() || mode == def.copy,
             Self::Option(TableOption::ReadOnly(is_on)) => !is_on || now.read_only,
-            Self::Option(TableOption::LoadOrder(_)) => true,
+            Self::Option(TableOption::LoadOrder(_) | TableOption::StoredIndexes(_)) => true,
             Self::Option(TableOption::RecordBytesMax(bytes)) => {
                 bytes.unwrap_or(USUAL_RECORD_BYTES_MAX)
                     >= now.record_bytes_max.unwrap_or(USUAL_RECORD_BYTES_MAX)

@@ -13,7 +13,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::__private::LayoutChange;
-use tabularaft_schema::{IndexDef, IndexOn, SchemaChange};
+use tabularaft_schema::{IndexDef, IndexOn, SchemaChange, TableOption};
 
 use crate::entry::effect::Effect;
 use crate::entry::request::{Decided, OpResult};
@@ -129,6 +129,10 @@ impl Effect {
         let is_over_paths = |index: &IndexDef| matches!(index.on, IndexOn::Fields(_));
         match self {
             Effect::Layout(LayoutChange::Planned(..)) => feature_level::EPOCHS,
+            Effect::Layout(change) if change.layout().stores_indexes() => feature_level::STORED_INDEXES,
+            Effect::Schema(SchemaChange::SetOption { option: TableOption::StoredIndexes(_), .. }) => {
+                feature_level::STORED_INDEXES
+            }
             Effect::Layout(change) if change.layout().has_details() => feature_level::DECLARATIONS,
             Effect::Layout(_) => feature_level::LAYOUTS,
             Effect::Schema(SchemaChange::CreateTable(def)) if def.indexes.iter().any(is_over_paths) => {

@@ -24,6 +24,9 @@ pub const EPOCHS: u8 = 4;
 /// The cluster stores the `hold_only` lists of its learners. This came with the same level as [`EPOCHS`].
 pub const HOLD_ONLY: u8 = EPOCHS;
 
+/// A table may have the option `stored_indexes`. This came with the same level as [`EPOCHS`].
+pub const STORED_INDEXES: u8 = EPOCHS;
+
 /// The newest level that this build understands. New clusters start at it.
 pub const NEWEST: u8 = EPOCHS;
 

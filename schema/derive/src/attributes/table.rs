@@ -18,6 +18,7 @@ pub(crate) struct Table {
     version: u32,
     owned: bool,
     local_content: bool,
+    pub(crate) stored_indexes: bool,
     load_order: i32,
     record_bytes_max: Option<u32>,
     read_only: bool,
@@ -41,6 +42,7 @@ impl Table {
             version: 1,
             owned: false,
             local_content: false,
+            stored_indexes: false,
             load_order: 0,
             record_bytes_max: None,
             read_only: false,
@@ -56,6 +58,12 @@ impl Table {
             let message = "name the table: #[record(table = \"…\")]; it is not taken from the struct's name, \
                            because it outlives the program";
             return Err(Error::new(input.ident.span(), message));
+        }
+        if table.local_content && table.stored_indexes {
+            return Err(Error::new(
+                input.ident.span(),
+                "local_content and stored_indexes exclude each other",
+            ));
         }
         Ok(table)
     }
@@ -77,6 +85,7 @@ impl Table {
                         return Err(meta.error("owned and local_content exclude each other"));
                     }
                 }
+                "stored_indexes" => self.stored_indexes = true,
                 "load_order" => self.load_order = meta.value()?.parse::<LitInt>()?.base10_parse()?,
                 "record_bytes_max" => self.record_bytes_max = Some(positive(&meta)?),
                 "read_only" => self.read_only = true,
@@ -140,8 +149,8 @@ fn or_none<T: quote::ToTokens>(value: Option<T>) -> TokenStream {
 
 fn unknown(meta: &ParseNestedMeta<'_>) -> Error {
     meta.error(
-        "unknown property: expected table, kind, copy, version, owned, local_content, load_order, \
-         record_bytes_max, read_only, ttl, ttl_ms, records_max, bytes_max, index or crate",
+        "unknown property: expected table, kind, copy, version, owned, local_content, stored_indexes, \
+         load_order, record_bytes_max, read_only, ttl, ttl_ms, records_max, bytes_max, index or crate",
     )
 }
 
@@ -292,5 +301,10 @@ mod tests {
             struct T;
         ));
         assert!(both.contains("exclude each other"));
+        let local = message(&parse_quote!(
+            #[record(table = "t", stored_indexes, local_content)]
+            struct T;
+        ));
+        assert!(local.contains("exclude each other"));
     }
 }
