@@ -1,12 +1,12 @@
 //! A part of an index, made from the records for one read.
 
-use std::sync::Arc;
+use std::ops::Bound;
 
 use tabularaft_schema::{IndexDef, IndexKeys, IndexValues};
 
 use super::entry::IndexBounds;
 use super::entry_set::EntrySet;
-use super::view::{IndexView, ViewedEntries};
+use super::view::IndexView;
 use crate::error::StoreError;
 use crate::table::view::TableView;
 
@@ -22,24 +22,68 @@ impl IndexView {
         keys: IndexKeys,
         bounds: &IndexBounds,
     ) -> Result<Self, StoreError> {
+        Self::scanned_part(copy, def, keys, bounds, false, usize::MAX).map(|(index, _)| index)
+    }
+
+    /// As [`scanned`](Self::scanned), but only the first entries in the direction of reading: at least `wanted` if there
+    /// are as many, and fewer than twice that. If more entries follow, it also returns the last entry of the part.
+    ///
+    /// # Errors
+    /// A record cannot be read.
+    #[doc(hidden)]
+    pub fn scanned_part(
+        copy: &TableView,
+        def: &IndexDef,
+        keys: IndexKeys,
+        bounds: &IndexBounds,
+        reverse: bool,
+        wanted: usize,
+    ) -> Result<(Self, Option<Vec<u8>>), StoreError> {
+        let wanted = wanted.max(1);
         let mut entries = EntrySet::default();
+        let mut part = bounds.clone();
+        let mut last = None;
         let mut values = IndexValues::default();
         let mut scratch = Vec::new();
+
         for stored in copy.rows() {
             let stored = stored?;
             // As in an index, a record whose values cannot be computed has none.
             let _ = keys.values(&copy.def().shape, &copy.record_bytes(&stored)?, &mut values);
-            for value in values.iter().filter(|value| bounds.contain(&[*value, stored.key()].concat())) {
+            for value in values.iter().filter(|value| part.contain(&[*value, stored.key()].concat())) {
                 entries.insert(value, stored.key(), &mut scratch);
             }
+
+            if entries.len() / 2 >= wanted {
+                let (first, end) =
+                    Self::in_memory(def, keys.clone(), entries).first_entries(reverse, wanted)?;
+                entries = first;
+                part = part.up_to(&end, reverse);
+                last = Some(end);
+            }
         }
-        let entries = ViewedEntries::Ready(entries);
-        Ok(Self {
-            def: Arc::new(def.clone()),
-            active: false,
-            is_rebuilt: false,
-            keys: Ok(Arc::new(keys)),
-            entries,
-        })
+        Ok((Self::in_memory(def, keys, entries), last))
+    }
+
+    /// So many entries from one end, and the bytes of the last of these entries.
+    fn first_entries(&self, reverse: bool, count: usize) -> Result<(EntrySet, Vec<u8>), StoreError> {
+        let mut first = EntrySet::default();
+        let mut last = None;
+        let mut scratch = Vec::new();
+        for entry in self.try_entries(&IndexBounds::ALL, reverse).take(count) {
+            let entry = last.insert(entry?);
+            first.insert(entry.value(), entry.storage_key(), &mut scratch);
+        }
+        Ok((first, last.map(|last| last.to_bytes()).unwrap_or_default()))
+    }
+}
+
+impl IndexBounds {
+    /// The entries within these bounds that [`after`](Self::after) leaves out.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn up_to(self, entry: &[u8], reverse: bool) -> Self {
+        let place = Bound::Included(entry.to_vec());
+        if reverse { Self { low: place, ..self } } else { Self { high: place, ..self } }
     }
 }

@@ -88,8 +88,11 @@ impl IndexWalk {
             cursor.map(|cursor| Resume::parse(copy, value_type, &cursor.key, reversed)).transpose()?;
         let mut pager = Pager::new(reading, limits, reversed, resume);
 
-        let bounds = bounds.and(pager.seek_entries());
-        entries.read(copy, &bounds, |index| pager.read_index(index, bounds.clone(), passes))?;
+        let span = Span { bounds: bounds.and(pager.seek_entries()), reverse: reversed };
+        entries.read(copy, &span, limits.records, |index, part| {
+            pager.read_index(index, part.bounds.clone(), passes)?;
+            Ok(if pager.is_run_over() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })?;
         Ok(pager.finish().with_cursor(copy.id(), reversed, Some(self.index.clone())))
     }
 
@@ -101,7 +104,14 @@ impl IndexWalk {
     ) -> Result<(), ReadError> {
         let entries = entries(reading.copy, own, &self.index, self.only_value())?;
         let span = Span { bounds: self.bounds(reading.copy, entries.keys())?, reverse: self.reverse };
-        entries.read(reading.copy, &span.bounds, |index| reading.scan_index(index, &span, visit))
+        entries.read(reading.copy, &span, self.limit, |index, part| {
+            let mut next = ControlFlow::Continue(());
+            reading.scan_index(index, part, &mut |entry, record| {
+                next = visit(entry, record)?;
+                Ok(next)
+            })?;
+            Ok(next)
+        })
     }
 
     pub(super) fn only_value(&self) -> Option<&Value> {

@@ -159,7 +159,7 @@ impl<'t> Pager<'t> {
         self.run = Run::default();
     }
 
-    pub(super) fn is_run_over(&self) -> bool {
+    pub(crate) fn is_run_over(&self) -> bool {
         self.run.is_over
     }
 

@@ -142,7 +142,11 @@ impl Resume {
         };
 
         // The key may be that of another shard, whose shape differs.
-        if is_usable || copy.prefix(&key).next().is_none() { Ok(()) } else { Err(ReadError::Cursor) }
+        if is_usable || copy.prefix(&key).next().transpose()?.is_none() {
+            Ok(())
+        } else {
+            Err(ReadError::Cursor)
+        }
     }
 
     fn is_present_key(&self, copy: &TableView, key: &[u8]) -> Result<bool, ReadError> {

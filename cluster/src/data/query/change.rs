@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::{Record, TableKind};
-use tabularaft_store::{TableView, bag_storage_key, key_of_storage_key};
+use tabularaft_store::{bag_storage_key, key_of_storage_key};
 
 use super::builder::Query;
 use super::compiled::Compiled;
@@ -13,7 +13,7 @@ use super::targets::Targets;
 use crate::base::progress::Progress;
 use crate::data::table::BulkError;
 use crate::data::transaction::{Reading, TransactionError, TxError, TxTable};
-use crate::engine::error::{ReadError, TableError};
+use crate::engine::error::TableError;
 use crate::engine::replica::readable::decode;
 use crate::node::handle::Node;
 
@@ -137,21 +137,26 @@ impl<R: Record> Query<'_, R> {
         }
         let (mut keys, limit) = (Vec::new(), self.wanted.limit.unwrap_or(usize::MAX));
         let found = self.wanted.prepare(&copy).and_then(|prepared| {
-            prepared.visit(Reading::of(&copy), &mut |record| {
-                if keys.len() < limit && self.passes_tests(&copy, record)? {
-                    let key = copy.def().key_of_record(record)?;
-                    let is_bag = copy.def().kind == TableKind::Bag;
-                    keys.push(if is_bag { bag_storage_key(&key, record) } else { key.into_bytes().into() });
-                }
-                Ok(if keys.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
-            })
+            prepared.visit(
+                Reading::of(&copy),
+                limit,
+                &|record| self.passes_tests(&copy, record),
+                &mut |record| {
+                    if keys.len() < limit {
+                        let key = copy.def().key_of_record(record)?;
+                        let is_bag = copy.def().kind == TableKind::Bag;
+                        keys.push(if is_bag {
+                            bag_storage_key(&key, record)
+                        } else {
+                            key.into_bytes().into()
+                        });
+                    }
+                    Ok(if keys.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+                },
+            )
         });
         found.map_err(TxError::from)?;
         Ok(Targets::new(&copy, keys))
-    }
-
-    fn passes_tests(&self, copy: &TableView, record: &[u8]) -> Result<bool, ReadError> {
-        Ok(self.tests.is_empty() || self.passes(&decode(copy, record)?))
     }
 
     /// Without a change the records are deleted. The storage key of a bag's record depends on its content, and one may

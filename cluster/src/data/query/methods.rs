@@ -3,7 +3,7 @@
 use std::ops::{ControlFlow, RangeBounds};
 
 use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, ValueFor, by_index};
-use tabularaft_store::IndexBounds;
+use tabularaft_store::{IndexBounds, TableView};
 
 use super::builder::{Query, ReadQuery};
 use super::plan::Plan;
@@ -48,6 +48,9 @@ macro_rules! query_methods {
         }
 
         /// In the order of this field. Without it the order depends on the access path.
+        ///
+        /// If neither the keys nor an index give this order, the query reads all matching records. It holds up to twice its
+        /// [`limit`](Self::limit) of them in memory, and all of them if it has no limit.
         pub fn order_by(mut self, field: impl Into<String>) -> Self {
             self.wanted.order = Some(field.into());
             self
@@ -110,9 +113,7 @@ macro_rules! query_methods {
         /// As [`Query::records`]; [`ReadError::Cursor`] for a cursor of another table or another order.
         pub fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
             self.read(|reading| {
-                let passes = |_: &[u8], record: &[u8]| {
-                    Ok(self.tests.is_empty() || self.passes(&decode(reading.copy, record)?))
-                };
+                let passes = |_: &[u8], record: &[u8]| self.passes_tests(reading.copy, record);
                 let Page { records, next } =
                     self.wanted.page(reading, cursor, PageLimits::local(limit), &passes)?;
                 let records = records.iter().map(|(_, record)| decode(reading.copy, record));
@@ -126,10 +127,9 @@ macro_rules! query_methods {
         ///
         /// As [`Query::records`].
         pub fn count(&self) -> Result<u64, ReadError> {
-            if self.tests.is_empty() {
-                return self.read(|reading| self.wanted.count(reading, &|_, _| Ok(true)));
-            }
-            self.fold(0, |count, _| count + 1)
+            self.read(|reading| {
+                self.wanted.count(reading, &|_, record| self.passes_tests(reading.copy, record))
+            })
         }
 
         /// Calls `each` with every record.
@@ -159,24 +159,39 @@ macro_rules! query_methods {
             self.tests.iter().all(|test| test(record))
         }
 
+        pub(super) fn passes_tests(&self, copy: &TableView, record: &[u8]) -> Result<bool, ReadError> {
+            Ok(self.tests.is_empty() || self.passes(&decode(copy, record)?))
+        }
+
         fn visit(
             &self,
             wanted: &Wanted<'_>,
             visit: &mut dyn FnMut(R) -> ControlFlow<()>,
         ) -> Result<(), ReadError> {
-            let mut left = wanted.limit.unwrap_or(usize::MAX);
-            if left == 0 {
+            let limit = wanted.limit.unwrap_or(usize::MAX);
+            if limit == 0 {
                 return Ok(());
             }
+            let mut left = limit;
+            let mut give = |record: R| {
+                left -= 1;
+                let next = visit(record);
+                if left == 0 { ControlFlow::Break(()) } else { next }
+            };
+
             self.read(|reading| {
-                wanted.prepare(reading.copy)?.visit(reading, &mut |record| {
-                    let record = decode(reading.copy, record)?;
-                    if !self.passes(&record) {
-                        return Ok(ControlFlow::Continue(()));
-                    }
-                    left -= 1;
-                    let next = visit(record);
-                    Ok(if left == 0 { ControlFlow::Break(()) } else { next })
+                let copy = reading.copy;
+                let prepared = wanted.prepare(copy)?;
+                if prepared.sort.is_some() {
+                    let passes = |record: &[u8]| self.passes_tests(copy, record);
+                    return prepared
+                        .visit(reading, limit, &passes, &mut |record| Ok(give(decode(copy, record)?)));
+                }
+
+                // Here a record is decoded only once, for the tests and for the caller.
+                prepared.visit_unsorted(reading, &mut |_, record| {
+                    let record = decode(copy, record)?;
+                    Ok(if self.passes(&record) { give(record) } else { ControlFlow::Continue(()) })
                 })
             })
         }

@@ -11,6 +11,7 @@
 //! | `planner.rs` | the choice of the access path |
 //! | `plan.rs` | the chosen access path, for `explain` |
 //! | `run.rs` | running the query along it |
+//! | `first_records.rs` | sorting up to a limit |
 //! | `page_paths.rs` | following it for one page, from the cursor on |
 //! | `builder.rs`, `methods.rs`, `page.rs`, `parallel.rs` | what a typed table offers |
 //! | `change.rs`, `targets.rs` | deleting and updating what a query finds |
@@ -22,12 +23,15 @@ mod as_read;
 mod builder;
 mod change;
 pub(crate) mod compiled;
+mod first_records;
 mod page;
 mod page_paths;
 mod parallel;
 mod plan;
 mod planner;
 mod ranges;
+#[cfg(test)]
+mod read_error_tests;
 mod run;
 mod targets;
 

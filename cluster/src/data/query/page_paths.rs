@@ -140,7 +140,7 @@ impl Prepared {
             let keys = self.keys.clone().and(pager.seek(&[]));
             for range in directed(ranges, self.reverse) {
                 // Without a stored entry, only a transaction's own writes can be in the range.
-                let first = index.entries(range, false).next();
+                let first = index.try_entries(range, false).next().transpose()?;
                 let left = first.map(|entry| IndexBounds::behind_prefix(entry.value(), keys.as_bytes()));
                 pager.begin_run();
                 pager.read_through_index(
@@ -159,8 +159,10 @@ impl Prepared {
             });
         }
 
-        let entries = ranges.iter().flat_map(|range| index.entries(range, false));
-        let mut keys: Vec<_> = entries.map(|entry| entry.storage_key().to_vec()).collect();
+        let mut keys = Vec::new();
+        for entry in ranges.iter().flat_map(|range| index.try_entries(range, false)) {
+            keys.push(entry?.storage_key().to_vec());
+        }
         keys.sort_unstable();
         keys.dedup();
         pager.read_listed(&keys, self.keys.clone(), passes)
@@ -204,7 +206,7 @@ impl Prepared {
 
         // The planner has let the range begin with the cursor's value.
         let copy = pager.reading().copy;
-        let Some(first) = index.entries(range, self.reverse).next() else { return Ok(None) };
+        let Some(first) = index.try_entries(range, self.reverse).next().transpose()? else { return Ok(None) };
         let record = Reading::of(copy).record(&first.storage_key().to_vec().into(), <[u8]>::to_vec)?;
         let value = record.map(|record| order.key_in(copy, &record)).transpose()?;
         Ok((value.as_deref() == Some(resume.value())).then(|| first.value().to_vec()))
@@ -223,8 +225,8 @@ fn is_too_wide(reading: Reading<'_>, chosen: &Chosen) -> bool {
     let Path::Index { index, ranges, .. } = &chosen.path else { return false };
     let Some(index) = index_of(reading.copy, index) else { return false };
     let sorted_max = if reading.is_in_transaction() { SORTED_IN_TRANSACTION_MAX } else { SORTED_MAX };
-    !has_single_values(index, &chosen.path)
-        && ranges.iter().flat_map(|range| index.entries(range, false)).nth(sorted_max).is_some()
+    let entries = ranges.iter().flat_map(|range| index.try_entries(range, false));
+    !has_single_values(index, &chosen.path) && planner::count_up_to(entries, sorted_max + 1) > sorted_max
 }
 
 /// Whether each range of the path can hold only one value of the index.

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use tabularaft_schema::__private::LogicalType;
 use tabularaft_schema::{Condition, FieldType, Filter, IndexOn, Subject};
-use tabularaft_store::{IndexBounds, IndexView, TableView};
+use tabularaft_store::{IndexBounds, IndexView, StoreError, TableView};
 
 use super::compiled::Compiled;
 use super::plan::{Access, Chosen, Path};
@@ -170,7 +170,7 @@ fn key_ranges(
         return None;
     }
     let counted: usize =
-        ranges.iter().map(|range| copy.range(range.as_bytes(), false, Some(COUNTED_MAX)).count()).sum();
+        ranges.iter().map(|range| count_up_to(copy.range(range.as_bytes(), false, None), COUNTED_MAX)).sum();
     Some(Chosen {
         path: Path::KeyRanges(ranges),
         access: Access::KeyRange { condition },
@@ -178,6 +178,11 @@ fn key_ranges(
         rows_exact: counted < COUNTED_MAX,
         covered,
     })
+}
+
+/// An estimate. What cannot be read counts as `max`: the query gets the error if it takes this path all the same.
+pub(super) fn count_up_to<T>(items: impl Iterator<Item = Result<T, StoreError>>, max: usize) -> usize {
+    items.take(max).try_fold(0, |count, item| item.map(|_| count + 1)).unwrap_or(max)
 }
 
 fn by_indexes(copy: &TableView, filter: &Compiled) -> Vec<Chosen> {
@@ -188,7 +193,7 @@ fn by_indexes(copy: &TableView, filter: &Compiled) -> Vec<Chosen> {
             _ => by_values(index, &filter.conjuncts)?,
         };
         let counted: usize =
-            ranges.iter().map(|range| index.entries(range, false).take(COUNTED_MAX).count()).sum();
+            ranges.iter().map(|range| count_up_to(index.try_entries(range, false), COUNTED_MAX)).sum();
         let (name, condition) = (&index.def().name, Some(filter.text(covered.iter().copied())));
         Some(Chosen {
             path: Path::Index { index: name.clone(), ranges, repeats, order },

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{Filter, TableKind, Value};
+use tabularaft_schema::{Filter, TableKind};
 use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView};
 
 use super::as_read::QueriedField;
 use super::compiled::Compiled;
+use super::first_records::FirstRecords;
 use super::plan::{Chosen, Path, Plan};
 use super::planner;
 use crate::data::paging::directed;
@@ -115,30 +116,45 @@ pub(super) fn order_path(
 }
 
 impl Prepared {
-    /// Gives the records that meet the filter to `visit`, in the wanted order, until it has enough.
+    /// Gives the records that meet the filter and pass to `visit`, in the wanted order, until it has enough. It must have
+    /// enough after `limit` records, since sorting keeps no more.
     pub(super) fn visit(
         &self,
         reading: Reading<'_>,
+        limit: usize,
+        passes: &dyn Fn(&[u8]) -> Result<bool, ReadError>,
         visit: &mut dyn FnMut(&[u8]) -> Next,
     ) -> Result<(), ReadError> {
         let Some(field) = &self.sort else {
-            return self.visit_unsorted(reading, &mut |_, record| visit(record));
+            return self.visit_unsorted(reading, &mut |_, record| match passes(record)? {
+                true => visit(record),
+                false => Ok(ControlFlow::Continue(())),
+            });
         };
-        let mut found: Vec<(Value, Vec<u8>)> = Vec::new();
+
+        let mut first = FirstRecords::new(limit, self.reverse);
         self.visit_unsorted(reading, &mut |_, record| {
-            found.push((field.value_in(reading.copy, record)?, record.to_vec()));
+            let value = field.value_in(reading.copy, record)?;
+            if first.may_take(&value) {
+                match passes(record) {
+                    Ok(true) => first.push(value, Ok(record.to_vec())),
+                    Ok(false) => {}
+                    // A record that the program cannot read fails the query only if the query gets as far.
+                    Err(error) => first.push(value, Err(Box::new(error))),
+                }
+            }
             Ok(ControlFlow::Continue(()))
         })?;
-        found.sort_by(|(a, _), (b, _)| if self.reverse { b.cmp(a) } else { a.cmp(b) });
-        for (_, record) in found {
-            if visit(&record)?.is_break() {
+
+        for record in first.into_sorted() {
+            if visit(&record.map_err(|error| *error)?)?.is_break() {
                 break;
             }
         }
         Ok(())
     }
 
-    /// As [`visit`](Self::visit), in the order of the access path, and with the storage keys.
+    /// Gives the records that meet the filter to `visit` in the order of the access path, with their storage keys.
     pub(super) fn visit_unsorted(&self, reading: Reading<'_>, visit: Visit<'_>) -> Result<(), ReadError> {
         let mut filtered = |key: &[u8], record: &[u8]| match self.rest.passes(reading.copy, record) {
             true => visit(key, record),
@@ -150,7 +166,7 @@ impl Prepared {
         }
     }
 
-    /// As [`visit`](Self::visit), in no particular order, and only this thread's share of the records.
+    /// As [`visit_unsorted`](Self::visit_unsorted), in no particular order, and only this thread's share of the records.
     pub(super) fn visit_share(
         &self,
         copy: &TableView,
@@ -217,16 +233,13 @@ impl Prepared {
         };
         match &self.chosen.path {
             Path::Scan => until_enough(copy.range(tabularaft_store::ALL_KEYS, reverse, None), &mut give),
+            Path::Keys(keys) if copy.def().kind == TableKind::Bag => {
+                let ranges = directed(keys, reverse).map(|key| IndexBounds::prefix(key));
+                until_enough(ranges.flat_map(|range| copy.range(range.as_bytes(), reverse, None)), &mut give)
+            }
             Path::Keys(keys) => {
-                let mut all = Vec::new();
-                for key in directed(keys, reverse) {
-                    let mut under = copy.get_all(key)?;
-                    if reverse {
-                        under.reverse();
-                    }
-                    all.extend(under.into_iter().map(Ok));
-                }
-                until_enough(all.into_iter(), &mut give)
+                let found = directed(keys, reverse).map(|key| copy.get_all(key).map(|mut found| found.pop()));
+                until_enough(found.filter_map(Result::transpose), &mut give)
             }
             Path::KeyRanges(ranges) => {
                 let ranges = directed(ranges, reverse);
@@ -235,7 +248,8 @@ impl Prepared {
             Path::Index { index, ranges, repeats, .. } => {
                 let index = copy.index(index)?;
                 let mut seen = BTreeSet::new();
-                for entry in directed(ranges, reverse).flat_map(|range| index.entries(range, reverse)) {
+                for entry in directed(ranges, reverse).flat_map(|range| index.try_entries(range, reverse)) {
+                    let entry = entry?;
                     let key = entry.storage_key();
                     if !self.keys.contain(key) || (*repeats && !seen.insert(key.to_vec())) {
                         continue;

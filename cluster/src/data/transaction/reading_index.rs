@@ -47,8 +47,9 @@ impl Reading<'_> {
     }
 
     fn visit_view(&self, index: &IndexView, span: &Span, visit: Visit<'_>) -> Result<(), ReadError> {
-        for entry in index.entries(&span.bounds, span.reverse) {
-            let next = self.stored(entry.storage_key(), |record, _| visit(entry, record))?;
+        for entry in index.try_entries(&span.bounds, span.reverse) {
+            let entry = entry?;
+            let next = self.stored(entry.storage_key(), |record, _| visit(entry.entry(), record))?;
             if next.transpose()?.is_some_and(|next| next.is_break()) {
                 break;
             }
@@ -60,25 +61,31 @@ impl Reading<'_> {
     fn visit_both(&self, index: &IndexView, span: &Span, own: Vec<OwnEntry>, visit: Visit<'_>) -> Reached {
         let (changes, wiped) = self.own(&Span::ALL);
         let touched: BTreeSet<Bytes> = changes.into_iter().map(|(key, _)| key).collect();
-        let is_own = |entry: &IndexEntry<'_>| {
-            self.is_touched(&touched, entry.storage_key())
-                || wiped.contains(key_of_storage_key(self.copy.def(), entry.storage_key()))
+        let is_own = |storage_key: &[u8]| {
+            self.is_touched(&touched, storage_key)
+                || wiped.contains(key_of_storage_key(self.copy.def(), storage_key))
         };
-        let mut stored = index.entries(&span.bounds, span.reverse).filter(|entry| !is_own(entry)).peekable();
+        let mut stored = index
+            .try_entries(&span.bounds, span.reverse)
+            .filter(|entry| !entry.as_ref().is_ok_and(|entry| is_own(entry.storage_key())))
+            .peekable();
         let mut own = own.into_iter().peekable();
         loop {
             let own_is_first = match (stored.peek(), own.peek()) {
                 (None, None) => return Ok(None),
-                (Some(_), None) => false,
+                // An entry that cannot be read may come before every own entry.
+                (Some(Err(_)), _) | (Some(_), None) => false,
                 (None, Some(_)) => true,
-                (Some(stored), Some(own)) => own.entry().cmp_bytes(stored).is_lt() != span.reverse,
+                (Some(Ok(stored)), Some(own)) => {
+                    own.entry().cmp_bytes(&stored.entry()).is_lt() != span.reverse
+                }
             };
             let (entry, next) = if own_is_first {
                 let Some(own) = own.next() else { continue };
                 (own.entry().to_bytes(), visit(own.entry(), &own.record))
             } else {
-                let Some(entry) = stored.next() else { continue };
-                let Some(next) = self.visit_stored(entry, visit)? else { continue };
+                let Some(entry) = stored.next().transpose()? else { continue };
+                let Some(next) = self.visit_stored(entry.entry(), visit)? else { continue };
                 (entry.to_bytes(), next)
             };
             if next?.is_break() {
