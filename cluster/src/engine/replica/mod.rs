@@ -1,8 +1,10 @@
 //! One incarnation of a node's store, log and Raft, with its tasks: failover, loading copies, time to live, owned
 //! records, purging the log.
 
+mod checked_writes;
 mod cluster_time;
 pub(crate) mod commit_index;
+mod copy_catch_up;
 pub(crate) mod copy_loader;
 pub(crate) mod copy_sources;
 pub(crate) mod crash_state;
@@ -14,6 +16,7 @@ pub(crate) mod held_views;
 pub(crate) mod informants;
 pub(crate) mod liveness;
 pub(crate) mod log_purge;
+mod log_retention;
 pub(crate) mod migration;
 pub(crate) mod own_member;
 pub(crate) mod owner_cleanup;
@@ -22,6 +25,7 @@ pub(crate) mod read_index;
 pub(crate) mod readable;
 pub(crate) mod reconcile;
 pub(crate) mod record_ends;
+mod sliced_scan;
 pub(crate) mod supervisor;
 mod task_writes;
 pub(crate) mod ttl;

@@ -7,16 +7,19 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::{NodeId, TableId};
-use tabularaft_store::{Incarnation, MemberChange, MemberStatus, SystemState, View};
+use tabularaft_store::{Incarnation, MemberChange, MemberStatus, StoreError, SystemState, TableView, View};
 
 use super::Replica;
 use super::liveness::Liveness;
 use super::reconcile::{Next, Reconcile};
+use super::sliced_scan::{RecordOrder, SlicedScan};
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::raft::Leadership;
 use crate::engine::write::{Op, Request, conditional_deletions};
 use crate::transport::fault_log::{FaultLog, Report};
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// While this node leads: deletes the records of ended incarnations, and those of members that stay down.
 #[derive(Default)]
@@ -35,20 +38,22 @@ impl Reconcile for OwnerCleanup {
         report_unheard(replica, &self.unheard);
         let view = replica.store.view();
         let owners = Owners::of(&view, unreachable);
+        let last_version = view.last_version();
+        drop(view);
+
         if self.clean.as_ref() != Some(&owners) {
-            let (looked, unreachable) = (Arc::clone(&view), owners.unreachable.clone());
-            let Ok(ended) = runtime::blocking(move || orphans(&looked, &unreachable)).await else {
-                return Next::Soon;
-            };
-            simulation::mark!("look for records that outlived their owners");
-            self.clean = (ended.is_empty() && owners.is_all_there).then_some(owners);
-            for request in ended {
-                let deleted = async { replica.write_patiently(replica.in_this_term(request)?).await };
-                if let Err(error) = deleted.await {
-                    tracing::debug!(%error, "owned records of an ended incarnation are not deleted yet");
-                }
+            let mut is_clean = true;
+            for (table, _) in &owners.tables {
+                let cleaned = delete_orphans(replica, *table, &owners.unreachable, last_version).await;
+                is_clean &= cleaned.unwrap_or_else(|why| {
+                    tracing::debug!(%why, "owned records of an ended incarnation are not deleted yet");
+                    false
+                });
             }
+            simulation::mark!("look for records that outlived their owners");
+            self.clean = is_clean.then_some(owners);
         }
+
         // Other nodes may become unreachable, which no change notification reports.
         let has_others = replica.raft().is_none_or(|raft| !raft.is_alone());
         if self.clean.is_none() || has_others { Next::Soon } else { Next::OnChange }
@@ -83,9 +88,8 @@ fn report_unheard(replica: &Replica, unheard: &FaultLog) {
 struct Owners {
     starts: Vec<(NodeId, u64)>,
     unreachable: BTreeSet<NodeId>,
-    /// Tables with owned records.
-    tables: Vec<TableId>,
-    is_all_there: bool,
+    /// Tables with owned records. A scan holds only for the order in which it has read them; `None` without a loaded copy.
+    tables: Vec<(TableId, Option<RecordOrder>)>,
 }
 
 impl Owners {
@@ -94,11 +98,10 @@ impl Owners {
         let down = view.system().members.iter().filter(|(_, member)| member.status == MemberStatus::Down);
         unreachable.extend(down.map(|(node, _)| *node));
         let owned = view.schema().tables().filter(|table| table.def.options.owned);
-        let tables: Vec<TableId> = owned.map(|table| table.id).collect();
-        let is_there = |id: &TableId| view.table(*id).is_some_and(|copy| copy.is_ready());
-        let is_all_there = tables.iter().all(is_there);
+        let order = |id| view.table(id).filter(|copy| copy.is_ready()).map(|copy| RecordOrder::of(copy));
+        let tables = owned.map(|table| (table.id, order(table.id))).collect();
         let starts = view.system().members.iter().map(|(id, member)| (*id, member.start)).collect();
-        Self { starts, unreachable, tables, is_all_there }
+        Self { starts, unreachable, tables }
     }
 }
 
@@ -114,33 +117,63 @@ fn unreachable_members(replica: &Replica, liveness: &mut Liveness) -> BTreeSet<N
     liveness.observe(runtime::now(), term, &raft.last_contacts(), runtime::ms(replica.config.owner_grace_ms))
 }
 
-/// Requests that delete the owned records whose owners have ended or are unreachable, unless a record has been
-/// written again meanwhile.
-fn orphans(view: &View, unreachable: &BTreeSet<NodeId>) -> Vec<Request> {
-    let mut requests = Vec::new();
-    for table in view.schema().tables() {
-        if !table.def.options.owned {
-            continue;
+/// Deletes a table's records whose owners have ended or are unreachable, and returns whether it is certain that there were
+/// none. Records after `last_version` stay: their owner may have come back since it was found unreachable.
+async fn delete_orphans(
+    replica: &Replica,
+    table: TableId,
+    unreachable: &BTreeSet<NodeId>,
+    last_version: u64,
+) -> Result<bool, Failure> {
+    let mut under_way: Option<SlicedScan> = None;
+    let mut is_clean = true;
+    loop {
+        let view = replica.store.view();
+        let Some(copy) = view.table(table).filter(|copy| copy.is_ready()).cloned() else { return Ok(false) };
+        let mut scan = under_way.take().unwrap_or_else(|| SlicedScan::begin(&copy));
+        let unreachable = unreachable.clone();
+        let read = move || {
+            next_orphans(&mut scan, &copy, view.system(), &unreachable, last_version)
+                .map(|found| (scan, found))
+        };
+        let (scan, deletions) = runtime::blocking(read).await??;
+
+        is_clean &= deletions.is_empty();
+        for request in deletions {
+            replica.write_patiently(replica.in_this_term(request)?).await?;
         }
-        let Some(copy) = view.table(table.id).filter(|copy| copy.is_ready()) else { continue };
-        // Grouped by owner if that has not ended: it may still be running, and then has to find out what was
-        // deleted.
-        let mut found: BTreeMap<Option<Incarnation>, Vec<(Bytes, u64)>> = BTreeMap::new();
-        for stored in copy.rows().filter_map(Result::ok) {
-            let Some(owner) = stored.owner() else { continue };
-            let has_ended = has_ended(view.system(), owner);
-            if has_ended || unreachable.contains(&owner.node) {
-                let record = (Bytes::copy_from_slice(stored.key()), stored.version());
-                found.entry((!has_ended).then_some(owner)).or_default().push(record);
-            }
+        if scan.is_complete() {
+            return Ok(is_clean);
         }
-        for (unreachable, records) in found {
-            requests.extend(
-                conditional_deletions(table.id, records).into_iter().map(|op| deletion(unreachable, op)),
-            );
-        }
+        under_way = Some(scan);
     }
-    requests
+}
+
+/// Requests that delete those records of the next slice, unless a record has been written again meanwhile.
+fn next_orphans(
+    scan: &mut SlicedScan,
+    copy: &TableView,
+    system: &SystemState,
+    unreachable: &BTreeSet<NodeId>,
+    last_version: u64,
+) -> Result<Vec<Request>, StoreError> {
+    // Grouped by owner if that has not ended: it may still be running, and then has to find out what was deleted.
+    let mut found: BTreeMap<Option<Incarnation>, Vec<(Bytes, u64)>> = BTreeMap::new();
+    scan.read_slice(copy, &mut |stored| {
+        let Some(owner) = stored.owner().filter(|_| stored.version() <= last_version) else { return };
+        let has_ended = has_ended(system, owner);
+        if has_ended || unreachable.contains(&owner.node) {
+            let record = (Bytes::copy_from_slice(stored.key()), stored.version());
+            found.entry((!has_ended).then_some(owner)).or_default().push(record);
+        }
+    })?;
+
+    let mut requests = Vec::new();
+    for (unreachable, records) in found {
+        let deletions = conditional_deletions(copy.id(), records);
+        requests.extend(deletions.into_iter().map(|op| deletion(unreachable, op)));
+    }
+    Ok(requests)
 }
 
 fn deletion(unreachable: Option<Incarnation>, op: Op) -> Request {

@@ -2,7 +2,8 @@
 //!
 //! A time has come when the clocks of a majority of the voters have passed it, so a minority of wrong clocks deletes nothing
 //! early. A deletion names the version that was read, so it misses a record that has been renewed since. It also names the
-//! table's definition, so no deletion follows the removal of the rule.
+//! table's definition, so no deletion follows the removal of the rule. The index only proposes records: a record is deleted
+//! for the time in its own field.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -12,8 +13,8 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tabularaft_schema::__private::{EXPIRY_INDEX, time_value, unix_ms_of};
-use tabularaft_schema::{TableId, Value};
-use tabularaft_store::{IndexBounds, IndexEntries, IndexView, RESTORING_PREFIX, StoreError, TableView, View};
+use tabularaft_schema::{IndexValues, TableId, Value};
+use tabularaft_store::{IndexBounds, IndexScan, IndexView, RESTORING_PREFIX, StoreError, TableView, View};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
@@ -42,8 +43,7 @@ impl Reconcile for RecordEnds {
     const PAUSE_MS: u64 = 200;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        let first_ms = tables(&replica.store.view()).filter_map(|copy| first_end_ms(copy)).min();
-        let Some(first_ms) = first_ms else { return Next::OnChange };
+        let Some(first_ms) = first_of_all_ends_ms(replica.store.view()).await else { return Next::OnChange };
         let look_at = self
             .agreed
             .map(|(then_ms, at)| at + runtime::ms(first_ms.saturating_sub(then_ms).min(CLOCKS_EVERY_MS)));
@@ -95,19 +95,27 @@ fn tables(view: &View) -> impl Iterator<Item = &Arc<TableView>> {
 }
 
 /// The entries of the records that have an end, up to this time.
-fn ends(index: &IndexView, upto_ms: Option<u64>) -> IndexEntries<'_> {
+fn ends(index: &IndexView, upto_ms: Option<u64>) -> IndexScan<'_> {
     let key = |value: Value| index.value_type()?.key_of_value(&value).ok();
     let missing = key(Value::Null);
     let upto = upto_ms.map(|ms| key(time_value(ms)).expect("an index over a timestamp holds every time"));
     let low = missing.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(key.as_bytes()));
     let high = upto.as_ref().map_or(Bound::Unbounded, |key| Bound::Included(key.as_bytes()));
-    index.entries(&IndexBounds::values(low, high), false)
+    index.try_entries(&IndexBounds::values(low, high), false)
 }
 
-/// When the first record ends. While the table or its index is being loaded, any may have ended.
+/// When the first record of any table ends.
+async fn first_of_all_ends_ms(view: Arc<View>) -> Option<u64> {
+    let reads_disk = tables(&view).any(|copy| copy.index(EXPIRY_INDEX).is_ok_and(IndexView::is_stored));
+    let read = move || tables(&view).filter_map(|copy| first_end_ms(copy)).min();
+    if reads_disk { runtime::blocking(read).await.unwrap_or(Some(0)) } else { read() }
+}
+
+/// When the first record ends. While the table or its index is being loaded or cannot be read, any may have ended.
 fn first_end_ms(copy: &TableView) -> Option<u64> {
     let Ok(index) = copy.index(EXPIRY_INDEX) else { return Some(0) };
-    unix_ms_of(&index.value_type()?.value_of_key(ends(index, None).next()?.value())?)
+    let Ok(first) = ends(index, None).next()? else { return Some(0) };
+    unix_ms_of(&index.value_type()?.value_of_key(first.value())?)
 }
 
 struct Ended {
@@ -119,15 +127,34 @@ struct Ended {
 }
 
 fn ended(view: &View, copy: &TableView, now_ms: u64) -> Result<Ended, StoreError> {
-    let mut records = Vec::new();
-    let entries = copy.index(EXPIRY_INDEX).into_iter().flat_map(|index| ends(index, Some(now_ms)));
-    for entry in entries.take(BATCH_RECORDS) {
-        let row = copy.get(entry.storage_key())?;
-        records.extend(row.map(|row| (Bytes::copy_from_slice(entry.storage_key()), row.version())));
-    }
+    let records = match copy.index(EXPIRY_INDEX) {
+        Ok(index) => ended_records(copy, index, now_ms)?,
+        // The task comes back until the table and its index are loaded.
+        Err(_) => Vec::new(),
+    };
     let schema = view.schema();
     let digest = schema.table_by_id(copy.id()).map_or(0, |table| schema.digest(table));
     Ok(Ended { table: copy.id(), digest, records })
+}
+
+/// The storage keys and versions of the first records that have ended.
+fn ended_records(copy: &TableView, index: &IndexView, now_ms: u64) -> Result<Vec<(Bytes, u64)>, StoreError> {
+    let mut records = Vec::new();
+    let mut own_end = IndexValues::default();
+    for entry in ends(index, Some(now_ms)) {
+        let entry = entry?;
+        let Some(row) = copy.get(entry.storage_key())? else { continue };
+
+        // An entry that its record does not confirm is damage, which `verify` reports. It must not cost the record.
+        copy.index_values(index, &copy.record_of(row.as_row_ref())?, &mut own_end);
+        if own_end.iter().any(|end| end == entry.value()) {
+            records.push((Bytes::copy_from_slice(entry.storage_key()), row.version()));
+        }
+        if records.len() == BATCH_RECORDS {
+            break;
+        }
+    }
+    Ok(records)
 }
 
 /// The latest time that the clocks of a majority of the voters have reached.

@@ -11,6 +11,8 @@
 //! time in which no node ran.
 //!
 //! A deletion names the definition under which its records were found, so none follows a change of the time to live.
+//!
+//! Tables are scanned in slices, which take turns. So a large table delays neither the clock nor the other tables.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,11 +20,12 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
-use tabularaft_store::{RESTORING_PREFIX, StoreError, View};
+use tabularaft_store::{RESTORING_PREFIX, StoreError, TableView, View};
 
 use super::Replica;
 use super::cluster_time::ClusterTime;
 use super::reconcile::{Next, Reconcile};
+use super::sliced_scan::SlicedScan;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::write::{Op, Request, conditional_deletions};
@@ -49,57 +52,74 @@ fn step_ms(ttl_ms: u64) -> u64 {
 pub(crate) struct Expiry {
     time: Option<ClusterTime>,
     began_unix_ms: Option<u64>,
-    /// The version up to which no record of a table is left: none can appear again, since versions grow with every
-    /// write.
-    looked: BTreeMap<TableId, u64>,
+    /// The last pass over each table.
+    passes: BTreeMap<TableId, Pass>,
+}
+
+/// A pass over a table, up to the last slice whose expired records are deleted.
+#[derive(Clone)]
+struct Pass {
+    scan: SlicedScan,
+    /// No record up to this version is left in those slices. None can appear again, since versions grow with every write.
+    gone_upto: u64,
 }
 
 impl Reconcile for Expiry {
     const PAUSE_MS: u64 = 50;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        loop {
+            match self.take_turns(replica).await {
+                Ok(Some(next)) => return next,
+                Ok(None) => {}
+                Err(why) => {
+                    tracing::debug!(%why, "records whose time has passed are not deleted yet");
+                    return Next::Soon;
+                }
+            }
+        }
+    }
+}
+
+impl Expiry {
+    /// Logs the time, and deletes the expired records of one slice of each table. `None` while a pass is under way.
+    async fn take_turns(&mut self, replica: &Replica) -> Result<Option<Next>, Failure> {
         // The view is taken first, so that all of it was written before the clock is read.
         let view = replica.store.view();
         let now = runtime::now();
         let began_unix_ms = *self.began_unix_ms.get_or_insert_with(runtime::unix_ms);
         let time = self.time.get_or_insert_with(|| ClusterTime::seen(view.logged_ms(), now));
         time.follow(view.logged_ms(), now);
+
         let tables = tables(&view);
         if tables.is_empty() || !replica.is_leading() {
-            self.looked.clear();
-            return Next::OnChange;
+            self.passes.clear();
+            return Ok(Some(Next::OnChange));
         }
-        let done = async {
-            log_time(replica, &view, &tables, time, now).await?;
-            // A held view would keep the space of all that is deleted meanwhile.
-            drop(view);
-            for (table, _) in &tables {
-                let view = replica.store.view();
-                // The time to live may have changed while the former tables were scanned.
-                let found = view.schema().table_by_id(*table);
-                let Some(ttl_ms) = found.and_then(|found| found.def.options.ttl_ms) else { continue };
-                let now_ms = if simulation::has(Mutation::ClocksMixed) {
-                    time.at(now)
-                } else {
-                    time.now_beside(view.logged_ms(), runtime::now())
-                };
-                let now_ms = match simulation::has(Mutation::WallClockTrusted) {
-                    true => now_ms.max(runtime::unix_ms().saturating_sub(began_unix_ms)),
-                    false => now_ms,
-                };
-                // The clock has not yet counted a whole time to live, so no record is certain to have expired.
-                let Some(written_by_ms) = now_ms.checked_sub(ttl_ms) else { continue };
-                delete_expired(replica, view, *table, written_by_ms, &mut self.looked).await?;
-            }
-            Ok::<(), Failure>(())
-        };
-        match done.await {
-            Ok(()) => next_look(&replica.store.view(), &tables, time, runtime::now()),
-            Err(why) => {
-                tracing::debug!(%why, "records whose time has passed are not deleted yet");
-                Next::Soon
-            }
+        log_time(replica, &view, &tables, time, now).await?;
+        // A held view would keep the space of all that is deleted meanwhile.
+        drop(view);
+
+        let mut has_more = false;
+        for (table, _) in &tables {
+            let view = replica.store.view();
+            // The time to live may have changed while the former tables were scanned.
+            let found = view.schema().table_by_id(*table);
+            let Some(ttl_ms) = found.and_then(|found| found.def.options.ttl_ms) else { continue };
+            let now_ms = if simulation::has(Mutation::ClocksMixed) {
+                time.at(now)
+            } else {
+                time.now_beside(view.logged_ms(), runtime::now())
+            };
+            let now_ms = match simulation::has(Mutation::WallClockTrusted) {
+                true => now_ms.max(runtime::unix_ms().saturating_sub(began_unix_ms)),
+                false => now_ms,
+            };
+            // The clock has not yet counted a whole time to live, so no record is certain to have expired.
+            let Some(written_by_ms) = now_ms.checked_sub(ttl_ms) else { continue };
+            has_more |= delete_expired(replica, view, *table, written_by_ms, &mut self.passes).await?;
         }
+        Ok((!has_more).then(|| next_look(&replica.store.view(), &tables, time, runtime::now())))
     }
 }
 
@@ -156,49 +176,50 @@ async fn log_time(
     Ok(())
 }
 
-/// Deletes what was certainly written at or before a time, and not written again since.
+/// Deletes in the table's next slice what was certainly written at or before a time, and not written again since. Returns
+/// whether another slice follows.
 async fn delete_expired(
     replica: &Replica,
     view: Arc<View>,
     table: TableId,
     written_by_ms: u64,
-    looked: &mut BTreeMap<TableId, u64>,
-) -> Result<(), Failure> {
-    let Some(version) = view.written_by(written_by_ms) else { return Ok(()) };
-    if looked.get(&table).is_some_and(|gone| version <= *gone)
-        || view.table(table).is_none_or(|copy| copy.is_loading())
-    {
-        return Ok(());
-    }
+    passes: &mut BTreeMap<TableId, Pass>,
+) -> Result<bool, Failure> {
+    let Some(version) = view.written_by(written_by_ms) else { return Ok(false) };
+    let Some(copy) = view.table(table).filter(|copy| copy.is_ready()).cloned() else { return Ok(false) };
+    let mut pass = match passes.get(&table).filter(|pass| pass.scan.has_order_of(&copy)) {
+        Some(pass) if !pass.scan.is_complete() => pass.clone(),
+        Some(pass) if version <= pass.gone_upto => return Ok(false),
+        // What is written after this view has a greater version than its last.
+        _ => Pass { scan: SlicedScan::begin(&copy), gone_upto: view.last_version() },
+    };
     let schema = view.schema();
-    let Some(digest) = schema.table_by_id(table).map(|found| schema.digest(found)) else { return Ok(()) };
-    let expired = runtime::blocking(move || expired(&view, table, version)).await??;
-    for deletion in conditional_deletions(table, expired.records) {
+    let Some(digest) = schema.table_by_id(table).map(|found| schema.digest(found)) else { return Ok(false) };
+    drop(view);
+
+    let read = move || pass.next_expired(&copy, version).map(|expired| (pass, expired));
+    let (pass, expired) = runtime::blocking(read).await??;
+    for deletion in conditional_deletions(table, expired) {
         replica.write_for_task(Request::one(deletion).if_defined_as(table, digest)).await?;
     }
-    looked.insert(table, expired.gone_upto);
-    Ok(())
+
+    // Only now does the slice count: after a failure it is read again.
+    let has_more = !pass.scan.is_complete();
+    passes.insert(table, pass);
+    Ok(has_more)
 }
 
-/// The result of scanning a table.
-struct Expired {
-    /// Storage keys and versions of records to delete.
-    records: Vec<(Bytes, u64)>,
-    /// No record up to this version is left once `records` are deleted.
-    gone_upto: u64,
-}
-
-fn expired(view: &View, table: TableId, version: u64) -> Result<Expired, StoreError> {
-    // What is written after this view has a greater version than its last.
-    let mut expired = Expired { records: Vec::new(), gone_upto: view.last_version() };
-    let Some(copy) = view.table(table) else { return Ok(expired) };
-    for stored in copy.rows() {
-        let stored = stored?;
-        if stored.version() <= version {
-            expired.records.push((Bytes::copy_from_slice(stored.key()), stored.version()));
-        } else {
-            expired.gone_upto = expired.gone_upto.min(stored.version().saturating_sub(1));
-        }
+impl Pass {
+    /// The storage keys and versions of the next slice's records up to this version.
+    fn next_expired(&mut self, copy: &TableView, version: u64) -> Result<Vec<(Bytes, u64)>, StoreError> {
+        let mut expired = Vec::new();
+        self.scan.read_slice(copy, &mut |stored| {
+            if stored.version() <= version {
+                expired.push((Bytes::copy_from_slice(stored.key()), stored.version()));
+            } else {
+                self.gone_upto = self.gone_upto.min(stored.version().saturating_sub(1));
+            }
+        })?;
+        Ok(expired)
     }
-    Ok(expired)
 }
