@@ -13,6 +13,7 @@ mod held_tables;
 mod histories;
 mod hot_records;
 mod indexes;
+mod large_reads;
 mod limits;
 mod paging;
 mod positions;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus};
+use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus, Outcome};
 use crate::admin::{self, AdminClient, AdminError};
 use crate::base::budget::Part;
 use crate::base::runtime;
@@ -38,7 +38,7 @@ impl Endpoint<'_> {
         &self,
         request: AdminRequest,
         on_progress: OnProgress<'_>,
-    ) -> Result<(), AdminError> {
+    ) -> Result<Outcome, AdminError> {
         let operation = match self.ask(request).await? {
             AdminReply::Started(operation) => operation,
             other => return Err(unexpected(&other)),
@@ -46,9 +46,7 @@ impl Endpoint<'_> {
         loop {
             runtime::sleep(runtime::ms(POLL_MS)).await;
             match self.ask(AdminRequest::Progress { operation }).await? {
-                AdminReply::Progress(OperationStatus { finished: Some(outcome), .. }) => {
-                    return outcome.map(drop);
-                }
+                AdminReply::Progress(OperationStatus { finished: Some(outcome), .. }) => return outcome,
                 AdminReply::Progress(status) => on_progress(&status),
                 other => return Err(unexpected(&other)),
             }

@@ -3,16 +3,19 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{TableDef, TableName, TableOption, TableOptions};
-use tabularaft_store::ContentDigest;
+use tabularaft_store::{ContentDigest, TableSummary};
 
 use super::destination::layout_of;
 use super::endpoint::{Endpoint, OnProgress, unexpected};
 use super::error::BackupFailure;
 use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
-use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, RestoreRequest, TableRef};
+use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, Outcome, RestoreRequest, TableRef};
 use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
 use crate::engine::system::restoring_name::hidden_name;
+
+/// A node reads a table of this size within the timeout of one request.
+const DIGEST_AT_ONCE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// Creates the hidden table for this definition, and replaces one that an interrupted restore left behind.
 pub(super) async fn create(endpoint: Endpoint<'_>, table: &FullDefinition) -> Result<TableRef, AdminError> {
@@ -49,7 +52,7 @@ pub(super) async fn create_table(
     plain: fn(TableDef) -> AdminRequest,
 ) -> Result<AdminReply, AdminError> {
     let FullDefinition { def, layout } = table;
-    if !layout.is_declared() {
+    if !layout.is_declared() && !layout.stores_indexes() {
         return endpoint.ask(plain(def.clone())).await;
     }
     let create = |layout| {
@@ -72,15 +75,31 @@ pub(super) async fn compare(
     endpoint: Endpoint<'_>,
     hidden: &TableRef,
     name: &TableName,
-    expected: ContentDigest,
+    saved: &TableSummary,
 ) -> Result<(), BackupFailure> {
+    let found = digest(endpoint, hidden, saved.bytes).await?;
+    if found == saved.content {
+        return Ok(());
+    }
     let said = |digest: ContentDigest| format!("{} records with digest {digest}", digest.records);
-    match endpoint.ask(AdminRequest::ContentDigest { table: hidden.clone() }).await? {
-        AdminReply::ContentDigest(found) if found == expected => Ok(()),
-        AdminReply::ContentDigest(found) => {
-            Err(BackupFailure::Differs { table: name.clone(), expected: said(expected), found: said(found) })
+    Err(BackupFailure::Differs { table: name.clone(), expected: said(saved.content), found: said(found) })
+}
+
+/// The digest of a large table is an operation, unless the node runs a release up to 0.1.2.
+async fn digest(endpoint: Endpoint<'_>, hidden: &TableRef, bytes: u64) -> Result<ContentDigest, AdminError> {
+    if bytes > DIGEST_AT_ONCE_BYTES_MAX {
+        let request = AdminRequest::Restore(RestoreRequest::Digest { table: hidden.clone() });
+        match endpoint.operate(request, &mut |_| {}).await {
+            Ok(Outcome::ContentDigest(found)) => return Ok(found),
+            Ok(_) => return Err(AdminError::internal("the comparison has ended without a digest")),
+            Err(error) if is_unknown_request(&error) => {}
+            Err(error) => return Err(error),
         }
-        other => Err(unexpected(&other).into()),
+    }
+
+    match endpoint.ask(AdminRequest::ContentDigest { table: hidden.clone() }).await? {
+        AdminReply::ContentDigest(found) => Ok(found),
+        other => Err(unexpected(&other)),
     }
 }
 

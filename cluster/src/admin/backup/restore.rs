@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tabularaft_schema::{Layout, TableId, TableName};
-use tabularaft_store::{BackupHeader, BackupItem, BackupTable, ContentDigest, TableSummary};
+use tabularaft_store::{BackupHeader, BackupItem, BackupTable, TableSummary};
 
 use super::counters::Counters;
 use super::destination::Destination;
@@ -130,7 +130,14 @@ fn new_table(
     table: &BackupTable,
     planned: &Planned,
 ) -> NewTable {
-    let saved = FullDefinition { def: planned.def.clone(), layout: Arc::clone(&planned.layout) };
+    // The table may have outgrown the memory since the backup, so indexes that are stored now stay stored.
+    let live = destination.tables.get(&planned.def.name).filter(|_| !task.settings.exact_definition);
+    let layout = match live.is_some_and(|live| live.layout.stores_indexes()) {
+        true => Arc::new(planned.layout.with_stored_indexes(true)),
+        false => Arc::clone(&planned.layout),
+    };
+    let saved = FullDefinition { def: planned.def.clone(), layout };
+
     let types = destination.types_of(&saved.def.name);
     let deployed = types.iter().filter(|(own, _)| own.is_deployed);
     let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
@@ -265,9 +272,8 @@ impl<'a> Restore<'a> {
 
     async fn compare(&self) -> Result<(), BackupFailure> {
         for (planned, hidden) in self.hidden() {
-            let summary = self.summaries.get(&planned.position);
-            let expected = summary.map_or(ContentDigest::default(), |summary| summary.content);
-            hidden_table::compare(self.task.endpoint, hidden, &planned.def.name, expected).await?;
+            let saved = self.summaries.get(&planned.position).copied().unwrap_or_default();
+            hidden_table::compare(self.task.endpoint, hidden, &planned.def.name, &saved).await?;
         }
         Ok(())
     }

@@ -7,7 +7,7 @@ use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
 use tabularaft_store::{MemberStatus, SystemState};
 
-use super::backups::swap_request;
+use super::backups::{content_digest, swap_request};
 use super::operations::Reporter;
 use super::response::{replica, same_table, start_operation};
 use crate::admin::AdminError;
@@ -73,6 +73,12 @@ pub(super) fn answer(node: &Arc<NodeShared>, request: RestoreRequest) -> BoxFutu
                 }
                 swap_if_unchanged(node, &swaps, empty, &checked).await
             }
+            RestoreRequest::Digest { table } => start_operation(node, "comparing", |node, _| async move {
+                match content_digest(&node, &table).await? {
+                    AdminReply::ContentDigest(digest) => Ok(Outcome::ContentDigest(digest)),
+                    _ => Err(AdminError::internal("the leader has answered without a digest")),
+                }
+            }),
         }
     })
 }

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
+use tabularaft_store::ContentDigest;
 
 use super::document::VerifyReport;
 use super::error::AdminError;
@@ -64,4 +65,6 @@ pub enum Outcome {
     },
     /// Of a founding from a backup: the [`RestoreOutcome`](crate::backup::RestoreOutcome), as JSON.
     Restored(String),
+    /// Of reading a restored table back.
+    ContentDigest(ContentDigest),
 }

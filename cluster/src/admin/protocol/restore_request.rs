@@ -55,13 +55,19 @@ pub enum RestoreRequest {
         /// Hidden tables, each with the field by which its records are to expire, or with none.
         expires: Vec<(TableRef, Option<String>)>,
     },
+    /// As [`AdminRequest::ContentDigest`](super::AdminRequest::ContentDigest), for a table that takes longer to read than a
+    /// request may. An operation.
+    Digest {
+        /// The hidden table.
+        table: TableRef,
+    },
 }
 
 impl RestoreRequest {
     /// `None` if the request changes nothing.
     pub(crate) fn audit_text(&self) -> Option<String> {
         Some(match self {
-            Self::Survey(_) | Self::Program(_) => return None,
+            Self::Survey(_) | Self::Program(_) | Self::Digest { .. } => return None,
             Self::RaiseEpoch { at_least, .. } => format!("restore --epoch {at_least}"),
             Self::RaiseCounters { skip, .. } => format!("restore tabularaft.sequence --skip-ids {skip}"),
             Self::Prepare { table, .. } => format!("table transform {}", table.name),
@@ -117,7 +123,7 @@ mod tests {
         let table = || TableRef { name: name(), id: TableId(7) };
         let member = "n@h".parse().unwrap();
         let expires = vec![(table(), Some("e".to_owned()))];
-        let requests: [(RestoreRequest, &[u8]); 6] = [
+        let requests: [(RestoreRequest, &[u8]); 7] = [
             (RestoreRequest::Survey(vec![name()]), b"\x00\x01\x01t"),
             (RestoreRequest::Program(vec![name()]), b"\x01\x01\x01t"),
             (RestoreRequest::RaiseEpoch { at_least: 3, not_before_unix_ms: 4 }, b"\x02\x03\x04"),
@@ -138,6 +144,7 @@ mod tests {
                 },
                 b"\x05\x00\x01\x02\x00\x01\x01t\x07\x01\x01e",
             ),
+            (RestoreRequest::Digest { table: table() }, b"\x06\x01t\x07"),
         ];
         for (request, bytes) in requests {
             assert_eq!(postcard::to_stdvec(&request).unwrap(), bytes, "{request:?}");
