@@ -27,6 +27,7 @@ mod open;
 mod options;
 mod replicated;
 mod snapshot;
+mod sort;
 mod store;
 mod store_shared;
 mod table;
@@ -41,6 +42,8 @@ pub use backup::{
 #[doc(hidden)]
 pub use checkpoint::TRUSTS_PAGES;
 pub use checkpoint::{OnChange, Volume};
+#[doc(hidden)]
+pub use copy::CatchUp;
 pub use copy::{ChunkError, CopyChunk, LoadedTable, Received, TableBuilder, UncheckedTable};
 pub use data_dir::identity::{Identity, IdentityError, KnownPeer, Removal, current_boot_id};
 pub use data_dir::incarnation::Incarnation;
@@ -53,7 +56,12 @@ pub use error::StoreError;
 pub use history::{
     Change, ChangedMember, History, HistoryEntry, HistoryError, HistoryPage, HistoryScope, NewRow, TableEvent,
 };
-pub use indexes::{Duplicates, IndexBounds, IndexEntries, IndexEntry, IndexReadError, IndexState, IndexView};
+pub use indexes::{
+    DuplicateFinder, Duplicates, IndexBounds, IndexEntries, IndexEntry, IndexReadError, IndexScan,
+    IndexState, IndexView, ScannedEntry,
+};
+#[doc(hidden)]
+pub use indexes::IndexMismatch;
 pub use options::StoreOptions;
 pub use os::atomic_file::SmallFileError;
 pub use os::checksummed::SealError;
@@ -66,6 +74,8 @@ pub use replicated::quorum_recovery::Recovery;
 pub use replicated::version_clock::ClockMark;
 pub use snapshot::retained_tables::RetainedTables;
 pub use snapshot::staged::{HeldTable, Staging};
+#[doc(hidden)]
+pub use sort::{SortSpace, Sorted, SortedCursor, Sorter};
 pub use store::Store;
 pub use table::bag_key::{bag_storage_key, key_of_storage_key};
 pub use table::bounds::{ALL_KEYS, KeyBounds};

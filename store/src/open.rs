@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, Table};
+use tabularaft_schema::{CopyMode, Table, TableId};
 
 use crate::apply::writer_state::{State, Unsaved};
 use crate::checkpoint::layout::SavedTable;
@@ -80,6 +80,7 @@ fn open_file(
     failure: &Arc<StoreFailure>,
 ) -> Result<Arc<TablesFile>, StoreError> {
     options.files.ensure_dir(dir).map_err(|error| StoreError::io("creating", dir, error))?;
+    crate::sort::remove_leftovers(dir, options.files.as_ref())?;
     checkpoint::open_compacted(
         &dir.join(TABLES),
         &options.files,
@@ -118,11 +119,27 @@ fn load_tables(
                 // Its memory is free before the records are read again.
                 drop(state.retained.as_mut().and_then(|retained| retained.take(table.id)));
                 state.insert_table(loaded_table(table, mode, saved, disk, threads)?);
+                restore_indexes(state, table.id, saved.generation, loaded)?;
             }
             None => state.await_records(table, mode, applied),
         }
     }
     Ok(())
+}
+
+/// The table must have followed its definition, which decides the stamps of its indexes.
+fn restore_indexes(
+    state: &mut State,
+    id: TableId,
+    table_generation: u64,
+    loaded: &LoadedCheckpoint,
+) -> Result<(), StoreError> {
+    match (state.tables.get_mut(&id), loaded.indexes.get(&id), &state.file) {
+        (Some(table), Some(saved), Some(file)) => {
+            table.indexes.restore(&table.def, table_generation, saved, file)
+        }
+        _ => Ok(()),
+    }
 }
 
 fn loaded_table(

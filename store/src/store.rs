@@ -18,6 +18,7 @@ use crate::os::drop_thread::DropThread;
 use crate::os::threads::Running;
 use crate::snapshot::retained_tables::RetainedTables;
 use crate::snapshot::staged::Staging;
+use crate::sort::SortSpace;
 use crate::store_shared::Shared;
 use crate::view::{View, ViewPeriod};
 use crate::{indexes, open};
@@ -279,6 +280,42 @@ impl Store {
     /// they arrive, in transactions of some megabytes.
     pub fn table_builder(&self, id: TableId, def: Arc<TableDef>, mode: CopyMode) -> TableBuilder {
         TableBuilder::new(id, def, mode, self.shared.file.as_ref())
+    }
+
+    /// Begins to build a stored index again. Its present entries serve reads until then, but not after a restart. The caller
+    /// must not hold the writer.
+    ///
+    /// # Errors
+    /// The store is closed or poisoned.
+    #[doc(hidden)]
+    pub fn rebuild_stored_index(&self, table: TableId, index: &str) -> Result<(), StoreError> {
+        let mut state = self.shared.lock();
+        self.shared.check_open()?;
+        let was_staged = state.is_staged();
+        let Some(copy) = state.tables.get_mut(&table) else { return Ok(()) };
+        copy.indexes.distrust(index);
+        copy.view = None;
+
+        state.save_soon(table);
+        self.shared.fatal(indexes::start_wanted_of(&self.shared, &mut state, &[table]))?;
+        state.publish_own(&self.shared, was_staged);
+        Ok(())
+    }
+
+    /// Where large sorts keep their runs.
+    #[doc(hidden)]
+    pub fn sort_space(&self) -> SortSpace {
+        SortSpace::of(&self.shared)
+    }
+
+    /// Whether records that were cleared, dropped or replaced are still being removed from the files.
+    #[doc(hidden)]
+    pub fn is_sweeping(&self) -> bool {
+        self.files().any(|file| file.has_orphans())
+    }
+
+    pub(crate) fn shared(&self) -> &Arc<Shared> {
+        &self.shared
     }
 
     fn files(&self) -> impl Iterator<Item = Arc<TablesFile>> {

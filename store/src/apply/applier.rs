@@ -161,7 +161,7 @@ impl<'a> Applier<'a> {
             }
             installed => self.shared.fatal(installed)?,
         };
-        self.state.unsaved.changed_bytes += installed;
+        self.state.unsaved.add(installed);
         self.state.record_loaded(id);
         self.state.note_installed(id);
         self.state.follow_copied_mode(id, self.shared)?;
@@ -252,7 +252,10 @@ impl<'a> Applier<'a> {
                 Effect::Layout(change) => {
                     self.state.apply_layout(change, position.log_index(), self.shared)?
                 }
-                Effect::Member(change) => self.state.apply_member(change, position.log_index()),
+                Effect::Member(change) => {
+                    self.state.apply_member(change, position.log_index());
+                    self.state.follow_feature_level(self.shared)?;
+                }
                 Effect::Barrier { token } => barrier = Some(*token),
                 Effect::Clock { at_ms, upto } => {
                     let cluster = &mut self.state.cluster;
@@ -304,8 +307,7 @@ impl State {
         }
         self.drop_view |= clears;
         if let Some(changed) = table.change(index, &effect, change, self.file.as_ref())? {
-            self.unsaved.changed_bytes += changed.unsaved_bytes;
-            self.unsaved.changed_keys += u64::from(changed.unsaved_bytes > 0);
+            self.unsaved.add(changed.unsaved);
             if changed.began_empty {
                 self.recorder.began_empty(id, index);
             }

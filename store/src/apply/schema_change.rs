@@ -8,7 +8,6 @@ use tabularaft_schema::{CopyMode, Schema, SchemaChange, SchemaError, Table, Tabl
 use crate::apply::writer_state::State;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
-use crate::os::drop_thread::Garbage;
 use crate::store_shared::Shared;
 use crate::table::catch_up_buffer::CatchUpBuffer;
 use crate::table::load_disc_only::{self, RefillRequest};
@@ -88,7 +87,7 @@ impl State {
                 self.local.remove(id)?;
             }
             (Some((table, mode)), true) => {
-                self.follow_definition(table);
+                self.follow_definition(table, at);
                 return self.follow_mode(table, mode);
             }
             (Some((table, mode)), false)
@@ -101,10 +100,14 @@ impl State {
         Ok(None)
     }
 
-    fn follow_definition(&mut self, table: &Table) {
+    fn follow_definition(&mut self, table: &Table, at: LogIndex) {
         let Some(state) = self.tables.get_mut(&table.id) else { return };
+        // Records from after this entry may have the new shape already, which the indexes could not read.
+        if at.0 < state.from && state.def.shape != table.def.shape {
+            state.indexes.want_all();
+        }
         if let Some(entries) = state.follow_definition(&self.cluster.schema, table) {
-            self.garbage.extend(entries.into_iter().map(|entries| Box::new(entries) as Garbage));
+            self.garbage.extend(entries);
             self.note_changed(table.id);
         }
     }

@@ -11,9 +11,11 @@ use crate::entry::position::{LogIndex, Position};
 use crate::history::Recorder;
 use crate::os::drop_thread::Garbage;
 use crate::replicated::cluster_state::ClusterState;
+use crate::replicated::feature_level;
 use crate::snapshot::retained_tables::RetainedTables;
 use crate::table::local_tables::LocalTables;
 use crate::table::state::TableState;
+use crate::table::unsaved_changes::UnsavedChanges;
 use crate::view::{TableViews, View};
 
 /// Everything behind the writer's lock.
@@ -67,15 +69,20 @@ pub(crate) struct State {
 pub(crate) struct Unsaved {
     /// Anything at all, if only the position.
     pub(crate) anything: bool,
-    /// Keys and values of changed records.
+    /// Keys and values of changed records, and changed entries of stored indexes.
     pub(crate) changed_bytes: usize,
-    /// How many changes of records these are.
+    /// How many changes these are.
     pub(crate) changed_keys: u64,
     /// Payloads of log entries, whatever they changed.
     pub(crate) log_bytes: usize,
 }
 
 impl Unsaved {
+    pub(crate) fn add(&mut self, changes: UnsavedChanges) {
+        self.changed_keys += changes.keys;
+        self.changed_bytes += changes.bytes;
+    }
+
     /// How much of the volume its checkpoint may need.
     pub(crate) fn needed_on(&self, volume: Volume) -> u64 {
         volume.needed_for(self.changed_keys, self.changed_bytes as u64)
@@ -156,8 +163,31 @@ impl State {
         self.unsaved.anything = true;
     }
 
+    /// The builder has committed the last entry of a stored index, for which it has read this many entries and bytes. The next
+    /// checkpoint makes the index readable.
+    pub(crate) fn index_filled(&mut self, id: TableId, ticket: u64, entries: u64, bytes: u64) {
+        let Some(table) = self.tables.get_mut(&id) else { return };
+        table.indexes.filled(ticket, entries, bytes);
+        self.save_soon(id);
+    }
+
+    /// A table has changed without a log entry, in a way that a checkpoint should follow at once.
+    pub(crate) fn save_soon(&mut self, id: TableId) {
+        self.unsaved.anything = true;
+        self.wake_checkpoint_after_publish = true;
+        self.note_changed(id);
+    }
+
+    /// Whether no member can return to a release that would change records without their stored indexes. A store outside of
+    /// a cluster has no members.
+    pub(super) fn allows_stored_indexes(&self) -> bool {
+        let system = &self.cluster.system;
+        system.cluster.is_none() || system.feature_level() >= feature_level::STORED_INDEXES
+    }
+
     pub(crate) fn insert_table(&mut self, mut table: TableState) {
         let id = table.id;
+        table.may_store_indexes = self.allows_stored_indexes();
         if let Some(known) = self.cluster.schema.table_by_id(id) {
             table.follow_definition(&self.cluster.schema, known);
         }
@@ -222,8 +252,16 @@ impl State {
         if !std::mem::take(&mut self.unsaved).anything {
             return None;
         }
-        let tables = self.tables.values_mut().filter_map(|table| table.freeze(file)).collect();
-        Some(CheckpointJob { cluster: self.cluster.clone(), tables })
+
+        let mut job =
+            CheckpointJob { cluster: self.cluster.clone(), tables: Vec::new(), indexes: Vec::new() };
+        for table in self.tables.values_mut() {
+            let records = table.freeze(file);
+            let generation = records.as_ref().map(|records| records.generation);
+            table.indexes.freeze(table.id, &table.def, generation, file, &mut job.indexes);
+            job.tables.extend(records);
+        }
+        Some(job)
     }
 
     /// Whether opening the store again restores the table's records.
@@ -234,13 +272,22 @@ impl State {
 
     /// Records what a checkpoint has written. The state must not have been replaced since the checkpoint began.
     pub(crate) fn checkpointed(&mut self, checkpointed: Checkpointed) {
-        for (id, (generation, disk)) in checkpointed {
+        for (id, (generation, disk)) in checkpointed.tables {
             let Some(table) = self.tables.get_mut(&id) else { continue };
             if let Some(before) = table.checkpointed(generation, disk) {
                 self.garbage.push(Box::new(before));
             }
             if table.view.is_none() {
                 self.changed.insert(id);
+            }
+        }
+
+        for table in self.tables.values_mut() {
+            let unused = table.indexes.checkpointed(&checkpointed.indexes);
+            if !unused.is_empty() {
+                self.garbage.extend(unused);
+                table.view = None;
+                self.changed.insert(table.id);
             }
         }
     }

@@ -51,7 +51,7 @@ impl EntrySet {
     }
 }
 
-fn joined<'a>(entry: &'a mut Vec<u8>, value: &[u8], storage_key: &[u8]) -> &'a [u8] {
+pub(super) fn joined<'a>(entry: &'a mut Vec<u8>, value: &[u8], storage_key: &[u8]) -> &'a [u8] {
     entry.clear();
     entry.extend_from_slice(value);
     entry.extend_from_slice(storage_key);
@@ -61,17 +61,11 @@ fn joined<'a>(entry: &'a mut Vec<u8>, value: &[u8], storage_key: &[u8]) -> &'a [
 /// How the entries have changed while an index was being built. No entry is both added and removed.
 #[derive(Default)]
 pub(crate) struct EntryChanges {
-    /// All entries before these changes are gone.
-    cleared: bool,
     added: EntrySet,
     removed: EntrySet,
 }
 
 impl EntryChanges {
-    pub(super) fn cleared() -> Self {
-        Self { cleared: true, ..Self::default() }
-    }
-
     pub(super) fn insert(&mut self, value: &[u8], storage_key: &[u8], scratch: &mut Vec<u8>) {
         self.removed.remove(value, storage_key, scratch);
         self.added.insert(value, storage_key, scratch);
@@ -87,9 +81,6 @@ impl EntryChanges {
     }
 
     pub(super) fn apply_to(self, entries: &mut EntrySet) {
-        if self.cleared {
-            *entries = EntrySet::default();
-        }
         self.removed.packed.iter().for_each(|(entry, _)| drop(entries.packed.remove(entry)));
         self.added.packed.iter().for_each(|(entry, row)| drop(entries.packed.insert(entry, row)));
         self.removed.shared_entries().for_each(|(value, key)| entries.remove(value, key, &mut Vec::new()));

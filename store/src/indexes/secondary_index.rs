@@ -1,114 +1,95 @@
 //! One secondary index as the writer has it.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use tabularaft_schema::{IndexDef, IndexError, IndexKeys, Layout, TableDef};
 
-use super::entry_set::{EntryChanges, EntrySet};
+use super::content::{Content, Entries};
+use super::place::{Place, Placement};
 use super::view::{IndexView, ViewedEntries};
+use crate::os::checksummed;
+
+/// The version of the stamp, of the entries' form, and of the encoding of their values. A stored index of another version is
+/// built again.
+const STAMP_FORMAT: u8 = 1;
 
 /// An index with its entries, which may still have to be built.
-pub(crate) struct SecondaryIndex {
-    pub(crate) def: Arc<IndexDef>,
+pub(super) struct SecondaryIndex {
+    pub(super) def: Arc<IndexDef>,
     /// Whether the index is complete wherever the cluster needs it, so that its uniqueness can be enforced.
-    pub(crate) active: bool,
-    pub(crate) keys: Result<Arc<IndexKeys>, Arc<IndexError>>,
-    pub(crate) content: Content,
+    pub(super) active: bool,
+    pub(super) keys: Result<Arc<IndexKeys>, Arc<IndexError>>,
+    pub(super) content: Content,
+    /// Where the entries belong. While they are elsewhere, the index is built again.
+    pub(super) place: Place,
     /// Whether it was in use before a change of the layout discarded its entries.
-    pub(crate) is_rebuilt: bool,
-}
-
-/// The entries of an index.
-pub(crate) enum Content {
-    /// Those of all records.
-    Ready(EntrySet),
-    /// None yet: they have to be built from the records.
-    Wanted,
-    /// Being built from the records of an earlier view.
-    Building(Building),
-}
-
-/// An index that is being built.
-pub(crate) struct Building {
-    /// Distinguishes this attempt from an earlier one that was cancelled.
-    pub(crate) ticket: u64,
-    /// How the entries have changed since that view, or since the builder last asked.
-    pub(crate) since: EntryChanges,
-    pub(crate) progress: Arc<BuildProgress>,
-}
-
-/// How far the building of an index is.
-#[derive(Debug, Default)]
-pub(crate) struct BuildProgress {
-    records: AtomicU64,
-    records_total: u64,
-}
-
-impl BuildProgress {
-    pub(crate) fn new(records_total: u64) -> Self {
-        Self { records: AtomicU64::new(0), records_total }
-    }
-
-    pub(crate) fn reached(&self, records: u64) {
-        self.records.store(records, Ordering::Relaxed);
-    }
-
-    /// Records read so far, and how many there are to read.
-    pub(crate) fn get(&self) -> (u64, u64) {
-        (self.records.load(Ordering::Relaxed), self.records_total)
-    }
+    pub(super) is_rebuilt: bool,
 }
 
 impl SecondaryIndex {
-    pub(crate) fn new(table: &TableDef, layout: &Arc<Layout>, def: &IndexDef, content: Content) -> Self {
+    pub(super) fn new(table: &TableDef, layout: &Arc<Layout>, def: &IndexDef, content: Content) -> Self {
         let keys = IndexKeys::with_layout(table, layout, def).map(Arc::new).map_err(Arc::new);
-        Self { def: Arc::new(def.clone()), active: true, keys, content, is_rebuilt: false }
+        Self {
+            def: Arc::new(def.clone()),
+            active: true,
+            keys,
+            content,
+            place: Place::Memory,
+            is_rebuilt: false,
+        }
     }
 
     /// Whether its building has to be started.
-    pub(crate) fn is_wanted(&self) -> bool {
-        matches!(self.content, Content::Wanted) && self.keys.is_ok()
+    pub(super) fn is_wanted(&self) -> bool {
+        !self.is_in_its_place() && self.content.build.is_none() && self.keys.is_ok()
+    }
+
+    fn is_in_its_place(&self) -> bool {
+        self.content.entries.as_ref().is_some_and(|entries| entries.place() == self.place)
     }
 
     /// How its values are found, if it follows changes of the records.
-    pub(crate) fn followed(&self) -> Option<&Arc<IndexKeys>> {
-        match self.content {
-            Content::Wanted => None,
-            Content::Ready(_) | Content::Building(_) => self.keys.as_ref().ok(),
-        }
+    pub(super) fn followed(&self) -> Option<&Arc<IndexKeys>> {
+        let has_content = self.content.entries.is_some() || self.content.build.is_some();
+        self.keys.as_ref().ok().filter(|_| has_content)
     }
 
-    pub(crate) fn insert(&mut self, value: &[u8], storage_key: &[u8], scratch: &mut Vec<u8>) {
-        match &mut self.content {
-            Content::Ready(entries) => entries.insert(value, storage_key, scratch),
-            Content::Building(building) => building.since.insert(value, storage_key, scratch),
-            Content::Wanted => {}
+    /// Decides where the entries belong, and cancels a build for another place.
+    pub(super) fn follow_placement(&mut self, placement: Placement) {
+        let place = placement.place_of(&self.def);
+        self.place = place;
+
+        if let Some(Entries::Stored(entries)) = &mut self.content.entries
+            && placement.runs_migrations
+        {
+            entries.place = Place::DiskUnstamped;
         }
+
+        let is_in_its_place = self.is_in_its_place();
+        self.content.build.take_if(|build| is_in_its_place || build.place() != place);
     }
 
-    pub(crate) fn remove(&mut self, value: &[u8], storage_key: &[u8], scratch: &mut Vec<u8>) {
-        match &mut self.content {
-            Content::Ready(entries) => entries.remove(value, storage_key, scratch),
-            Content::Building(building) => building.since.remove(value, storage_key, scratch),
-            Content::Wanted => {}
-        }
+    /// All records were deleted, so there is nothing to build.
+    pub(super) fn clear(&mut self) {
+        self.content = Content::empty(self.place);
     }
 
-    /// All records were deleted.
-    pub(crate) fn clear(&mut self) {
-        match &mut self.content {
-            Content::Building(building) => building.since = EntryChanges::cleared(),
-            Content::Ready(_) | Content::Wanted => self.content = Content::Ready(EntrySet::default()),
-        }
+    /// What stored entries were computed from. A start uses them only if it arrives at the same bytes. `None` if they are not
+    /// to outlive the process.
+    pub(super) fn stamp(&self, table: &TableDef, table_generation: u64) -> Option<Vec<u8>> {
+        let keys = self.keys.as_ref().ok().filter(|_| self.place == Place::Disk)?;
+        let source = (table_generation, table.shape.version, &self.def.name, &self.def.on, keys.value_type());
+        Some(checksummed::seal(STAMP_FORMAT, &source))
     }
 
-    pub(crate) fn view(&self) -> IndexView {
-        let entries = match &self.content {
-            _ if self.keys.is_err() => ViewedEntries::Building(Arc::default()),
-            Content::Ready(entries) => ViewedEntries::Ready(entries.clone()),
-            Content::Building(building) => ViewedEntries::Building(Arc::clone(&building.progress)),
-            Content::Wanted => ViewedEntries::Building(Arc::default()),
+    pub(super) fn view(&self) -> IndexView {
+        let progress =
+            || self.content.build.as_ref().map_or_else(Arc::default, |build| Arc::clone(&build.progress));
+        let entries = match &self.content.entries {
+            _ if self.keys.is_err() => ViewedEntries::Missing,
+            Some(Entries::Memory(entries)) => ViewedEntries::Memory(entries.clone()),
+            Some(Entries::Stored(entries)) => ViewedEntries::Stored(Arc::new(entries.records.clone())),
+            None => ViewedEntries::Missing,
         };
         IndexView {
             def: Arc::clone(&self.def),
@@ -116,6 +97,7 @@ impl SecondaryIndex {
             is_rebuilt: self.is_rebuilt,
             keys: self.keys.clone(),
             entries,
+            build: (!self.is_in_its_place()).then(progress),
         }
     }
 }

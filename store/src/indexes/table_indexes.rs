@@ -3,14 +3,25 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, Table, TableDef, Upgrade};
+use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, Table, TableDef, TableId, Upgrade};
 
+use super::build_progress::BuildProgress;
+use super::content::{Build, BuildTarget, Content, Entries};
 use super::entries::values_of;
 use super::entry_set::{EntryChanges, EntrySet};
-use super::secondary_index::{BuildProgress, Building, Content, SecondaryIndex};
+use super::place::{Place, Placement};
+use super::secondary_index::SecondaryIndex;
+use super::stored_build::{BuildTrees, StoredBuild};
+use super::stored_entries::{IndexTrees, StoredEntries};
 use super::view::IndexView;
+use crate::checkpoint::layout::SavedIndex;
+use crate::checkpoint::{DiskTable, IndexJob, TablesFile};
+use crate::error::StoreError;
+use crate::os::drop_thread::Garbage;
+use crate::table::disk_records::DiskRecords;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
+use crate::table::unsaved_changes::UnsavedChanges;
 
 /// All indexes of a table, in the order of its definition.
 ///
@@ -35,12 +46,14 @@ pub(crate) struct Begun {
     pub(crate) ticket: u64,
     pub(crate) keys: Arc<IndexKeys>,
     pub(crate) progress: Arc<BuildProgress>,
+    /// `Some` if the index is built on disk.
+    pub(crate) trees: Option<BuildTrees>,
 }
 
 impl TableIndexes {
     /// The indexes of a table without records.
     pub(crate) fn empty(def: &TableDef, layout: &Arc<Layout>) -> Self {
-        let ready = |index| SecondaryIndex::new(def, layout, index, Content::Ready(EntrySet::default()));
+        let ready = |index| SecondaryIndex::new(def, layout, index, Content::empty(Place::Memory));
         Self { all: def.indexes.iter().map(ready).collect(), scratch: Scratch::default() }
     }
 
@@ -59,12 +72,17 @@ impl TableIndexes {
         upgrade: Option<&Upgrade>,
         change: RecordChange<'_>,
         before: Option<RowRef<'_>>,
-    ) {
+    ) -> Result<UnsavedChanges, StoreError> {
+        let mut unsaved = UnsavedChanges::default();
         let (key, after) = match change {
             RecordChange::Put { key, row } => (key, Some(row)),
             RecordChange::Delete { key } => (key, None),
-            RecordChange::Clear => return self.all.iter_mut().for_each(SecondaryIndex::clear),
+            RecordChange::Clear => {
+                self.clear();
+                return Ok(unsaved);
+            }
         };
+
         let Scratch { before: old, after: new, entry } = &mut self.scratch;
         for index in &mut self.all {
             let Some(keys) = index.followed() else { continue };
@@ -74,18 +92,19 @@ impl TableIndexes {
                 continue;
             }
             for value in old.iter().filter(|value| !new.contains(value)) {
-                index.remove(value, key, entry);
+                unsaved += index.content.remove(value, key, entry)?;
             }
             for value in new.iter().filter(|value| !old.contains(value)) {
-                index.insert(value, key, entry);
+                unsaved += index.content.insert(value, key, entry);
             }
         }
+        Ok(unsaved)
     }
 
     /// All records were replaced without a note: the entries have to be rebuilt.
     pub(crate) fn want_all(&mut self) {
         for index in &mut self.all {
-            index.content = Content::Wanted;
+            index.content = Content::default();
             index.is_rebuilt = false;
         }
     }
@@ -95,11 +114,6 @@ impl TableIndexes {
         self.all.iter_mut().for_each(SecondaryIndex::clear);
     }
 
-    /// Whether an index has to be built.
-    pub(crate) fn wants_building(&self) -> bool {
-        self.all.iter().any(SecondaryIndex::is_wanted)
-    }
-
     /// Whether exactly the indexes that are not in `building` are active.
     pub(crate) fn agree_with(&self, building: &BTreeSet<String>) -> bool {
         self.all.iter().all(|index| index.active != building.contains(&index.def.name))
@@ -107,13 +121,14 @@ impl TableIndexes {
 
     /// Adapts the indexes to a changed definition. `before` is the former layout if the records are rewritten; then an
     /// index has to be rebuilt unless its values are certain to be the same. Returns the entries that are no longer needed.
+    /// The caller must then call [`follow_placement`](Self::follow_placement).
     pub(crate) fn follow(
         &mut self,
         before: Option<&Layout>,
         table: &Table,
         layout: &Arc<Layout>,
         upgrade: Option<&Upgrade>,
-    ) -> Vec<EntrySet> {
+    ) -> Vec<Garbage> {
         let def = &table.def;
         let is_same = |known: &SecondaryIndex, wanted: &IndexDef| match before {
             None => known.def.stands_for(wanted),
@@ -127,66 +142,190 @@ impl TableIndexes {
         let mut known = std::mem::take(&mut self.all);
         for wanted in &def.indexes {
             let was_in_use = |index: &SecondaryIndex| {
-                index.is_rebuilt || (before.is_some() && matches!(index.content, Content::Ready(_)))
+                index.is_rebuilt || (before.is_some() && index.content.entries.is_some())
             };
             let is_rebuilt = known.iter().any(|index| index.def.name == wanted.name && was_in_use(index));
             let kept = known.iter().position(|index| is_same(index, wanted));
-            let content = kept.map_or(Content::Wanted, |at| known.swap_remove(at).content);
+            let content = kept.map_or_else(Content::default, |at| known.swap_remove(at).content);
             let mut index = SecondaryIndex::new(def, layout, wanted, content);
             if let Err(error) = &index.keys {
                 tracing::warn!(%error, "a secondary index is not available on this node");
             }
             index.active = !table.building.contains(&wanted.name);
-            index.is_rebuilt = is_rebuilt && !matches!(index.content, Content::Ready(_));
+            index.is_rebuilt = is_rebuilt && index.content.entries.is_none();
             self.all.push(index);
         }
-        let entries = |index: SecondaryIndex| match index.content {
-            Content::Ready(entries) => Some(entries),
-            Content::Building(_) | Content::Wanted => None,
-        };
-        known.into_iter().filter_map(entries).collect()
+        known.into_iter().map(|index| Box::new(index.content) as Garbage).collect()
     }
 
-    /// Begins to build an index, if one has to be built. From now on its changes are kept for the builder, which
-    /// reads `records` records.
+    /// Decides where each index belongs. Without records, an index gets to the disk without a build.
+    pub(crate) fn follow_placement(&mut self, placement: Placement, has_records: bool) {
+        for index in &mut self.all {
+            index.follow_placement(placement);
+            if !has_records && index.place != Place::Memory && index.is_wanted() {
+                index.clear();
+            }
+        }
+    }
+}
+
+/// Builds.
+impl TableIndexes {
+    /// Whether an index has to be built.
+    pub(crate) fn wants_building(&self) -> bool {
+        self.all.iter().any(SecondaryIndex::is_wanted)
+    }
+
+    pub(crate) fn wants_memory_build(&self) -> bool {
+        self.all.iter().any(|index| index.is_wanted() && index.place == Place::Memory)
+    }
+
+    pub(crate) fn wants_stored_build(&self) -> bool {
+        self.all.iter().any(|index| index.is_wanted() && index.place != Place::Memory)
+    }
+
+    /// Begins to build an index in memory: one that belongs there, or else one that could not be read until it is on disk.
+    /// From now on its changes are kept for the builder, which reads `records` records.
     pub(crate) fn begin(&mut self, ticket: u64, records: u64) -> Option<Begun> {
-        let index = self.all.iter_mut().find(|index| index.is_wanted())?;
-        let keys = Arc::clone(index.keys.as_ref().ok()?);
-        let progress = Arc::new(BuildProgress::new(records));
-        index.content = Content::Building(Building {
-            ticket,
-            since: EntryChanges::default(),
-            progress: Arc::clone(&progress),
-        });
-        Some(Begun { name: index.def.name.clone(), ticket, keys, progress })
+        let wanted = self.all.iter_mut().filter(|index| index.is_wanted());
+        let index = wanted
+            .filter(|index| index.place == Place::Memory || index.content.entries.is_none())
+            .min_by_key(|index| index.place != Place::Memory)?;
+        begin_build(index, ticket, records, BuildTarget::Memory(EntryChanges::default()))
     }
 
-    /// The changes since the building began or this was last called; `None` if it was cancelled.
+    /// Begins to build an index on disk. From now on checkpoints write its changes into the trees of the result.
+    pub(crate) fn begin_stored(
+        &mut self,
+        ticket: u64,
+        records: u64,
+        file: &Arc<TablesFile>,
+    ) -> Option<Begun> {
+        let index = self.all.iter_mut().find(|index| index.is_wanted() && index.place != Place::Memory)?;
+        let target = BuildTarget::Stored(StoredBuild::new(index.place, file));
+        begin_build(index, ticket, records, target)
+    }
+
+    /// How the values are found in records of the present shape; `None` if the build was cancelled.
+    pub(crate) fn keys_of_build(&self, ticket: u64) -> Option<Arc<IndexKeys>> {
+        self.all.iter().find(|index| has_ticket(index, ticket))?.keys.clone().ok()
+    }
+
+    /// The changes since a build in memory began or this was last called; `None` if it was cancelled.
     pub(crate) fn take_changes(&mut self, ticket: u64) -> Option<EntryChanges> {
-        self.building(ticket).map(|building| std::mem::take(&mut building.since))
+        self.waiting_changes(ticket).map(std::mem::take)
     }
 
     /// How many changes wait to be taken.
     pub(crate) fn changes(&mut self, ticket: u64) -> Option<usize> {
-        self.building(ticket).map(|building| building.since.len())
+        self.waiting_changes(ticket).map(|since| since.len())
     }
 
-    /// The index is built. Returns the entries if the building was cancelled.
-    pub(crate) fn built(&mut self, ticket: u64, entries: EntrySet) -> Option<EntrySet> {
-        let is_it = |index: &&mut SecondaryIndex| matches!(&index.content, Content::Building(building) if building.ticket == ticket);
-        match self.all.iter_mut().find(is_it) {
-            Some(index) => index.content = Content::Ready(entries),
-            None => return Some(entries),
+    /// The index is built in memory. Returns the entries that it replaces, or these if the build was cancelled.
+    pub(crate) fn built(&mut self, ticket: u64, entries: EntrySet) -> Option<Entries> {
+        let entries = Entries::Memory(entries);
+        let Some(content) = self.content_of_build(ticket) else { return Some(entries) };
+        content.build = None;
+        content.entries.replace(entries)
+    }
+
+    /// The builder has committed the last entry of an index on disk. The next checkpoint makes the index readable.
+    pub(crate) fn filled(&mut self, ticket: u64, entries: u64, bytes: u64) {
+        if let Some(BuildTarget::Stored(build)) = self.target_of_build(ticket) {
+            build.filled(entries, bytes);
         }
-        None
     }
 
-    fn building(&mut self, ticket: u64) -> Option<&mut Building> {
-        self.all.iter_mut().find_map(|index| match &mut index.content {
-            Content::Building(building) if building.ticket == ticket => Some(building),
-            _ => None,
-        })
+    /// Cancels a build, so that it is wanted again.
+    pub(crate) fn give_up(&mut self, ticket: u64) {
+        if let Some(content) = self.content_of_build(ticket) {
+            content.build = None;
+        }
     }
+
+    /// Takes the stamp from the stored entries of an index, so that the index is built again.
+    pub(crate) fn distrust(&mut self, name: &str) {
+        let index = self.all.iter_mut().find(|index| index.def.name == name);
+        if let Some(Entries::Stored(entries)) = index.and_then(|index| index.content.entries.as_mut()) {
+            entries.place = Place::DiskUnstamped;
+        }
+    }
+
+    fn waiting_changes(&mut self, ticket: u64) -> Option<&mut EntryChanges> {
+        match self.target_of_build(ticket)? {
+            BuildTarget::Memory(since) => Some(since),
+            BuildTarget::Stored(_) => None,
+        }
+    }
+
+    fn target_of_build(&mut self, ticket: u64) -> Option<&mut BuildTarget> {
+        Some(&mut self.content_of_build(ticket)?.build.as_mut()?.target)
+    }
+
+    fn content_of_build(&mut self, ticket: u64) -> Option<&mut Content> {
+        self.all.iter_mut().find(|index| has_ticket(index, ticket)).map(|index| &mut index.content)
+    }
+}
+
+/// Checkpoints.
+impl TableIndexes {
+    /// Adds what the next checkpoint has to write. `table_generation` is `None` if that checkpoint lacks the records.
+    pub(crate) fn freeze(
+        &mut self,
+        table: TableId,
+        def: &TableDef,
+        table_generation: Option<u64>,
+        file: &Arc<TablesFile>,
+        jobs: &mut Vec<IndexJob>,
+    ) {
+        for index in &mut self.all {
+            let stamp = table_generation.and_then(|generation| index.stamp(def, generation));
+            index.content.freeze(table, file, stamp, jobs);
+        }
+    }
+
+    /// The checkpoint is on disk. Returns what is no longer needed, which is nothing unless an index has changed.
+    pub(crate) fn checkpointed(&mut self, trees: &IndexTrees) -> Vec<Garbage> {
+        self.all.iter_mut().filter_map(|index| index.content.checkpointed(trees)).collect()
+    }
+
+    /// Takes the entries of the checkpoint for each index that has the same stamp. The other indexes remain to be built.
+    pub(crate) fn restore(
+        &mut self,
+        def: &TableDef,
+        table_generation: u64,
+        saved: &[(SavedIndex, Arc<DiskTable>)],
+        file: &Arc<TablesFile>,
+    ) -> Result<(), StoreError> {
+        for index in &mut self.all {
+            let Some(stamp) = index.stamp(def, table_generation) else { continue };
+            let Some((saved, tree)) = saved.iter().find(|(saved, _)| saved.stamp == stamp) else { continue };
+
+            let entries = StoredEntries {
+                records: DiskRecords::of(Arc::clone(tree), tree.len()?, saved.bytes),
+                generation: Some(Arc::new(file.hold_generation(saved.generation))),
+                place: Place::Disk,
+            };
+            index.content.entries = Some(Entries::Stored(Box::new(entries)));
+        }
+        Ok(())
+    }
+}
+
+fn has_ticket(index: &SecondaryIndex, ticket: u64) -> bool {
+    index.content.build.as_ref().is_some_and(|build| build.ticket == ticket)
+}
+
+fn begin_build(index: &mut SecondaryIndex, ticket: u64, records: u64, target: BuildTarget) -> Option<Begun> {
+    let keys = Arc::clone(index.keys.as_ref().ok()?);
+    let progress = Arc::new(BuildProgress::new(records));
+    let trees = match &target {
+        BuildTarget::Memory(_) => None,
+        BuildTarget::Stored(build) => Some(build.trees.clone()),
+    };
+
+    index.content.build = Some(Build { ticket, progress: Arc::clone(&progress), target });
+    Some(Begun { name: index.def.name.clone(), ticket, keys, progress, trees })
 }
 
 fn gather(

@@ -4,10 +4,14 @@ use std::sync::Arc;
 
 use tabularaft_schema::{FieldType, IndexDef, IndexError, IndexKeys};
 
+use super::build_progress::BuildProgress;
+use super::duplicates::{DuplicateFinder, Duplicates};
 use super::entry::IndexBounds;
 use super::entry_set::EntrySet;
 use super::range::IndexEntries;
-use super::secondary_index::BuildProgress;
+use super::scan::IndexScan;
+use crate::error::StoreError;
+use crate::table::disk_records::DiskRecords;
 
 /// A secondary index of a [`TableView`](crate::table::view::TableView), at the same log index as the records.
 #[derive(Debug, Clone)]
@@ -17,12 +21,15 @@ pub struct IndexView {
     pub(crate) is_rebuilt: bool,
     pub(crate) keys: Result<Arc<IndexKeys>, Arc<IndexError>>,
     pub(crate) entries: ViewedEntries,
+    /// `Some` while the entries are missing, or not where they belong.
+    pub(crate) build: Option<Arc<BuildProgress>>,
 }
 
 #[derive(Debug, Clone)]
 pub(crate) enum ViewedEntries {
-    Ready(EntrySet),
-    Building(Arc<BuildProgress>),
+    Memory(EntrySet),
+    Stored(Arc<DiskRecords>),
+    Missing,
 }
 
 /// Whether an index can be read on this node.
@@ -45,48 +52,19 @@ pub enum IndexState {
     },
 }
 
-/// Values that more than one record has, where only one may.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Duplicates {
-    /// How many values.
-    pub count: u64,
-    /// The first of them, encoded, each with the storage keys of some of its records.
-    pub first: Vec<(Vec<u8>, Vec<Vec<u8>>)>,
-}
-
-/// Storage keys listed for one value that occurs more than once.
-const KEYS_LISTED_MAX: usize = 4;
-
-impl Duplicates {
-    /// The duplicates among entries (value and storage key) that are sorted by value; the first `limit` values are
-    /// listed.
-    pub fn among<'a>(entries: impl Iterator<Item = (&'a [u8], &'a [u8])>, limit: usize) -> Self {
-        let mut found = Self::default();
-        let mut before: Option<(&[u8], &[u8])> = None;
-        let mut again = false;
-        for (value, key) in entries {
-            crate::os::activity::note_step();
-            let same = before.filter(|(before, _)| *before == value);
-            if let Some((_, first)) = same {
-                if !again {
-                    found.count += 1;
-                    if found.first.len() < limit {
-                        found.first.push((value.to_vec(), vec![first.to_vec()]));
-                    }
-                }
-                let listed = found.first.last_mut().filter(|(listed, _)| listed == value);
-                if let Some((_, keys)) = listed.filter(|(_, keys)| keys.len() < KEYS_LISTED_MAX) {
-                    keys.push(key.to_vec());
-                }
-            }
-            again = same.is_some();
-            before = Some((value, key));
-        }
-        found
-    }
-}
-
 impl IndexView {
+    /// An index that its table does not have.
+    pub(super) fn in_memory(def: &IndexDef, keys: IndexKeys, entries: EntrySet) -> Self {
+        Self {
+            def: Arc::new(def.clone()),
+            active: false,
+            is_rebuilt: false,
+            keys: Ok(Arc::new(keys)),
+            entries: ViewedEntries::Memory(entries),
+            build: None,
+        }
+    }
+
     /// Whether it was in use, and is being built again for a changed layout.
     #[doc(hidden)]
     #[must_use]
@@ -118,9 +96,9 @@ impl IndexView {
     pub fn state(&self) -> IndexState {
         match (&self.keys, &self.entries) {
             (Err(why), _) => IndexState::Unavailable { why: Arc::clone(why) },
-            (Ok(_), ViewedEntries::Ready(_)) => IndexState::Ready,
-            (Ok(_), ViewedEntries::Building(progress)) => {
-                let (records, records_total) = progress.get();
+            (Ok(_), ViewedEntries::Memory(_) | ViewedEntries::Stored(_)) => IndexState::Ready,
+            (Ok(_), ViewedEntries::Missing) => {
+                let (records, records_total) = self.progress().unwrap_or_default();
                 IndexState::Building { records, records_total }
             }
         }
@@ -129,13 +107,30 @@ impl IndexView {
     /// Whether it can be read on this node.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        self.ready().is_some()
+        !matches!(self.entries, ViewedEntries::Missing)
+    }
+
+    /// Whether its entries are read from disk, so that a read may block and fail.
+    #[must_use]
+    pub fn is_stored(&self) -> bool {
+        matches!(self.entries, ViewedEntries::Stored(_))
+    }
+
+    /// While a ready index is built again, as when it moves between memory and disk: how many records have been read, and how
+    /// many there are to read. Both are 0 before the build begins.
+    #[must_use]
+    pub fn rebuild_progress(&self) -> Option<(u64, u64)> {
+        self.progress().filter(|_| self.is_ready())
     }
 
     /// How many entries it has; a record has one for each of its values.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.ready().map_or(0, EntrySet::len)
+        match &self.entries {
+            ViewedEntries::Memory(entries) => entries.len(),
+            ViewedEntries::Stored(entries) => usize::try_from(entries.len).unwrap_or(usize::MAX),
+            ViewedEntries::Missing => 0,
+        }
     }
 
     /// Whether it has no entry.
@@ -144,10 +139,23 @@ impl IndexView {
         self.len() == 0
     }
 
-    /// Bytes of heap that it takes, as an estimate.
+    /// Bytes of heap that it takes, as an estimate. Those of a stored index are its changes since the last checkpoint.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.ready().map_or(0, EntrySet::heap_bytes)
+        match &self.entries {
+            ViewedEntries::Memory(entries) => entries.heap_bytes(),
+            ViewedEntries::Stored(entries) => entries.heap_bytes(),
+            ViewedEntries::Missing => 0,
+        }
+    }
+
+    /// Bytes that it takes on disk, as an estimate; 0 unless it [is stored](Self::is_stored).
+    #[must_use]
+    pub fn stored_bytes(&self) -> u64 {
+        match &self.entries {
+            ViewedEntries::Stored(entries) => entries.bytes,
+            ViewedEntries::Memory(_) | ViewedEntries::Missing => 0,
+        }
     }
 
     /// How its values are found in a record; `None` if this program cannot.
@@ -170,23 +178,56 @@ impl IndexView {
 
     /// The entries within the bounds, in the order of their values or in reverse. An index that is not ready has none:
     /// [`TableView::index`](crate::table::view::TableView::index) gives only ready ones.
+    #[inline]
+    #[must_use]
+    pub fn try_entries(&self, bounds: &IndexBounds, reverse: bool) -> IndexScan<'_> {
+        match (&self.entries, self.value_type()) {
+            (ViewedEntries::Stored(entries), Some(value_type)) => {
+                IndexScan::stored(entries.range(bounds.as_bytes(), reverse, None), value_type)
+            }
+            _ => IndexScan::in_memory(self.entries(bounds, reverse)),
+        }
+    }
+
+    /// As [`try_entries`](Self::try_entries), for an index in memory.
+    ///
+    /// # Panics
+    /// If the index [is stored](Self::is_stored): this iterator could not report a failed read.
     #[must_use]
     pub fn entries(&self, bounds: &IndexBounds, reverse: bool) -> IndexEntries<'_> {
-        IndexEntries::new(self.ready().zip(self.value_type()), bounds, reverse)
+        assert!(!self.is_stored(), "index {} is stored on disk: read it with try_entries", self.def.name);
+        let entries = match &self.entries {
+            ViewedEntries::Memory(entries) => Some(entries),
+            ViewedEntries::Stored(_) | ViewedEntries::Missing => None,
+        };
+        IndexEntries::new(entries.zip(self.value_type()), bounds, reverse)
     }
 
     /// The values that occur more than once, of which the first `limit` are listed. Looks at all entries.
-    #[must_use]
-    pub fn duplicates(&self, limit: usize) -> Duplicates {
-        let entries = self.entries(&IndexBounds::ALL, false);
-        let present = entries.filter(|entry| !self.is_missing(entry.value()));
-        Duplicates::among(present.map(|entry| (entry.value(), entry.storage_key())), limit)
+    ///
+    /// # Errors
+    /// The index is stored, and the disk cannot be read.
+    pub fn try_duplicates(&self, limit: usize) -> Result<Duplicates, StoreError> {
+        let mut finder = DuplicateFinder::new(limit);
+        for entry in self.try_entries(&IndexBounds::ALL, false) {
+            let entry = entry?;
+            if !self.is_missing(entry.value()) {
+                finder.push(entry.value(), entry.storage_key());
+            }
+        }
+        Ok(finder.finish())
     }
 
-    fn ready(&self) -> Option<&EntrySet> {
-        match &self.entries {
-            ViewedEntries::Ready(entries) => Some(entries),
-            ViewedEntries::Building(_) => None,
-        }
+    /// As [`try_duplicates`](Self::try_duplicates).
+    ///
+    /// # Panics
+    /// If the index is stored, and the disk cannot be read.
+    #[must_use]
+    pub fn duplicates(&self, limit: usize) -> Duplicates {
+        self.try_duplicates(limit).expect("only a stored index can fail, and try_duplicates reports that")
+    }
+
+    fn progress(&self) -> Option<(u64, u64)> {
+        self.build.as_ref().map(|progress| progress.get())
     }
 }

@@ -80,6 +80,15 @@ impl Overlay {
         &self.puts
     }
 
+    /// Changes that put an empty row under each key that these changes delete.
+    pub(crate) fn deletions_as_puts(&self) -> Self {
+        Self::of(false, self.deletes.clone(), OrderedMap::new())
+    }
+
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.puts.heap_bytes() + self.deletes.heap_bytes() + self.gaps.heap_bytes()
+    }
+
     /// The deleted keys in order.
     pub(crate) fn deleted_keys(&self) -> impl Iterator<Item = &[u8]> {
         self.deletes.iter().map(|(key, _)| key)

@@ -1,6 +1,7 @@
-//! The records of a disc-only copy.
+//! The records of a disc-only copy, or the entries of a stored index.
 
 use std::ops::Bound;
+use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
 use crate::checkpoint::DiskTable;
@@ -10,7 +11,7 @@ use crate::table::bounds::KeyBounds;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::{Overlaid, Overlay};
 use crate::table::gaps::Gap;
-use crate::table::range::Merged;
+use crate::table::range::{Merged, TableRange};
 use crate::table::record_change::RecordChange;
 use crate::table::row::{Row, RowRef};
 
@@ -50,6 +51,13 @@ impl DiskRecords {
         }
     }
 
+    /// Takes the changes for a checkpoint. They stay readable until that checkpoint is on disk.
+    pub(crate) fn freeze(&mut self) -> Overlay {
+        let changes = std::mem::take(&mut self.pending);
+        self.frozen = (!changes.is_empty()).then(|| changes.clone());
+        changes
+    }
+
     /// Changes the records, counts them, and returns what was under the key.
     pub(crate) fn apply(&mut self, change: RecordChange<'_>) -> Result<Option<Row>, StoreError> {
         let old = match change {
@@ -74,7 +82,7 @@ impl DiskRecords {
     }
 
     /// Notes that the older state shows nothing from a deleted key up to its own next one.
-    fn note_gap(&mut self, key: &[u8]) -> Result<(), StoreError> {
+    pub(crate) fn note_gap(&mut self, key: &[u8]) -> Result<(), StoreError> {
         if self.pending.is_whole() || self.pending.gaps.around(key).is_some() {
             return Ok(());
         }
@@ -111,8 +119,27 @@ impl DiskRecords {
         std::iter::once(&self.pending).chain(&self.frozen)
     }
 
-    pub(crate) fn merged(&self, bounds: KeyBounds<'_>, reverse: bool) -> Result<Merged<'_>, StoreError> {
-        Merged::new(self.overlays(), self.disk.as_deref(), bounds, reverse)
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.overlays().map(Overlay::heap_bytes).sum()
+    }
+
+    pub(crate) fn range(&self, bounds: KeyBounds<'_>, reverse: bool, limit: Option<usize>) -> TableRange<'_> {
+        match Merged::new(self.overlays(), self.disk.as_deref(), bounds, reverse) {
+            Ok(merged) => TableRange::merged(merged, limit),
+            Err(error) => TableRange::failed(error),
+        }
+    }
+}
+
+// A shared reference only reads one commit, and a panic of the database becomes an error.
+impl RefUnwindSafe for DiskRecords {}
+
+impl std::fmt::Debug for DiskRecords {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("DiskRecords")
+            .field("len", &self.len)
+            .field("bytes", &self.bytes)
+            .finish_non_exhaustive()
     }
 }
 

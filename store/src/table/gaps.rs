@@ -40,6 +40,10 @@ impl Gaps {
         self.0.insert(&start, RowRef::new(0, None, &end.unwrap_or_default()));
     }
 
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.0.heap_bytes()
+    }
+
     /// The last gap that starts at or before the key; without a key, the last of all.
     fn last_upto(&self, key: Option<&[u8]>) -> Option<Gap<'_>> {
         let bounds = (Bound::Unbounded, key.map_or(Bound::Unbounded, Bound::Included));

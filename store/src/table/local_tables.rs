@@ -126,7 +126,7 @@ impl LocalTables {
                         table.upgrade.as_deref(),
                         change,
                         before.as_ref().map(Row::as_row_ref),
-                    );
+                    )?;
                 }
             }
             if let Body::Memory { .. } = table.body {
@@ -215,6 +215,7 @@ impl LocalTables {
         let path = path.map_err(|error| StoreError::io("opening", &folder, error))?;
         let file =
             checkpoint::open_compacted(&path, &self.files, self.cache_bytes, &self.failure, self.compacts)?;
+        file.share_sweeper_of(replicated);
         // After the file exists, and before it gets a record.
         layout::note_local_file(replicated, &path.file_name().unwrap_or_default().to_string_lossy())?;
 
@@ -246,9 +247,9 @@ impl LocalTables {
         tables.extend(writes.into_iter().map(|(id, write)| job(id, write, None, &file)));
         let bytes: BTreeMap<TableId, u64> = tables.iter().map(|table| (table.id, table.bytes)).collect();
         let cluster = ClusterState { last_version: self.version, ..ClusterState::default() };
-        let job = CheckpointJob { cluster, tables };
+        let job = CheckpointJob { cluster, tables, indexes: Vec::new() };
         let Some(written) = job.write(&file, || true)? else { return Ok(()) };
-        for (id, (generation, table)) in written {
+        for (id, (generation, table)) in written.tables {
             let bytes = bytes.get(&id).copied().unwrap_or(0);
             self.saved.insert(id, OnDisk { generation, bytes, table });
         }

@@ -9,8 +9,9 @@ use crate::copy::{LoadedRecords, LoadedTable};
 use crate::entry::effect::Effect;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
-use crate::indexes::{EntrySet, TableIndexes};
+use crate::indexes::{Placement, TableIndexes};
 use crate::maps::MemoryTable;
+use crate::os::drop_thread::Garbage;
 use crate::snapshot::retained_tables::RetainedTable;
 use crate::table::catch_up_buffer::CatchUpBuffer;
 use crate::table::dirty_keys::DirtyKeys;
@@ -19,6 +20,7 @@ use crate::table::disk_records::DiskRecords;
 use crate::table::key_deletion::on_records;
 use crate::table::record_change::RecordChange;
 use crate::table::row::Row;
+use crate::table::unsaved_changes::UnsavedChanges;
 use crate::table::view::{CopyState, Records, TableView};
 
 /// A table that this node holds. Only the writer changes it; readers see the [`TableView`]s made of it.
@@ -35,6 +37,8 @@ pub(crate) struct TableState {
     pub(crate) loading: Option<CatchUpBuffer>,
     pub(crate) body: Body,
     pub(crate) indexes: TableIndexes,
+    /// Whether the cluster's feature level allows stored indexes.
+    pub(crate) may_store_indexes: bool,
     /// How records of former versions are read; `Some` while there may be any.
     pub(crate) upgrade: Option<Arc<Upgrade>>,
     /// `Some` if the records belong in the checkpoint.
@@ -74,8 +78,8 @@ pub(crate) struct Refill {
 /// The result of a change of records.
 #[derive(Default)]
 pub(crate) struct Changed {
-    /// How many more bytes the next checkpoint has to write.
-    pub(crate) unsaved_bytes: usize,
+    /// How much more the next checkpoint has to write.
+    pub(crate) unsaved: UnsavedChanges,
     /// What was under the key.
     pub(crate) old: Option<Row>,
     /// The table has no records, and it is not known which ones it had.
@@ -116,6 +120,7 @@ impl TableState {
             loading: None,
             body,
             indexes,
+            may_store_indexes: false,
             upgrade: None,
             saved,
             refill: None,
@@ -182,12 +187,16 @@ impl TableState {
             }
             Body::Disk(records) => records.apply(change)?,
         };
+
+        let mut unsaved = UnsavedChanges::default();
+        if saved && !matches!(change, RecordChange::Clear) {
+            unsaved += UnsavedChanges::one(change.bytes());
+        }
         if !self.indexes.is_empty() {
             let upgrade = self.upgrade.as_deref();
-            self.indexes.note(&self.def, upgrade, change, old.as_ref().map(Row::as_row_ref));
+            unsaved += self.indexes.note(&self.def, upgrade, change, old.as_ref().map(Row::as_row_ref))?;
         }
-        let unsaved_bytes = if saved { change.bytes() } else { 0 };
-        Ok(Changed { unsaved_bytes, old, began_empty: false })
+        Ok(Changed { unsaved, old, began_empty: false })
     }
 
     /// Whether the records were only in the memory of an earlier incarnation.
@@ -211,13 +220,15 @@ impl TableState {
             indexes,
             upgrade,
             layout,
+            may_store_indexes: self.may_store_indexes,
             ..Self::empty(self.id, Arc::clone(&self.def), self.mode, index, file)
         };
+        self.place_indexes();
     }
 
     /// Applies a changed definition. Returns entries of indexes that are no longer needed; `None` if nothing has
     /// changed.
-    pub(crate) fn follow_definition(&mut self, schema: &Schema, table: &Table) -> Option<Vec<EntrySet>> {
+    pub(crate) fn follow_definition(&mut self, schema: &Schema, table: &Table) -> Option<Vec<Garbage>> {
         let layout = schema.layout(table);
         // The former versions change with the definition, except when the last of them is dropped.
         let upgraded = self.upgrade.is_some() != table.former.is_empty();
@@ -228,13 +239,21 @@ impl TableState {
         self.upgrade = (!table.former.is_empty()).then(|| Arc::new(schema.upgrade(table)));
         let is_rewritten = std::mem::replace(&mut self.def, Arc::clone(&table.def)).shape != table.def.shape;
         let before = std::mem::replace(&mut self.layout, layout);
+        let before = is_rewritten.then_some(before.as_ref());
+        let unused = self.indexes.follow(before, table, &self.layout, self.upgrade.as_deref());
+        self.place_indexes();
+        Some(unused)
+    }
+
+    /// Decides anew which indexes are stored, and ends the present view. An index that has to move is then wanted.
+    pub(crate) fn place_indexes(&mut self) {
+        let is_disc_only = self.mode == CopyMode::DiscOnly && self.saved.is_some();
+        let placement = Placement {
+            is_stored: is_disc_only && self.layout.stores_indexes() && self.may_store_indexes,
+            runs_migrations: self.upgrade.as_ref().is_some_and(|upgrade| !upgrade.is_automatic()),
+        };
+        self.indexes.follow_placement(placement, self.records().len() > 0);
         self.view = None;
-        Some(self.indexes.follow(
-            is_rewritten.then_some(&before),
-            table,
-            &self.layout,
-            self.upgrade.as_deref(),
-        ))
     }
 
     /// Installs the records that were copied at log index `at`, and applies the changes after it.
@@ -243,7 +262,7 @@ impl TableState {
         loaded: LoadedTable,
         at: LogIndex,
         durable: bool,
-    ) -> Result<usize, StoreError> {
+    ) -> Result<UnsavedChanges, StoreError> {
         let table = self.def.name.clone();
         let Some(buffer) = &self.loading else { return Err(StoreError::NotLoading { table }) };
         if at < buffer.floor() {
@@ -251,18 +270,18 @@ impl TableState {
         }
         let buffer = self.loading.take();
         self.from = at.0 + 1;
+        let mut unsaved = UnsavedChanges { keys: loaded.unsaved_keys, bytes: loaded.unsaved_bytes };
         self.take(loaded, durable);
-        let mut bytes = 0;
         let buffered = buffer.into_iter().flat_map(CatchUpBuffer::into_effects);
         for (_, effect, record_version) in buffered.filter(|(index, ..)| *index > at.0) {
             on_records(self.records_under(&effect), effect, |effect| {
                 if let Some(change) = RecordChange::of(&effect, record_version) {
-                    bytes += self.apply(change)?.unsaved_bytes;
+                    unsaved += self.apply(change)?.unsaved;
                 }
                 Ok(())
             })?;
         }
-        Ok(bytes)
+        Ok(unsaved)
     }
 
     /// What [`on_records`] needs for this effect. Holding the records makes each change copy a page.
@@ -272,20 +291,17 @@ impl TableState {
 
     /// Replaces the records by those of `loaded`, whatever mode they were gathered for.
     pub(crate) fn take(&mut self, loaded: LoadedTable, durable: bool) {
-        self.view = None;
         self.loading = None;
         self.indexes.want_all();
-        let on_disk = loaded.generation.is_some();
         self.body = match loaded.records {
-            LoadedRecords::Memory(records) => Body::in_memory(records, !on_disk),
-            LoadedRecords::Disk(table) => {
-                Body::Disk(DiskRecords::of(table, loaded.digest.records, loaded.bytes))
-            }
+            LoadedRecords::Memory { records, changed } => Body::Memory { records, changed },
+            LoadedRecords::Disk(records) => Body::Disk(records),
         };
         let generation = loaded.generation.as_ref().map(Generation::number);
         let wanted = durable && (self.mode.is_on_disk() || matches!(self.body, Body::Disk(_)));
         self.saved =
             wanted.then_some(Saved { generation, unreferred: loaded.generation, in_checkpoint: false });
+        self.place_indexes();
     }
 
     /// The present state for readers. Made once per change.
@@ -346,9 +362,8 @@ impl TableState {
                 }
             }
             Body::Disk(records) => {
-                let changes = std::mem::take(&mut records.pending);
+                let changes = records.freeze();
                 let whole = changes.is_whole();
-                records.frozen = (!changes.is_empty()).then(|| changes.clone());
                 let work = if changes.is_empty() { TableWork::Nothing } else { TableWork::Overlay(changes) };
                 (work, whole, records.bytes)
             }
@@ -379,52 +394,6 @@ impl TableState {
         };
         self.view = None;
         Some(std::mem::replace(&mut self.body, Body::Disk(records)))
-    }
-
-    /// Changes how the table is held, without an interruption for readers. Returns the ticket if the records now
-    /// have to be read into memory.
-    pub(crate) fn set_mode(&mut self, mode: CopyMode, durable: bool, ticket: u64) -> Option<u64> {
-        self.mode = mode;
-        self.view = None;
-        self.refill = None;
-        match &mut self.body {
-            Body::Memory { .. } if self.loading.is_some() => None,
-            Body::Memory { changed, .. } => {
-                if !mode.is_on_disk() {
-                    self.saved = None;
-                } else if durable && self.saved.is_none() {
-                    self.saved = Some(Saved::default());
-                    *changed = DirtyKeys::whole();
-                }
-                None
-            }
-            Body::Disk(_) if mode == CopyMode::DiscOnly => None,
-            Body::Disk(_) => {
-                self.refill = Some(Refill { ticket, since: Overlay::default() });
-                Some(ticket)
-            }
-        }
-    }
-
-    /// Installs the records as they were when the refill with this ticket began, and applies the changes since.
-    /// Returns what is no longer needed, or the records if the refill was cancelled.
-    pub(crate) fn refilled(&mut self, ticket: u64, mut records: MemoryTable) -> Body {
-        let (Some(refill), Body::Disk(disk)) =
-            (self.refill.take_if(|refill| refill.ticket == ticket), &self.body)
-        else {
-            return Body::in_memory(records, true);
-        };
-        if refill.since.is_whole() {
-            records = new_memory(&self.def);
-        }
-        refill.since.deleted_keys().for_each(|key| drop(records.remove(key)));
-        refill.since.puts().iter().for_each(|(key, row)| drop(records.insert(key, row)));
-        let changed = DirtyKeys::of(&disk.pending);
-        if !self.mode.is_on_disk() {
-            self.saved = None;
-        }
-        self.view = None;
-        std::mem::replace(&mut self.body, Body::Memory { records, changed })
     }
 }
 

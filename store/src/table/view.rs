@@ -391,10 +391,7 @@ impl Records {
                 Some(range) => TableRange::ordered(range, reverse, limit),
                 None => TableRange::filtered(records.iter(), bounds, limit),
             },
-            Records::Disk(records) => match records.merged(bounds, reverse) {
-                Ok(merged) => TableRange::merged(merged, limit),
-                Err(error) => TableRange::failed(error),
-            },
+            Records::Disk(records) => records.range(bounds, reverse, limit),
         }
     }
 

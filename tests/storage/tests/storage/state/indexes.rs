@@ -6,7 +6,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{
-    CopyMode, IndexDef, IndexOn, Record, SchemaChange, TableDef, TableId, TableKind, Value,
+    CopyMode, IndexDef, IndexOn, Record, SchemaChange, TableDef, TableId, TableKind, TableOption, Value,
     register_index_function,
 };
 use tabularaft_store::{
@@ -79,14 +79,14 @@ fn check_indexes(store: &Store, id: TableId) {
                 expected.insert((value.into_bytes(), stored.key().to_vec()));
             }
         }
-        let entries = view.index(&index.def().name).unwrap().entries(&IndexBounds::ALL, false);
-        let found: Vec<_> =
-            entries.map(|entry| (entry.value().to_vec(), entry.storage_key().to_vec())).collect();
-        assert_eq!(found, expected.into_iter().collect::<Vec<_>>(), "index {}", index.def().name);
-        let mut backward: Vec<_> =
-            index.entries(&IndexBounds::ALL, true).map(|entry| entry.storage_key().to_vec()).collect();
-        backward.reverse();
-        assert!(found.iter().map(|(_, key)| key).eq(&backward), "in reverse");
+
+        let read = |reverse| {
+            let entries = index.try_entries(&IndexBounds::ALL, reverse).map(Result::unwrap);
+            entries.map(|entry| (entry.value().to_vec(), entry.storage_key().to_vec())).collect::<Vec<_>>()
+        };
+        assert_eq!(index.len(), expected.len(), "index {}", index.def().name);
+        assert_eq!(read(false), expected.iter().cloned().collect::<Vec<_>>(), "index {}", index.def().name);
+        assert!(read(true).iter().eq(expected.iter().rev()), "in reverse");
     }
 }
 
@@ -101,6 +101,9 @@ enum Op {
     Restart,
     Mode(CopyMode),
     Install,
+    StoreIndexes(bool),
+    /// Waits until each index is where it belongs.
+    Settle,
 }
 
 fn ops() -> impl Strategy<Value = Vec<Op>> {
@@ -117,6 +120,8 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
         1 => Just(Op::Restart),
         1 => prop::sample::select(CopyMode::ALL.to_vec()).prop_map(Op::Mode),
         1 => Just(Op::Install),
+        2 => prop::bool::weighted(0.7).prop_map(Op::StoreIndexes),
+        2 => Just(Op::Settle),
     ];
     prop::collection::vec(op, 1..60)
 }
@@ -189,6 +194,19 @@ impl Pair {
         self.store.install(staging).unwrap();
     }
 
+    fn settle(&self) {
+        wait_until("all indexes are in their places", || {
+            let copy = table(&self.store, self.id);
+            copy.indexes().iter().all(|index| index.is_ready() && index.rebuild_progress().is_none())
+        });
+
+        let copy = table(&self.store, self.id);
+        let stores = copy.mode() == CopyMode::DiscOnly && copy.layout().stores_indexes();
+        for index in copy.indexes() {
+            assert_eq!(index.is_stored(), stores && index.def().name != "halves", "{}", index.def().name);
+        }
+    }
+
     fn run(&mut self, op: &Op) {
         let all = Item::table_def().indexes;
         let has = |pair: &Self, index: &IndexDef| {
@@ -211,6 +229,11 @@ impl Pair {
             Op::Restart => self.restart(),
             Op::Mode(mode) => drop(self.log.set_copy("t", *mode)),
             Op::Install => self.install(),
+            Op::StoreIndexes(is_on) => {
+                let option = TableOption::StoredIndexes(*is_on);
+                self.log.schema(SchemaChange::SetOption { table: table_name("t"), option });
+            }
+            Op::Settle => self.settle(),
         }
         self.feed();
     }
@@ -232,6 +255,18 @@ proptest! {
         }
         check_indexes(&pair.store, pair.id);
         check_indexes(&pair.peer, pair.id);
+    }
+
+    #[test]
+    fn a_stored_index_holds_what_its_records_ask_for_after_each_step(
+        ops in ops(),
+        kind in prop::sample::select(vec![TableKind::Set, TableKind::Bag]),
+    ) {
+        let mut pair = Pair::new(kind, CopyMode::DiscOnly);
+        for op in [Op::StoreIndexes(true)].iter().chain(&ops).chain(&[Op::Settle, Op::Restart]) {
+            pair.run(op);
+            check_indexes(&pair.store, pair.id);
+        }
     }
 }
 

@@ -1,0 +1,57 @@
+//! Changing how a table is held.
+
+use tabularaft_schema::CopyMode;
+
+use crate::maps::MemoryTable;
+use crate::table::dirty_keys::DirtyKeys;
+use crate::table::disk_overlay::Overlay;
+use crate::table::state::{Body, Refill, Saved, TableState, new_memory};
+
+impl TableState {
+    /// Changes how the table is held, without an interruption for readers. Returns the ticket if the records now
+    /// have to be read into memory.
+    pub(crate) fn set_mode(&mut self, mode: CopyMode, durable: bool, ticket: u64) -> Option<u64> {
+        self.mode = mode;
+        self.refill = None;
+        let ticket = match &mut self.body {
+            Body::Memory { .. } if self.loading.is_some() => None,
+            Body::Memory { changed, .. } => {
+                if !mode.is_on_disk() {
+                    self.saved = None;
+                } else if durable && self.saved.is_none() {
+                    self.saved = Some(Saved::default());
+                    *changed = DirtyKeys::whole();
+                }
+                None
+            }
+            Body::Disk(_) if mode == CopyMode::DiscOnly => None,
+            Body::Disk(_) => {
+                self.refill = Some(Refill { ticket, since: Overlay::default() });
+                Some(ticket)
+            }
+        };
+        self.place_indexes();
+        ticket
+    }
+
+    /// Installs the records as they were when the refill with this ticket began, and applies the changes since.
+    /// Returns what is no longer needed, or the records if the refill was cancelled.
+    pub(crate) fn refilled(&mut self, ticket: u64, mut records: MemoryTable) -> Body {
+        let (Some(refill), Body::Disk(disk)) =
+            (self.refill.take_if(|refill| refill.ticket == ticket), &self.body)
+        else {
+            return Body::in_memory(records, true);
+        };
+        if refill.since.is_whole() {
+            records = new_memory(&self.def);
+        }
+        refill.since.deleted_keys().for_each(|key| drop(records.remove(key)));
+        refill.since.puts().iter().for_each(|(key, row)| drop(records.insert(key, row)));
+        let changed = DirtyKeys::of(&disk.pending);
+        if !self.mode.is_on_disk() {
+            self.saved = None;
+        }
+        self.view = None;
+        std::mem::replace(&mut self.body, Body::Memory { records, changed })
+    }
+}
