@@ -20,7 +20,7 @@ use crate::snapshot::retained_tables::RetainedTables;
 /// | `checkpoint_bytes` | bytes | 64 MiB | changes, or log, after which a checkpoint begins; at four times as many waiting changes the store is overloaded |
 /// | `checkpoint_interval` | time | 30 s | after which a checkpoint begins if anything has changed |
 /// | `cache_bytes` | bytes | 32 MiB | cache of the database file; beyond it, disc-only tables read through the kernel's cache |
-/// | `load_buffer_bytes` | bytes | 64 MiB | changes kept for one table while its records arrive; beyond, its copy starts again |
+/// | `load_buffer_bytes` | bytes | 64 MiB | changes kept for one table while its records arrive; beyond, its copy has to catch up from the log |
 /// | `history_bytes` | bytes | 16 MiB | changes kept for subscribers, see [`History`](crate::history::History); 0: none |
 pub struct StoreOptions {
     /// This node's name in the schema.
@@ -81,6 +81,11 @@ impl StoreOptions {
             purge_limit: PurgeLimit::default(),
             on_change: None,
         }
+    }
+
+    /// How many bytes of records a piece of background work takes at a time: 8 MiB by default.
+    pub(crate) fn slice_bytes(&self) -> usize {
+        (self.checkpoint_bytes / 8).clamp(4 * 1024, 8 * Self::MIB)
     }
 
     /// Keeps disc copies in this directory.

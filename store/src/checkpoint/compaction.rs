@@ -10,15 +10,16 @@ use super::failure::StoreFailure;
 use super::integrity::Unopened;
 use super::load;
 use super::repack::{loose_tables, repack};
-use super::space::{PAGE_BYTES, SPARE_BYTES, step_bytes};
+use super::space::{NEARLY_FULL_BYTES, PAGE_BYTES, SPARE_BYTES, free_bytes, step_bytes};
 use super::suspect_marker::SuspectMarker;
 use crate::error::StoreError;
 use crate::os::files::{DiskFile, FileSystem, Opening};
 
 /// A compaction that frees less does not pay.
 const GAIN_BYTES_MIN: u64 = 16 << 20;
-/// A volume with less free space is nearly full.
-const NEARLY_FULL_BYTES: u64 = 256 << 20;
+/// Each checkpoint copies pages all over a stored index, so a file with more entries than this would soon be mostly free
+/// again, and each start would read it.
+const INDEX_BYTES_MAX: u64 = 4 << 20;
 /// What the file needs besides keys and values.
 const BYTES_PER_RECORD: u64 = 32;
 const BYTES_PER_TABLE: u64 = 4096;
@@ -52,7 +53,11 @@ pub(crate) fn open_compacted(
 ) -> Result<Arc<TablesFile>, StoreError> {
     let open = || TablesFile::open(path.to_owned(), files, cache_bytes, failure);
     let file = open()?;
-    let repacks = always || is_mostly_free(&file)?;
+    if always && file.has_orphans() {
+        file.sweep(u64::MAX)?;
+    }
+    // A compaction would move the pages of orphans as if they were needed.
+    let repacks = always || (!file.has_orphans() && is_mostly_free(&file)?);
     if !repacks && !has_filled_its_volume(&file, free_bytes(path, files.as_ref()))? {
         return Ok(file);
     }
@@ -71,8 +76,15 @@ pub(crate) fn open_compacted(
 
 fn is_mostly_free(file: &Arc<TablesFile>) -> Result<bool, StoreError> {
     let Some(above_minimum) = file.opened_bytes.checked_sub(GAIN_BYTES_MIN) else { return Ok(false) };
-    let mut needed = 0;
-    for (saved, disk) in load(file)?.into_iter().flat_map(|loaded| loaded.tables.into_values()) {
+    let Some(loaded) = load(file)? else { return Ok(true) };
+
+    let index_bytes: u64 = loaded.indexes.values().flatten().map(|(saved, _)| saved.bytes).sum();
+    if index_bytes > INDEX_BYTES_MAX {
+        return Ok(false);
+    }
+
+    let mut needed = index_bytes;
+    for (saved, disk) in loaded.tables.values() {
         needed += saved.bytes + disk.len()? * BYTES_PER_RECORD + BYTES_PER_TABLE;
     }
     Ok(above_minimum > SLACK * needed)
@@ -93,10 +105,6 @@ fn used_bytes(transaction: WriteTransaction) -> Result<u64, redb::Error> {
     let pages = transaction.stats()?.allocated_pages();
     transaction.abort()?;
     Ok(pages * PAGE_BYTES)
-}
-
-fn free_bytes(path: &Path, files: &dyn FileSystem) -> u64 {
-    path.parent().and_then(|dir| files.free_bytes(dir).ok()).unwrap_or(u64::MAX)
 }
 
 fn compact(

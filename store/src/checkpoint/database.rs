@@ -5,22 +5,29 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use parking_lot::Mutex;
+use parking_lot::{FairMutex, Mutex};
 use redb::{Database, ReadTransaction, TableHandle, WriteTransaction};
 
 use super::detachable::DetachableFile;
 use super::failure::StoreFailure;
 use super::integrity::Unopened;
-use super::layout;
+use super::orphans::Orphans;
+use super::space::{NEARLY_FULL_BYTES, free_bytes};
 use super::suspect_marker::SuspectMarker;
+use super::{layout, spill};
 use crate::error::StoreError;
 use crate::os::atomic_file::{rename_durably, unfinished};
 use crate::os::files::{DiskFile as _, FileSystem, Opening};
+
+/// How much of its orphans a file loses while it is opened. The rest is swept in the background.
+const SWEPT_AT_OPENING_BYTES: u64 = 1 << 20;
 
 /// One open database file. It has one writer at a time; readers see the last commit.
 pub(crate) struct TablesFile {
     /// `None` once it is closed.
     database: Mutex<Option<Arc<Database>>>,
+    /// Held while a writer waits for its transaction. redb alone would let a loop of transactions starve other writers.
+    writer_queue: FairMutex<()>,
     file: Arc<DetachableFile>,
     failure: Arc<StoreFailure>,
     /// Why the compaction before it was opened has not come to its end.
@@ -29,12 +36,13 @@ pub(crate) struct TablesFile {
     /// The length of the file when it was opened.
     pub(super) opened_bytes: u64,
     next_generation: AtomicU64,
-    /// Generations that are being written and that no committed checkpoint refers to yet.
+    /// The number of each [`Generation`].
     held: Mutex<BTreeSet<u64>>,
+    pub(super) orphans: Orphans,
 }
 
 impl TablesFile {
-    /// Opens or creates the file, and removes generations that a crash left without a checkpoint that refers to them.
+    /// Opens or creates the file, and begins to remove what a crash has left.
     pub(crate) fn open(
         path: PathBuf,
         files: &Arc<dyn FileSystem>,
@@ -49,8 +57,13 @@ impl TablesFile {
         let file = Arc::new(DetachableFile::new(&path, file, failure));
         let unopened = Unopened { path: &path, file: Arc::clone(&file) as _, cache_bytes, failure };
         let database = unopened.open(&SuspectMarker::of(&path, files))?;
+        // The database has locked its file, so no other process is writing a checkpoint.
+        spill::remove_leftover(&path, files.as_ref())?;
+
+        let is_nearly_full = free_bytes(&path, files.as_ref()) < NEARLY_FULL_BYTES;
         let tables = Self {
             database: Mutex::new(Some(Arc::new(database))),
+            writer_queue: FairMutex::default(),
             file,
             failure: Arc::clone(failure),
             compaction_failure: OnceLock::new(),
@@ -58,9 +71,12 @@ impl TablesFile {
             opened_bytes,
             next_generation: AtomicU64::new(1),
             held: Mutex::default(),
+            orphans: Orphans::default(),
         };
         tables.find_next_generation()?;
-        tables.sweep()?;
+        tables.orphans.note();
+        // On a nearly full volume the space matters more than the time.
+        tables.sweep(if is_nearly_full { u64::MAX } else { SWEPT_AT_OPENING_BYTES })?;
         tables.file.note_opened();
         Ok(Arc::new(tables))
     }
@@ -74,10 +90,16 @@ impl TablesFile {
         self.database()?.begin_read().map_err(|error| self.failed("reading", error))
     }
 
-    /// Waits until no other write transaction is open.
+    /// Waits until no other write transaction is open; writers get their turns in order.
+    ///
+    /// The caller must not take the writer's lock of the store before the transaction has ended: the holder of that
+    /// lock may be waiting here.
     pub(crate) fn write(&self) -> Result<WriteTransaction, StoreError> {
+        let turn = self.writer_queue.lock();
         let mut transaction =
             self.database()?.begin_write().map_err(|error| self.failed("writing", error))?;
+        drop(turn);
+
         // After the wait: the transaction before may have failed.
         self.failure.check()?;
         // Commits become somewhat slower; opening after a kill takes milliseconds instead of a walk over all pages.
@@ -121,28 +143,18 @@ impl TablesFile {
     }
 
     pub(crate) fn new_generation(self: &Arc<Self>) -> Generation {
-        let number = self.next_generation.fetch_add(1, Ordering::Relaxed);
-        self.held.lock().insert(number);
-        Generation { number, file: Arc::clone(self), referred_to: false }
+        self.hold_generation(self.next_generation.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Removes every generation that the committed checkpoint does not refer to and that is not held.
-    pub(crate) fn sweep(&self) -> Result<(), StoreError> {
-        let transaction = self.write()?;
-        let referred_to = layout::referred_generations(self, &transaction)?;
-        let orphans = self.generations(&transaction)?.into_iter().filter(|(generation, _)| {
-            let held = self.held.lock();
-            !referred_to.contains(generation) && !held.contains(generation)
-        });
-        let orphans: Vec<String> = orphans.map(|(_, name)| name).collect();
-        if orphans.is_empty() {
-            return transaction.abort().map_err(|error| self.failed("reading", error));
-        }
-        for name in &orphans {
-            transaction.delete_table(layout::records(name)).map_err(|error| self.failed("writing", error))?;
-        }
-        tracing::debug!(tables = orphans.len(), "removed table generations that no checkpoint refers to");
-        self.commit(transaction)
+    /// The generation must not be held already.
+    pub(crate) fn hold_generation(self: &Arc<Self>, number: u64) -> Generation {
+        let is_new = self.held.lock().insert(number);
+        debug_assert!(is_new, "generation {number} is held twice");
+        Generation { number, file: Arc::clone(self) }
+    }
+
+    pub(super) fn is_held(&self, generation: u64) -> bool {
+        self.held.lock().contains(&generation)
     }
 
     pub(crate) fn failed(&self, doing: &'static str, error: impl Into<redb::Error>) -> StoreError {
@@ -159,15 +171,15 @@ impl TablesFile {
         transaction.abort().map_err(|error| self.failed("reading", error))
     }
 
-    fn generations(&self, transaction: &WriteTransaction) -> Result<Vec<(u64, String)>, StoreError> {
+    /// The generation and the name of each tree.
+    pub(super) fn generations(
+        &self,
+        transaction: &WriteTransaction,
+    ) -> Result<Vec<(u64, String)>, StoreError> {
         let tables = transaction.list_tables().map_err(|error| self.failed("reading", error))?;
         Ok(tables
             .filter_map(|table| Some((layout::generation_of(table.name())?, table.name().to_owned())))
             .collect())
-    }
-
-    fn release(&self, generation: u64) {
-        self.held.lock().remove(&generation);
     }
 }
 
@@ -190,33 +202,23 @@ fn create(
     rename_durably(&unfinished, path, files.as_ref()).map_err(failed)
 }
 
-/// A set of a table's records in the file that no checkpoint refers to yet. If that is still so when this is
-/// dropped, the set is removed.
+/// Keeps one tree of records or index entries from being swept. Once this is dropped, the tree stays only while the
+/// committed checkpoint refers to it. Dropping does no I/O.
 pub(crate) struct Generation {
     number: u64,
     file: Arc<TablesFile>,
-    referred_to: bool,
 }
 
 impl Generation {
     pub(crate) fn number(&self) -> u64 {
         self.number
     }
-
-    /// A committed checkpoint refers to the generation now.
-    pub(crate) fn refer(&mut self) {
-        self.referred_to = true;
-    }
 }
 
 impl Drop for Generation {
     fn drop(&mut self) {
-        self.file.release(self.number);
-        if !self.referred_to
-            && !self.file.is_closed()
-            && let Err(error) = self.file.sweep()
-        {
-            tracing::warn!(%error, "an unfinished table copy could not be removed, the next start removes it");
-        }
+        // In this order: the sweep that follows must find the generation released.
+        self.file.held.lock().remove(&self.number);
+        self.file.orphans.note();
     }
 }

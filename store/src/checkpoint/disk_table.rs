@@ -33,6 +33,19 @@ impl TablesFile {
             Err(error) => Err(self.failed("reading", error)),
         }
     }
+
+    /// As [`disk_table`](Self::disk_table), for a tree that a checkpoint has written.
+    pub(super) fn referred_table(
+        self: &Arc<Self>,
+        transaction: &ReadTransaction,
+        name: &str,
+    ) -> Result<Arc<DiskTable>, StoreError> {
+        self.disk_table(transaction, name)?.map(Arc::new).ok_or_else(|| StoreError::Damaged {
+            file: self.path().to_owned(),
+            what: format!("table {name}"),
+            why: "the checkpoint refers to it, but it is not there".to_owned(),
+        })
+    }
 }
 
 impl DiskTable {

@@ -77,9 +77,12 @@ impl Header {
 
     /// Whether redb takes the selected commit as it is, and the file has room for all pages of that commit. Otherwise
     /// only a check of the whole file shows which pages are in use.
+    ///
+    /// A process that is killed in the first of a commit's two syncs leaves a newer commit that is not selected. redb
+    /// ignores that commit, and has overwritten no page of the selected one.
     pub(super) fn is_settled(&self) -> bool {
         let pages = 1 + self.field(FULL_REGIONS_AT) * REGION_PAGES + self.field(LAST_REGION_PAGES_AT);
-        self.has(IS_TWO_PHASE) && !self.selects_older_commit() && pages <= self.file_bytes / PAGE_BYTES
+        self.has(IS_TWO_PHASE) && self.newest_commit_counts() && pages <= self.file_bytes / PAGE_BYTES
     }
 
     /// The links to the roots of the catalogs, through which all other pages are reached.

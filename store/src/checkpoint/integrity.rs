@@ -388,8 +388,11 @@ mod tests {
                 break;
             }
             let after_commit = std::fs::read(&path).unwrap();
-            for in_opening in 0.. {
+            for (in_opening, is_suspect) in (0..).flat_map(|step| [(step, false), (step, true)]) {
                 std::fs::write(&path, &after_commit).unwrap();
+                if is_suspect {
+                    std::fs::write(dir.path().join("a.redb.suspect"), "").unwrap();
+                }
                 let file = failing(&path, in_opening, 1);
                 let opened = open(&path, Arc::clone(&file) as _).map(drop);
                 if let Err(error) = &opened {
@@ -401,7 +404,7 @@ mod tests {
                     panic!("failed at {in_commit} in the commit, at {in_opening} in opening: {error}")
                 }));
                 assert!(records == 4 || (records == 3 && !committed), "{in_commit}, {in_opening}: {records}");
-                if !file.has_failed() {
+                if is_suspect && !file.has_failed() {
                     break;
                 }
             }

@@ -5,12 +5,15 @@
 //! | redb table | key | value |
 //! |---|---|---|
 //! | `meta` | `cluster` | applied position, membership, schema, system state, windows and last version, sealed |
-//! | | `tables` | which generation holds which table's records, sealed |
+//! | | `tables` | which generation holds which table's records, sealed; in format 2 also the stored indexes |
 //! | | `local` | the name of the file of the local tables, sealed; absent until there is such a file |
 //! | `t<table>.<generation>` | storage key | CRC-32C of key and row (4 bytes, little-endian), then the row |
 //!
 //! The records of a table are those of the one generation that `tables` names. A full rewrite goes into a new
 //! generation, and takes effect with the transaction that makes `tables` name it.
+//!
+//! A stored index is a tree like that of the records, with a generation of its own and with entries for keys. `tables` has
+//! format 2 only while it names such a tree: a build that cannot keep the entries up to date then refuses the file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -35,6 +38,7 @@ const LOCAL: &str = "local";
 
 /// The version of the whole layout: `tables` carries it, and is read before anything is changed.
 const FORMAT: u8 = 1;
+const FORMAT_WITH_INDEXES: u8 = 2;
 const CRC_BYTES: usize = 4;
 
 /// Where a checkpoint has the records of one table. Persistent: the order of the fields is the format.
@@ -47,7 +51,43 @@ pub(crate) struct SavedTable {
     pub(crate) bytes: u64,
 }
 
-pub(crate) type SavedTables = BTreeMap<TableId, SavedTable>;
+/// Where a checkpoint has the entries of one stored index. Persistent: the order of the fields is the format.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SavedIndex {
+    pub(crate) generation: u64,
+    /// About how much of the file the entries need.
+    pub(crate) bytes: u64,
+    /// What the entries were computed from, in the encoding of the indexes.
+    pub(crate) stamp: Vec<u8>,
+}
+
+/// The trees that a checkpoint refers to. Persistent: the order of the fields is format 2, and format 1 is `tables` alone.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct SavedTrees {
+    pub(crate) tables: BTreeMap<TableId, SavedTable>,
+    pub(crate) indexes: BTreeMap<TableId, Vec<SavedIndex>>,
+}
+
+impl SavedTrees {
+    fn generations(&self) -> BTreeSet<u64> {
+        let of_indexes = self.indexes.values().flatten().map(|index| index.generation);
+        self.tables.values().map(|table| table.generation).chain(of_indexes).collect()
+    }
+
+    fn seal(&self) -> Vec<u8> {
+        match self.indexes.is_empty() {
+            true => checksummed::seal(FORMAT, &self.tables),
+            false => checksummed::seal(FORMAT_WITH_INDEXES, self),
+        }
+    }
+
+    fn unseal(bytes: &[u8]) -> Result<Self, SealError> {
+        if bytes.first() != Some(&FORMAT) {
+            return checksummed::unseal(FORMAT_WITH_INDEXES, bytes);
+        }
+        Ok(Self { tables: checksummed::unseal(FORMAT, bytes)?, indexes: BTreeMap::new() })
+    }
+}
 
 pub(crate) fn table_name(table: TableId, generation: u64) -> String {
     format!("t{}.{generation}", table.0)
@@ -63,15 +103,19 @@ pub(crate) fn records(name: &str) -> TableDefinition<'_, Bytes, Bytes> {
     TableDefinition::new(name)
 }
 
-/// Writes everything but records.
+/// Writes everything but records and entries. The trees that are no longer named are swept after the commit.
 pub(crate) fn write_meta(
     file: &TablesFile,
     transaction: &WriteTransaction,
     cluster: &ClusterState,
-    tables: &SavedTables,
+    trees: &SavedTrees,
 ) -> Result<(), StoreError> {
     let mut meta = transaction.open_table(META).map_err(|error| file.failed("writing", error))?;
-    for (key, value) in [(CLUSTER, cluster.seal()), (TABLES, checksummed::seal(FORMAT, tables))] {
+    if !saved_trees(file, &meta)?.generations().is_subset(&trees.generations()) {
+        file.orphans.note();
+    }
+
+    for (key, value) in [(CLUSTER, cluster.seal()), (TABLES, trees.seal())] {
         meta.insert(key, value.as_slice()).map_err(|error| file.failed("writing", error))?;
     }
     Ok(())
@@ -81,7 +125,7 @@ pub(crate) fn write_meta(
 pub(crate) fn read_meta(
     file: &TablesFile,
     transaction: &ReadTransaction,
-) -> Result<Option<(ClusterState, SavedTables)>, StoreError> {
+) -> Result<Option<(ClusterState, SavedTrees)>, StoreError> {
     let meta = match transaction.open_table(META) {
         Err(redb::TableError::TableDoesNotExist(_)) => return Ok(None),
         opened => opened.map_err(|error| file.failed("reading", error))?,
@@ -89,7 +133,7 @@ pub(crate) fn read_meta(
     let stored = meta.get(CLUSTER).map_err(|error| file.failed("reading", error))?;
     let Some(stored) = stored else { return Ok(None) };
     let cluster = ClusterState::unseal(stored.value()).map_err(|error| unreadable(file, CLUSTER, error))?;
-    Ok(Some((cluster, saved_tables(file, &meta)?)))
+    Ok(Some((cluster, saved_trees(file, &meta)?)))
 }
 
 /// The name of the file of the local tables, if the node has had one.
@@ -121,20 +165,34 @@ pub(crate) fn referred_generations(
     transaction: &WriteTransaction,
 ) -> Result<BTreeSet<u64>, StoreError> {
     let meta = transaction.open_table(META).map_err(|error| file.failed("reading", error))?;
-    Ok(saved_tables(file, &meta)?.values().map(|saved| saved.generation).collect())
+    Ok(saved_trees(file, &meta)?.generations())
 }
 
-fn saved_tables(
+fn saved_trees(
     file: &TablesFile,
     meta: &impl ReadableTable<&'static str, Bytes>,
-) -> Result<SavedTables, StoreError> {
+) -> Result<SavedTrees, StoreError> {
     let stored = meta.get(TABLES).map_err(|error| file.failed("reading", error))?;
-    let Some(stored) = stored else { return Ok(SavedTables::new()) };
-    checksummed::unseal(FORMAT, stored.value()).map_err(|error| unreadable(file, TABLES, error))
+    let Some(stored) = stored else { return Ok(SavedTrees::default()) };
+    SavedTrees::unseal(stored.value()).map_err(|error| unreadable(file, TABLES, error))
 }
 
 fn unreadable(file: &TablesFile, key: &str, error: SealError) -> StoreError {
     StoreError::seal(file.path(), &format!("the value {key:?}"), error)
+}
+
+/// Deletes keys and puts records, each in ascending order. Stops early once the store has failed; the commit is refused
+/// then.
+pub(super) fn write_changes<'k, 'r>(
+    file: &TablesFile,
+    table: &mut Table<'_, Bytes, Bytes>,
+    deleted: impl Iterator<Item = &'k [u8]>,
+    puts: impl Iterator<Item = (&'r [u8], RowRef<'r>)>,
+) -> Result<(), redb::Error> {
+    for key in deleted.take_while(|_| !file.has_failed()) {
+        table.remove(key)?;
+    }
+    insert_sorted(table, puts.take_while(|_| !file.has_failed()))
 }
 
 /// Puts records into an open table, in ascending order of their keys.
@@ -156,7 +214,7 @@ pub(crate) fn insert_sorted<'r>(
     Ok(end.close()?)
 }
 
-fn stored<'b>(key: &[u8], row: RowRef<'_>, buffer: &'b mut Vec<u8>) -> &'b [u8] {
+pub(super) fn stored<'b>(key: &[u8], row: RowRef<'_>, buffer: &'b mut Vec<u8>) -> &'b [u8] {
     buffer.clear();
     buffer.extend_from_slice(&[0; CRC_BYTES]);
     row.write_to(buffer);

@@ -8,7 +8,7 @@ use tabularaft_schema::{TableDef, TableId, TableKind};
 
 use super::database::TablesFile;
 use super::disk_table::DiskTable;
-use super::layout::{self, SavedTable};
+use super::layout::{self, SavedIndex, SavedTable};
 use crate::error::StoreError;
 use crate::maps::{HashedMap, MemoryTable, OrderedBuilder, RecordBatch};
 use crate::os::threads::{self, Threads};
@@ -18,23 +18,27 @@ use crate::replicated::cluster_state::ClusterState;
 pub(crate) struct LoadedCheckpoint {
     pub(crate) cluster: ClusterState,
     pub(crate) tables: BTreeMap<TableId, (SavedTable, Arc<DiskTable>)>,
+    /// The stored indexes of each table, as of the same commit.
+    pub(crate) indexes: BTreeMap<TableId, Vec<(SavedIndex, Arc<DiskTable>)>>,
 }
 
 /// Reads everything but the records; `None` if there has been no checkpoint yet.
 pub(crate) fn load(file: &Arc<TablesFile>) -> Result<Option<LoadedCheckpoint>, StoreError> {
     let transaction = file.read()?;
     let Some((cluster, saved)) = layout::read_meta(file, &transaction)? else { return Ok(None) };
-    let mut tables = BTreeMap::new();
-    for (id, table) in saved {
-        let name = layout::table_name(id, table.generation);
-        let disk = file.disk_table(&transaction, &name)?.ok_or_else(|| StoreError::Damaged {
-            file: file.path().to_owned(),
-            what: format!("table {name}"),
-            why: "the checkpoint refers to it, but it is not there".to_owned(),
-        })?;
-        tables.insert(id, (table, Arc::new(disk)));
+
+    let mut loaded = LoadedCheckpoint { cluster, tables: BTreeMap::new(), indexes: BTreeMap::new() };
+    for (id, table) in saved.tables {
+        let disk = file.referred_table(&transaction, &layout::table_name(id, table.generation))?;
+        loaded.tables.insert(id, (table, disk));
     }
-    Ok(Some(LoadedCheckpoint { cluster, tables }))
+    for (id, indexes) in saved.indexes {
+        for index in indexes {
+            let disk = file.referred_table(&transaction, &layout::table_name(id, index.generation))?;
+            loaded.indexes.entry(id).or_default().push((index, disk));
+        }
+    }
+    Ok(Some(loaded))
 }
 
 /// Reads a table into memory.

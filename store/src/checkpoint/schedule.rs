@@ -1,7 +1,7 @@
 //! When checkpoints are written, and how callers wait for them.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
@@ -11,6 +11,8 @@ use crate::entry::position::Position;
 pub(crate) enum Signal {
     /// Write what has changed. Afterwards every request up to `ticket` is fulfilled.
     Checkpoint { ticket: u64 },
+    /// Remove a slice of the trees that nothing refers to.
+    Sweep,
     /// End.
     Stop,
     /// Look again later.
@@ -36,6 +38,7 @@ pub(crate) struct CheckpointControl {
 #[derive(Default)]
 struct ControlState {
     signalled: bool,
+    wants_sweep: bool,
     requested: u64,
     /// completed <= requested
     completed: u64,
@@ -60,6 +63,12 @@ impl CheckpointControl {
         state.requested
     }
 
+    /// Asks for one turn of the sweep.
+    pub(super) fn request_sweep(&self) {
+        self.lock().wants_sweep = true;
+        self.changed.notify_all();
+    }
+
     pub(crate) fn wait(&self, ticket: u64) -> Result<(), NoCheckpoint> {
         let waits = |state: &mut ControlState| state.completed < ticket && !state.failed && !state.stopped;
         let mut state = self.lock();
@@ -71,24 +80,24 @@ impl CheckpointControl {
         }
     }
 
-    /// For the checkpoint thread: waits for a signal, or until `interval` has passed. Does not block if `waits` is
-    /// false.
-    pub(crate) fn next(&self, interval: Duration, waits: bool) -> Signal {
-        let deadline = Instant::now() + interval;
+    /// For the checkpoint thread: waits for a signal, or until a checkpoint is `due`. Does not block without that time.
+    /// A checkpoint comes before a sweep.
+    pub(crate) fn next(&self, due: Option<Instant>) -> Signal {
         let mut state = self.lock();
         loop {
-            let left = deadline.saturating_duration_since(Instant::now());
             if state.stopped {
                 return Signal::Stop;
             }
-            if state.signalled || left.is_zero() {
+            if state.signalled || due.is_some_and(|due| due <= Instant::now()) {
                 state.signalled = false;
                 return Signal::Checkpoint { ticket: state.requested };
             }
-            if !waits {
-                return Signal::Nothing;
+            if std::mem::take(&mut state.wants_sweep) {
+                return Signal::Sweep;
             }
-            self.changed.wait_for(&mut state, left);
+
+            let Some(due) = due else { return Signal::Nothing };
+            self.changed.wait_until(&mut state, due);
         }
     }
 

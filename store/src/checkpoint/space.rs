@@ -3,11 +3,16 @@
 //! A checkpoint copies each page that it changes, and the old pages are free only after it. So deleting one record in
 //! every page needs the whole table a second time, unless it is spread over many checkpoints, which reuse each other's pages.
 
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use crate::os::files::FileSystem;
 
 pub(super) const PAGE_BYTES: u64 = 4096;
 /// What is left for the database's own bookkeeping, and for the identity file.
 pub(super) const SPARE_BYTES: u64 = 512 << 10;
+/// A volume with less free space is nearly full.
+pub(super) const NEARLY_FULL_BYTES: u64 = 256 << 20;
 /// Less is not worth a commit.
 const STEP_BYTES_MIN: u64 = 64 << 10;
 
@@ -21,7 +26,8 @@ const STEP_BYTES_MIN: u64 = 64 << 10;
 pub struct Volume {
     /// The largest number if there is no limit, or none is known.
     pub free_bytes: u64,
-    file_bytes: u64,
+    /// The length of the database file, with its free pages.
+    pub file_bytes: u64,
 }
 
 impl Volume {
@@ -54,6 +60,11 @@ impl Volume {
 
 pub(super) fn step_bytes(free_bytes: u64) -> u64 {
     (free_bytes / 16).max(STEP_BYTES_MIN)
+}
+
+/// What the volume of a file has free; the largest number if the volume does not say.
+pub(super) fn free_bytes(path: &Path, files: &dyn FileSystem) -> u64 {
+    path.parent().and_then(|dir| files.free_bytes(dir).ok()).unwrap_or(u64::MAX)
 }
 
 /// The last measurement of a volume.

@@ -1,10 +1,14 @@
-//! The thread that writes checkpoints, and the only one that does while the store is open.
+//! The thread that writes checkpoints, and the only one that does while the store is open. Between checkpoints it
+//! sweeps the database files.
 
 use std::sync::Arc;
 use std::time::Instant;
 
 use super::database::TablesFile;
 use super::schedule::Signal;
+use super::space::Volume;
+use super::spill::SpillWriter;
+use super::write_job::CheckpointJob;
 use crate::error::StoreError;
 use crate::os::threads::{Running, Step, Worker};
 use crate::store_shared::Shared;
@@ -12,12 +16,14 @@ use crate::store_shared::Shared;
 pub(crate) struct CheckpointThread {
     shared: Arc<Shared>,
     file: Arc<TablesFile>,
+    /// When a checkpoint begins although nobody has asked for it.
+    due: Instant,
 }
 
 /// The result of a checkpoint attempt.
 enum Outcome {
-    /// Everything published before is on disk.
-    Done,
+    /// Everything published before is on disk. The changes of records had this many bytes.
+    Done { changed_bytes: usize },
     /// Something is staged that readers do not see yet; publishing it wakes the thread again.
     NotNow,
 }
@@ -27,32 +33,74 @@ impl CheckpointThread {
         shared: &Arc<Shared>,
         file: &Arc<TablesFile>,
     ) -> Result<Box<dyn Running>, StoreError> {
-        let worker = Self { shared: Arc::clone(shared), file: Arc::clone(file) };
+        // Weak, because the store owns the file.
+        let store = Arc::downgrade(shared);
+        file.orphans.wake_sweeper_with(move || {
+            if let Some(shared) = store.upgrade() {
+                shared.control.request_sweep();
+            }
+        });
+
+        let due = Instant::now() + shared.options.checkpoint_interval;
+        let worker = Self { shared: Arc::clone(shared), file: Arc::clone(file), due };
+        // The file of the local tables may have been opened with orphans, when nobody could be woken.
+        if worker.files_with_orphans().next().is_some() {
+            shared.control.request_sweep();
+        }
+
         let started = shared.options.threads.start("tabularaft-checkpoint", Box::new(worker));
         started.map_err(|error| StoreError::io("starting the checkpoint thread for", file.path(), error))
+    }
+
+    fn checkpoint_and_sweep(&mut self, ticket: u64) -> Result<(), StoreError> {
+        let outcome = checkpoint(&self.shared, &self.file)?;
+        self.due = Instant::now() + self.shared.options.checkpoint_interval;
+
+        if let Outcome::Done { changed_bytes } = outcome {
+            // More than was written, so that the sweep keeps up even if one checkpoint follows the other.
+            self.sweep(1 + 2 * changed_bytes / self.shared.options.slice_bytes())?;
+            self.shared.control.completed(ticket);
+        }
+        Ok(())
+    }
+
+    /// Removes up to this many slices from each file, and asks for another turn if there is more.
+    fn sweep(&self, slices_max: usize) -> Result<(), StoreError> {
+        let shared = self.shared.as_ref();
+        let slice_bytes = shared.options.slice_bytes() as u64;
+        for file in self.files_with_orphans() {
+            for _ in (0..slices_max).take_while(|_| file.has_orphans() && !shared.control.is_stopped()) {
+                shared.checkpointing.during(|| file.sweep(slice_bytes))?;
+            }
+            if file.has_orphans() {
+                shared.control.request_sweep();
+            }
+        }
+        Ok(())
+    }
+
+    fn files_with_orphans(&self) -> impl Iterator<Item = Arc<TablesFile>> + use<> {
+        let local = self.shared.lock().local.file.clone();
+        std::iter::once(Arc::clone(&self.file)).chain(local).filter(|file| file.has_orphans())
     }
 }
 
 impl Worker for CheckpointThread {
     fn step(&mut self, waits: bool) -> Step {
-        let shared = self.shared.as_ref();
-        let _on_panic = FailOnPanic(shared);
-        let ticket = match shared.control.next(shared.options.checkpoint_interval, waits) {
-            Signal::Checkpoint { ticket } => ticket,
+        let shared = Arc::clone(&self.shared);
+        let _on_panic = FailOnPanic(&shared);
+        let worked = match shared.control.next(waits.then_some(self.due)) {
+            Signal::Checkpoint { ticket } => self.checkpoint_and_sweep(ticket),
+            Signal::Sweep => self.sweep(1),
             Signal::Nothing => return Step::Idle,
             Signal::Stop => return Step::Ended,
         };
-        match checkpoint(shared, &self.file) {
-            Ok(Outcome::Done) => shared.control.completed(ticket),
-            Ok(Outcome::NotNow) => {}
-            Err(error) => {
-                tracing::error!(%error, "the checkpoint failed, the store stops writing");
-                shared.poison(error);
-                shared.control.failed();
-                return Step::Ended;
-            }
-        }
-        Step::Worked
+
+        let Err(error) = worked else { return Step::Worked };
+        tracing::error!(%error, "the checkpoint failed, the store stops writing");
+        shared.poison(error);
+        shared.control.failed();
+        Step::Ended
     }
 }
 
@@ -65,14 +113,20 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
         return Ok(Outcome::NotNow);
     }
     // Before the freeze, which resets what is unsaved.
-    let needed = state.unsaved.needed_on(shared.volume.get());
-    let Some(job) = state.freeze(file) else { return Ok(Outcome::Done) };
+    let volume = shared.volume.get();
+    let needed = state.unsaved.needed_on(volume);
+    let done = Outcome::Done { changed_bytes: state.unsaved.changed_bytes };
+    let Some(mut job) = state.freeze(file) else { return Ok(done) };
     let epoch = shared.epoch();
     state.saving_bytes = needed;
     state.signal_checkpoint(shared);
     drop(state);
 
     let began = Instant::now();
+    if should_spill(&job, shared.options.slice_bytes(), volume, needed) {
+        let spill = SpillWriter::beside(file.path(), &shared.options.files, shared.options.slice_bytes())?;
+        shared.checkpointing.during(|| job.spill(spill))?;
+    }
     // After the freeze, so that the sync covers every entry of this checkpoint.
     shared.options.purge_limit.sync_log();
     let position = job.cluster.applied;
@@ -97,7 +151,13 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     } else {
         state.publish(shared);
     }
-    Ok(Outcome::Done)
+    Ok(done)
+}
+
+/// The temporary file must not take space that the checkpoint or the log may need. On a volume that is short of space,
+/// checkpoints are small anyway.
+fn should_spill(job: &CheckpointJob, slice_bytes: usize, volume: Volume, needed_bytes: u64) -> bool {
+    job.copied_bytes() > slice_bytes && volume.has_room_for(4 * needed_bytes)
 }
 
 /// A panic here is a bug, but no caller may wait forever for a thread that has ended.

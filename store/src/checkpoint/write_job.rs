@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use redb::WriteTransaction;
+use redb::{Table, WriteTransaction};
 use tabularaft_schema::TableId;
 
 use super::database::{Generation, TablesFile};
 use super::disk_table::DiskTable;
-use super::layout::{self, SavedTable, SavedTables};
+use super::layout::{self, Bytes, SavedIndex, SavedTable, SavedTrees};
+use super::spill::{SpillWriter, SpilledChanges};
 use crate::error::StoreError;
 use crate::maps::MemoryTable;
 use crate::replicated::cluster_state::ClusterState;
@@ -19,6 +20,8 @@ use crate::table::disk_overlay::Overlay;
 pub(crate) struct CheckpointJob {
     pub(crate) cluster: ClusterState,
     pub(crate) tables: Vec<TableJob>,
+    /// The checkpoint refers to no other stored index.
+    pub(crate) indexes: Vec<IndexJob>,
 }
 
 /// What a checkpoint writes of one table.
@@ -42,14 +45,51 @@ pub(crate) enum TableWork {
     Whole(MemoryTable),
     /// The records under these keys, or their absence.
     Keys { changed: DirtyKeys, records: MemoryTable },
+    /// The same, after they were copied to a temporary file.
+    Spilled(SpilledChanges),
     /// The changes of a disc-only table; if they replace all of its records, they go into a new generation.
     Overlay(Overlay),
 }
 
-/// A checkpoint that is on disk: the generation of each table, and the table itself if it was to be reopened.
-pub(crate) type Checkpointed = BTreeMap<TableId, (u64, Option<Arc<DiskTable>>)>;
+/// What a checkpoint writes into one tree of a stored index.
+pub(crate) struct IndexJob {
+    pub(crate) table: TableId,
+    pub(crate) held: Arc<Generation>,
+    /// If they replace all entries, the generation is new.
+    pub(crate) changes: Overlay,
+    pub(crate) bytes: u64,
+    /// `None`: the tree belongs to a build, and the checkpoint does not refer to it.
+    pub(crate) stamp: Option<Vec<u8>>,
+}
+
+/// A checkpoint that is on disk. All its trees are opened in one read transaction.
+pub(crate) struct Checkpointed {
+    /// The generation of each table, and the table itself if it was to be reopened.
+    pub(crate) tables: BTreeMap<TableId, (u64, Option<Arc<DiskTable>>)>,
+    /// The tree of each [`IndexJob`], by its generation.
+    pub(crate) indexes: BTreeMap<u64, Arc<DiskTable>>,
+}
 
 impl CheckpointJob {
+    /// At most this many bytes of changed records have to be copied out of tables in memory.
+    pub(super) fn copied_bytes(&self) -> usize {
+        let bytes = self.tables.iter().map(|table| match &table.work {
+            TableWork::Keys { changed, .. } => changed.changed_bytes(),
+            _ => 0,
+        });
+        bytes.sum()
+    }
+
+    /// Copies those records to a temporary file, and releases their tables.
+    pub(super) fn spill(&mut self, mut spill: SpillWriter) -> Result<(), StoreError> {
+        for table in &mut self.tables {
+            if let TableWork::Keys { changed, records } = &table.work {
+                table.work = TableWork::Spilled(spill.copy(changed, records)?);
+            }
+        }
+        Ok(())
+    }
+
     /// Writes the job in one durable transaction. `None` if `is_current` says that the store has been replaced as a
     /// whole since the job was frozen; that is checked while the transaction is open, so that no other one can
     /// intervene.
@@ -63,68 +103,105 @@ impl CheckpointJob {
             transaction.abort().map_err(|error| file.failed("writing", error))?;
             return Ok(None);
         }
-        let before = layout::referred_generations(file, &transaction)?;
+
         for table in &mut self.tables {
-            write_table(file, &transaction, table).map_err(|error| file.failed("writing", error))?;
+            table.write(file, &transaction)?;
         }
-        let saved = self.saved_tables();
-        layout::write_meta(file, &transaction, &self.cluster, &saved)?;
+        for index in &self.indexes {
+            let mut tree = open_tree(file, &transaction, &index.tree_name())?;
+            write_overlay(file, &mut tree, &index.changes)?;
+        }
+        layout::write_meta(file, &transaction, &self.cluster, &self.saved_trees())?;
         file.commit(transaction)?;
-        let checkpointed = self.reopen(file)?;
-        if !before.is_subset(&saved.values().map(|table| table.generation).collect()) {
-            file.sweep()?;
+
+        // The job holds its new generations until here, so that no sweep takes them for orphans.
+        self.reopen(file).map(Some)
+    }
+
+    fn saved_trees(&self) -> SavedTrees {
+        let mut saved = SavedTrees::default();
+        for &TableJob { id, generation, from, bytes, .. } in &self.tables {
+            saved.tables.insert(id, SavedTable { generation, from, bytes });
         }
-        Ok(Some(checkpointed))
+        for index in &self.indexes {
+            let Some(stamp) = index.stamp.clone() else { continue };
+            let of_table = saved.indexes.entry(index.table).or_default();
+            of_table.push(SavedIndex { generation: index.held.number(), bytes: index.bytes, stamp });
+        }
+        saved
     }
 
-    fn saved_tables(&self) -> SavedTables {
-        let saved = |table: &TableJob| SavedTable {
-            generation: table.generation,
-            from: table.from,
-            bytes: table.bytes,
-        };
-        self.tables.iter().map(|table| (table.id, saved(table))).collect()
-    }
-
-    fn reopen(self, file: &Arc<TablesFile>) -> Result<Checkpointed, StoreError> {
+    fn reopen(&self, file: &Arc<TablesFile>) -> Result<Checkpointed, StoreError> {
         let transaction = file.read()?;
+
         let mut tables = BTreeMap::new();
-        for table in self.tables {
-            if let Some(mut generation) = table.unreferred {
-                generation.refer();
-            }
+        for table in &self.tables {
             let name = layout::table_name(table.id, table.generation);
             let disk = if table.reopen { file.disk_table(&transaction, &name)?.map(Arc::new) } else { None };
             tables.insert(table.id, (table.generation, disk));
         }
-        Ok(tables)
+
+        let mut indexes = BTreeMap::new();
+        for index in &self.indexes {
+            indexes.insert(index.held.number(), file.referred_table(&transaction, &index.tree_name())?);
+        }
+        Ok(Checkpointed { tables, indexes })
     }
 }
 
-/// Stops early once the store has failed; the commit is refused then.
-fn write_table(
-    file: &TablesFile,
-    transaction: &WriteTransaction,
-    job: &mut TableJob,
-) -> Result<(), redb::Error> {
-    if job.unreferred.is_none() && matches!(job.work, TableWork::Nothing) {
-        return Ok(());
-    }
-    let name = layout::table_name(job.id, job.generation);
-    let mut table = transaction.open_table(layout::records(&name))?;
-    let changes = match std::mem::replace(&mut job.work, TableWork::Nothing) {
-        TableWork::Nothing => return Ok(()),
-        TableWork::Whole(records) => {
-            return records.sorted(|sorted| {
-                layout::insert_sorted(&mut table, sorted.take_while(|_| !file.has_failed()))
-            });
+impl TableJob {
+    /// Stops early once the store has failed; the commit is refused then.
+    fn write(&mut self, file: &TablesFile, transaction: &WriteTransaction) -> Result<(), StoreError> {
+        if self.unreferred.is_none() && matches!(self.work, TableWork::Nothing) {
+            return Ok(());
         }
-        // Holding the table while the file is written would keep each page that is replaced meanwhile.
-        TableWork::Keys { changed, records } => changed.changes_in(&records),
-        TableWork::Overlay(changes) => changes,
-    };
-    for key in changes.deleted_keys().take_while(|_| !file.has_failed()) {
-        table.remove(key)?;
+
+        let mut tree = open_tree(file, transaction, &layout::table_name(self.id, self.generation))?;
+        match std::mem::replace(&mut self.work, TableWork::Nothing) {
+            TableWork::Nothing => Ok(()),
+            TableWork::Whole(records) => {
+                let written = records.sorted(|sorted| {
+                    layout::insert_sorted(&mut tree, sorted.take_while(|_| !file.has_failed()))
+                });
+                written.map_err(|error| file.failed("writing", error))
+            }
+            TableWork::Keys { changed, records } => {
+                let changes = changed.changes_in(&records);
+                // Holding the table while the file is written would keep each page that is replaced meanwhile.
+                drop((changed, records));
+                write_overlay(file, &mut tree, &changes)
+            }
+            TableWork::Spilled(changes) => changes.try_for_each_slice(|slice| {
+                let deleted = slice.iter().filter(|(_, row)| row.is_none()).map(|(key, _)| *key);
+                let puts = slice.iter().filter_map(|(key, row)| Some((*key, (*row)?)));
+                let written = layout::write_changes(file, &mut tree, deleted, puts);
+                written.map_err(|error| file.failed("writing", error))
+            }),
+            TableWork::Overlay(changes) => write_overlay(file, &mut tree, &changes),
+        }
     }
-    layout::insert_sorted(&mut table, changes.puts().iter().take_while(|_| !file.has_failed()))
+}
+
+impl IndexJob {
+    fn tree_name(&self) -> String {
+        layout::table_name(self.table, self.held.number())
+    }
+}
+
+/// Creates the tree if it is not there.
+fn open_tree<'t>(
+    file: &TablesFile,
+    transaction: &'t WriteTransaction,
+    name: &str,
+) -> Result<Table<'t, Bytes, Bytes>, StoreError> {
+    transaction.open_table(layout::records(name)).map_err(|error| file.failed("writing", error))
+}
+
+fn write_overlay(
+    file: &TablesFile,
+    tree: &mut Table<'_, Bytes, Bytes>,
+    changes: &Overlay,
+) -> Result<(), StoreError> {
+    let written = layout::write_changes(file, tree, changes.deleted_keys(), changes.puts().iter());
+    written.map_err(|error| file.failed("writing", error))
 }

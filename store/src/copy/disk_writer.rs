@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tabularaft_schema::TableId;
 
-use crate::checkpoint::{DiskTable, Generation, TablesFile, layout};
+use crate::checkpoint::{DiskTable, Generation, GenerationWriter, TablesFile};
 use crate::error::StoreError;
 use crate::maps::{MemoryTable, OrderedMap};
 use crate::table::row::RowRef;
@@ -15,23 +15,14 @@ const TRANSACTION_BYTES: usize = 8 * 1024 * 1024;
 
 /// Fills one generation. Each transaction is durable when it ends, but nothing refers to the generation yet.
 pub(super) struct DiskWriter {
-    file: Arc<TablesFile>,
-    name: String,
+    writer: GenerationWriter,
     gathered: OrderedMap,
     gathered_bytes: usize,
-    generation: Generation,
 }
 
 impl DiskWriter {
     pub(super) fn new(file: &Arc<TablesFile>, table: TableId) -> Self {
-        let generation = file.new_generation();
-        Self {
-            file: Arc::clone(file),
-            name: layout::table_name(table, generation.number()),
-            gathered: OrderedMap::new(),
-            gathered_bytes: 0,
-            generation,
-        }
+        Self { writer: GenerationWriter::new(file, table), gathered: OrderedMap::new(), gathered_bytes: 0 }
     }
 
     /// Takes a record, in any order.
@@ -47,7 +38,7 @@ impl DiskWriter {
             let mut sorted = sorted.peekable();
             while sorted.peek().is_some() {
                 let mut bytes = 0;
-                self.write(std::iter::from_fn(|| {
+                self.writer.write(std::iter::from_fn(|| {
                     let (key, row) = sorted.next_if(|_| bytes < TRANSACTION_BYTES)?;
                     bytes += key.len() + row.encoded_bytes();
                     Some((key, row))
@@ -60,22 +51,12 @@ impl DiskWriter {
     /// Writes what is left, and returns the records as they are on disk.
     pub(super) fn finish(mut self) -> Result<(Generation, Arc<DiskTable>), StoreError> {
         self.flush()?;
-        let table = self.file.disk_table(&self.file.read()?, &self.name)?;
-        let table = table.expect("the last transaction has created the table and only its holder removes it");
-        Ok((self.generation, Arc::new(table)))
+        self.writer.finish()
     }
 
     fn flush(&mut self) -> Result<(), StoreError> {
         let gathered = std::mem::take(&mut self.gathered);
         self.gathered_bytes = 0;
-        self.write(gathered.iter())
-    }
-
-    fn write<'r>(&self, records: impl Iterator<Item = (&'r [u8], RowRef<'r>)>) -> Result<(), StoreError> {
-        let transaction = self.file.write()?;
-        let table = transaction.open_table(layout::records(&self.name)).map_err(redb::Error::from);
-        let written = table.and_then(|mut table| layout::insert_sorted(&mut table, records));
-        written.map_err(|error| self.file.failed("writing", error))?;
-        self.file.commit(transaction)
+        self.writer.write(gathered.iter())
     }
 }

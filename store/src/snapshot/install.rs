@@ -5,8 +5,8 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, Table};
 
 use crate::apply::writer_state::{State, Unsaved};
-use crate::checkpoint::layout::{self, SavedTable, SavedTables};
-use crate::checkpoint::{Generation, TablesFile};
+use crate::checkpoint::TablesFile;
+use crate::checkpoint::layout::{self, SavedTable, SavedTrees};
 use crate::error::StoreError;
 use crate::indexes;
 use crate::snapshot::staged::Staging;
@@ -18,7 +18,7 @@ use crate::table::state::TableState;
 /// The order matters: a checkpoint that was frozen before must neither be written after the new state nor be taken for
 /// its tables, so its epoch ends first; and readers see the new state only when a crash can no longer bring the old
 /// one back, since the log is about to begin at the new one.
-pub(crate) fn install(shared: &Arc<Shared>, mut staging: Staging) -> Result<(), StoreError> {
+pub(crate) fn install(shared: &Arc<Shared>, staging: Staging) -> Result<(), StoreError> {
     let mut state = shared.lock();
     shared.check_open()?;
     let (snapshot, applied) = (staging.applied(), state.cluster.applied);
@@ -29,9 +29,6 @@ pub(crate) fn install(shared: &Arc<Shared>, mut staging: Staging) -> Result<(), 
     if let Some(file) = &shared.file {
         let written = write(file, &staging);
         shared.fatal(written)?;
-        for loaded in staging.loaded.values_mut() {
-            loaded.generation.as_mut().map(Generation::refer);
-        }
     }
     let replaced = replace(&mut state, staging, shared);
     shared.fatal(replaced)?;
@@ -44,13 +41,6 @@ pub(crate) fn install(shared: &Arc<Shared>, mut staging: Staging) -> Result<(), 
     // Before the view: its history must not seem to reach back over what was skipped.
     shared.history.reset(state.cluster.applied);
     state.publish(shared);
-    drop(state);
-    if let Some(file) = &shared.file {
-        // The install is complete even if this fails; the next start removes what is left.
-        if let Err(error) = file.sweep() {
-            tracing::warn!(%error, "the replaced tables could not be removed from the disk yet");
-        }
-    }
     Ok(())
 }
 
@@ -60,7 +50,7 @@ fn write(file: &Arc<TablesFile>, staging: &Staging) -> Result<(), StoreError> {
         let generation = loaded.generation.as_ref()?.number();
         Some((loaded.table(), SavedTable { generation, from, bytes: loaded.bytes }))
     });
-    let saved: SavedTables = saved.collect();
+    let saved = SavedTrees { tables: saved.collect(), ..SavedTrees::default() };
     let transaction = file.write()?;
     layout::write_meta(file, &transaction, &staging.cluster, &saved)?;
     file.commit(transaction)

@@ -1,5 +1,6 @@
 //! Which records of a table in memory the last checkpoint does not have.
 
+use crate::error::StoreError;
 use crate::maps::{MemoryTable, OrderedBuilder, in_key_order, sort_keys};
 use crate::table::disk_overlay::Overlay;
 use crate::table::record_change::RecordChange;
@@ -17,6 +18,8 @@ pub(crate) struct DirtyKeys {
     /// Each key after its length, in four bytes.
     blocks: Vec<Vec<u8>>,
     count: usize,
+    /// The keys and rows of all noted changes. A key that has changed twice counts twice.
+    changed_bytes: usize,
 }
 
 impl DirtyKeys {
@@ -31,15 +34,18 @@ impl DirtyKeys {
             return Self::whole();
         }
         let mut changed = Self::default();
-        changes.puts().iter().for_each(|(key, _)| changed.insert(key));
-        changes.deleted_keys().for_each(|key| changed.insert(key));
+        changes.puts().iter().for_each(|(key, row)| changed.note(RecordChange::Put { key, row }));
+        changes.deleted_keys().for_each(|key| changed.note(RecordChange::Delete { key }));
         changed
     }
 
     pub(crate) fn note(&mut self, change: RecordChange<'_>) {
         match change {
             _ if self.whole => {}
-            RecordChange::Put { key, .. } | RecordChange::Delete { key } => self.insert(key),
+            RecordChange::Put { key, .. } | RecordChange::Delete { key } => {
+                self.insert(key);
+                self.changed_bytes += change.bytes();
+            }
             RecordChange::Clear => *self = Self::whole(),
         }
     }
@@ -50,6 +56,22 @@ impl DirtyKeys {
 
     pub(crate) fn has_keys(&self) -> bool {
         self.count > 0
+    }
+
+    /// At least the size of the changed records.
+    pub(crate) fn changed_bytes(&self) -> usize {
+        self.changed_bytes
+    }
+
+    /// Calls `each` with the noted keys in ascending order, and with the row that each key has in `records`.
+    pub(crate) fn try_for_each_change(
+        &self,
+        records: &MemoryTable,
+        each: impl FnMut((&[u8], Option<RowRef<'_>>)) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        debug_assert!(!self.whole, "no keys are noted for a table that is written as a whole");
+        let keys = sort_keys(self.iter(), self.count);
+        in_key_order(&keys, records).try_for_each(each)
     }
 
     /// A copy of the changed records, and the keys that have none any more.

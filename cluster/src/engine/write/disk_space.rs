@@ -6,6 +6,10 @@ use tabularaft_store::{Effect, Store, View, Volume};
 
 use super::rejection::{Rejection, not_applicable};
 
+/// Each node keeps the entries of a request in memory until its next checkpoint. A long key is repeated in the entry of
+/// each item of a list, so a small record may have very large entries.
+const ENTRY_BYTES_MAX: u64 = 256 << 20;
+
 /// What the leader knows of the volumes of the voters; see `membership/roster/full_volumes.rs`.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct VoterSpace {
@@ -58,6 +62,7 @@ impl DiskSpace {
     pub(super) fn take(&mut self, view: &View, effects: &[Effect]) -> Result<(), Rejection> {
         let mut keys = 0;
         let mut bytes = 0;
+        let mut bytes_of_put_entries = 0;
         for effect in effects.iter().filter(|effect| !matches!(effect, Effect::Clear { .. })) {
             let copy = effect.table().and_then(|table| view.table(table));
             let Some(copy) = copy.filter(|copy| copy.mode().is_on_disk() && !is_exempt(copy.def())) else {
@@ -66,8 +71,24 @@ impl DiskSpace {
             if self.is_nearly_full && matches!(effect, Effect::Put { .. }) {
                 return Err(not_applicable(copy.def(), ONLY_DELETIONS));
             }
-            keys += 1;
-            bytes += effect.bytes_max() as u64;
+
+            let (entries, entry_bytes) = match effect {
+                Effect::Put { key, value, .. } => copy.stored_entries_of(key, Some(&**value)),
+                Effect::Delete { key, .. } | Effect::DeleteKey { key, .. } => {
+                    copy.stored_entries_of(key, None)
+                }
+                _ => (0, 0),
+            };
+            // A record must stay deletable, however large its entries are.
+            if matches!(effect, Effect::Put { .. }) {
+                bytes_of_put_entries += entry_bytes;
+                if bytes_of_put_entries > ENTRY_BYTES_MAX {
+                    return Err(not_applicable(copy.def(), TOO_MANY_ENTRIES));
+                }
+            }
+
+            keys += 1 + entries;
+            bytes += effect.bytes_max() as u64 + entry_bytes;
             if self.volume.needed_for(keys, bytes) > self.volume.request_bytes_max() {
                 return Err(not_applicable(copy.def(), TOO_MANY_CHANGES));
             }
@@ -82,6 +103,9 @@ impl DiskSpace {
 fn is_exempt(def: &TableDef) -> bool {
     def.is_system() || ["shards.holding", "shards.catalog", "shards.directory"].contains(&def.name.as_str())
 }
+
+const TOO_MANY_ENTRIES: &str = "the change needs more than 256 MiB of entries in its stored indexes, and each entry \
+                                repeats the record's key; write fewer records at once, or use shorter keys or lists";
 
 // `Rejection::is_disk_full` knows these by their first words.
 const ONLY_DELETIONS: &str = "the volumes that hold it are nearly full, so only deletions are accepted; free some space, \

@@ -96,6 +96,7 @@ fn an_unfinished_copy_leaves_nothing_on_disk() {
     copy_into(&mut builder, &held, 1 << 20);
     assert_eq!(tables_on_disk(), 1, "the copy is written as it comes");
     drop(builder);
+    wait_until("the copy is swept", || !receiver.is_sweeping());
     assert_eq!(tables_on_disk(), 0);
 }
 

@@ -7,7 +7,9 @@ use tabularaft_schema::{CopyMode, SchemaChange, TableKind};
 use tabularaft_store::os::faulty_disk::FaultyDisk;
 use tabularaft_store::{Store, StoreError, StoreOptions};
 
-use super::harness::{Log, copy_into, digests, on_disk, options, table, table_builder, table_name};
+use super::harness::{
+    Log, copy_into, digests, on_disk, options, table, table_builder, table_name, wait_until,
+};
 
 #[test]
 fn a_failed_lookup_at_the_start_replaces_no_file() {
@@ -44,7 +46,11 @@ fn a_start_gives_the_space_of_a_dropped_table_back() {
     }
     closed_after(&log, dir.path());
     log.schema(SchemaChange::DropTable(table_name("large")));
-    closed_after(&log, dir.path());
+    let store = on_disk(dir.path());
+    log.feed(&store);
+    store.checkpoint_now(true).unwrap();
+    wait_until("the dropped table is swept", || !store.is_sweeping());
+    store.close().unwrap();
     let bytes = || dir.path().join("tables.redb").metadata().unwrap().len();
     assert!(bytes() > 40 << 20, "{}", bytes());
     assert_eq!(table(&on_disk(dir.path()), small).len(), 10);

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, SchemaChange, TableId, TableKind};
 use tabularaft_store::os::faulty_disk::FaultyDisk;
-use tabularaft_store::{Store, StoreError, StoreOptions};
+use tabularaft_store::{Position, Store, StoreError, StoreOptions};
 
-use super::harness::{Log, digests, diskless, on_disk, options, table, table_name};
+use super::harness::{Log, TERM, digests, diskless, on_disk, options, table, table_name};
 use crate::whole_node::damages::Numbers;
 use crate::whole_node::flips::{copy, scratch};
 
@@ -72,6 +72,32 @@ fn a_start_reads_no_disc_only_table_after_a_clean_stop_or_a_kill() {
     for dir in [dir, killed] {
         let reads = reads_of_a_start(dir.path());
         assert!(reads < PAGES_MIN / 10, "{reads} reads");
+    }
+}
+
+#[test]
+fn a_start_reads_no_disc_only_table_after_a_kill_at_any_sync_of_a_checkpoint() {
+    for sync in 1.. {
+        let dir = scratch();
+        let store = filled(dir.path());
+        let next = Position::new(TERM, store.view().applied_index().0 + 1);
+        store.close().unwrap();
+
+        let disk = FaultyDisk::new();
+        let files = Arc::new(disk.clone());
+        let store = Store::open(StoreOptions { files, ..options().with_dir(dir.path()) }).unwrap();
+        store.writer().apply_blank(next).unwrap();
+        store.writer().publish();
+        // Nothing reaches the file after a failed sync.
+        disk.fail_sync_number(sync);
+        if store.checkpoint_now(true).is_ok() {
+            return assert!(sync > 2, "a commit has two syncs");
+        }
+        drop(store);
+
+        let reads = reads_of_a_start(dir.path());
+        assert!(reads < PAGES_MIN / 10, "{reads} reads after sync {sync}");
+        assert_eq!(table(&on_disk(dir.path()), TABLE).digest().unwrap().records, RECORDS + 1);
     }
 }
 
