@@ -113,8 +113,8 @@ fn topic(difference: &Difference) -> &'static str {
     }
 }
 
-/// The one comparison of two parts: the kind, the key, the fields, the record version, the copy mode, the expiry, the limits
-/// and the indexes. If it finds nothing, both parts give a record the same bytes, and keep that record equally long.
+/// The one comparison of two parts: the kind, the key, the fields, the record version, the copy mode, the expiry, the limits,
+/// the indexes and where those are stored. If it finds nothing, both parts give a record the same bytes, and keep that record equally long.
 pub(crate) fn differences(ours: &Shape, theirs: &Shape) -> Vec<Difference> {
     let mut all = comparable(ours).differences(&comparable(theirs));
     let their_properties = layout_properties(theirs);
@@ -147,6 +147,8 @@ fn layout_properties(Shape { layout, .. }: &Shape) -> BTreeMap<String, String> {
         "the field of the expiry".to_owned(),
         layout.expires().unwrap_or("none").to_owned(),
     )]);
+    // Slots that move to a shard without the option could fill its memory.
+    properties.insert("option stored_indexes".to_owned(), layout.stores_indexes().to_string());
     for field in layout.without_details().fields() {
         properties.insert(format!("field {}", field.name), field.of.to_string());
     }

@@ -186,6 +186,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::Report => reports::as_answer(&reports::own(node)),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => crate::data::ddl::compare::own_digests(&replica, token, of).await,
+        Call::CompareIndexes => crate::data::ddl::compare_indexes::answer(&replica).await,
         Call::PreferSource { table, from } => {
             replica.loading.prefer(table, from);
             Answer::Done
@@ -213,9 +214,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         | Call::ReadIndex { group }
         | Call::Lock { group, .. }
         | Call::Unlock { group, .. } => Answer::Failed(format!("no raft group {group} here")),
-        Call::Admin(_) | Call::Remote(_) => {
-            Answer::Failed("an administrative request was nested inside another one".to_owned())
-        }
+        Call::Admin(_) | Call::Remote(_) => Answer::Failed("a request was nested inside another".to_owned()),
     }
 }
 

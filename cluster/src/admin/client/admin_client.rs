@@ -200,7 +200,12 @@ impl AdminClient {
         self.operate(&AdminRequest::MayVote { name: name.clone(), may_vote }, progress).await.map(drop)
     }
 
-    /// Compares the copies of every table on all nodes.
+    /// Compares the copies of every table on all nodes, and each node's stored indexes with its records.
+    ///
+    /// # Errors
+    ///
+    /// Also [`AdminErrorKind::Refused`](crate::admin::AdminErrorKind::Refused) if a stored index differs from its table.
+    /// The message names the index and the node, which then rebuilds the index.
     ///
     /// # Cancel safety
     ///

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{IndexDef, TableName};
-use tabularaft_store::IndexState;
+use tabularaft_store::{IndexState, IndexView};
 
 use super::response::{no_table, replica, start_operation};
 use crate::admin::AdminError;
@@ -26,12 +26,24 @@ pub(crate) fn list(node: &NodeShared, table: &TableName) -> AdminResult {
     let no_copy =
         || AdminError::refused(format!("this node holds no copy of table {table}; ask another node"));
     let copy = view.table(known.id).ok_or_else(no_copy)?;
-    Ok(AdminReply::Indexes(IndexInfo::all(copy).into_iter().map(summary).collect()))
+    let indexes = IndexInfo::all(copy).into_iter().zip(copy.indexes());
+    Ok(AdminReply::Indexes(indexes.map(|(info, index)| summary(info, index)).collect()))
 }
 
-fn summary(info: IndexInfo) -> IndexSummary {
+/// Where a ready index is, unless it is in memory and stays there.
+fn place(index: &IndexView) -> Option<String> {
+    let place = if index.is_stored() { "on disk" } else { "in memory" };
+    match index.rebuild_progress() {
+        Some((records, records_total)) => {
+            Some(format!("{place}, being rebuilt: {records} of {records_total} records"))
+        }
+        None => index.is_stored().then(|| format!("{place}, {} MiB", index.stored_bytes().div_ceil(1 << 20))),
+    }
+}
+
+fn summary(info: IndexInfo, index: &IndexView) -> IndexSummary {
     let (state, detail) = match info.state {
-        IndexState::Ready => ("ready", None),
+        IndexState::Ready => ("ready", place(index)),
         IndexState::Unavailable { why } => ("unavailable", Some(why.to_string())),
         IndexState::Building { records, records_total } => {
             ("building", Some(format!("{records} of {records_total} records")))

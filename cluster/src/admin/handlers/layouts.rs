@@ -18,7 +18,7 @@ use crate::data::ddl::plan::Planner;
 use crate::data::ddl::settings::Settings;
 use crate::data::ddl::transform::Transformation;
 use crate::data::ddl::wanted::{check_level, has_details};
-use crate::data::ddl::{transform, versions};
+use crate::data::ddl::{copy_room, transform, versions};
 use crate::engine::error::TableError;
 use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
@@ -49,7 +49,10 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share
             Ok(AdminReply::Json(serde_json::json!(texts).to_string()))
         }
         LayoutRequest::Check(table, change) => check(node, &table, change).await,
-        LayoutRequest::Change { table, change, accepted } => start_change(node, table, change, accepted),
+        LayoutRequest::Change { table, change, accepted } => {
+            check_room(node, &table, &change).await?;
+            start_change(node, table, change, accepted)
+        }
         LayoutRequest::Put { table, stored_version, records } => {
             records::put_many(node, &table, Some(stored_version), records).await
         }
@@ -71,9 +74,17 @@ async fn check(node: &Arc<NodeShared>, table: &TableName, change: TableChange) -
         // The table may just have been created or changed through another node.
         catch_up(node).await?;
     }
+    check_room(node, table, &change).await?;
     let planner = planner_for(change);
     let losses = CheckedChange::new(node, table, &*planner).losses().await?;
     Ok(AdminReply::Json(serde_json::json!(losses).to_string()))
+}
+
+/// Refuses a copy mode for which a member's volume has no room.
+async fn check_room(node: &NodeShared, table: &TableName, change: &TableChange) -> Result<(), AdminError> {
+    let TableChange::Set { copy: Some(mode), .. } = change else { return Ok(()) };
+    let replica = replica(node)?;
+    Ok(copy_room::check_holders(&replica, table, *mode).await?)
 }
 
 fn start_change(
@@ -125,6 +136,11 @@ pub(crate) async fn create(
     if present.as_ref().is_some_and(|present| present.expires() != layout.expires()) {
         return Err(AdminError::refused(format!(
             "table `{name}` exists, and its records expire by another field or by none"
+        )));
+    }
+    if layout.stores_indexes() && present.as_ref().is_some_and(|present| !present.stores_indexes()) {
+        return Err(AdminError::refused(format!(
+            "table `{name}` exists, and does not store its indexes; run `store-admin table set {name} --stored-indexes on`"
         )));
     }
     if let Some(present) = present.filter(|present| !present.encodes_as(&layout)) {

@@ -1,15 +1,17 @@
-//! Comparing the copies of every table, as `store-admin verify` shows it.
+//! Comparing the copies of every table, and the stored indexes with their tables, as `store-admin verify` shows it.
 
 use std::sync::Arc;
 
-use tabularaft_schema::CopyMode;
+use tabularaft_schema::{CopyMode, NodeName};
 use tabularaft_store::TableDigest;
 
 use super::response::{replica, start_operation};
 use crate::admin::AdminError;
 use crate::admin::protocol::document::{CopyDigest, TableVerdict, VerifyReport};
 use crate::admin::protocol::{AdminReply, Outcome};
+use crate::base::text::joined;
 use crate::data::ddl::compare;
+use crate::data::ddl::compare_indexes::{self, MemberIndexes, WrongIndex};
 use crate::engine::rpc::message::DigestOf;
 use crate::node::shared::NodeShared;
 
@@ -19,10 +21,47 @@ pub(crate) fn start(node: &Arc<NodeShared>, content: bool) -> Result<AdminReply,
         true => ("comparing contents", DigestOf::Content),
         false => ("comparing copies", DigestOf::Copies),
     };
-    start_operation(node, phase, |node, _| async move { all(&node, of).await.map(Outcome::Verified) })
+    start_operation(node, phase, |node, reporter| async move {
+        let report = copies(&node, of).await?;
+
+        reporter.phase("comparing stored indexes");
+        let members = compare_indexes::collect(&replica(&node)?, &report.unreachable).await;
+        let wrong = members.iter().flat_map(|member| member.wrong.iter().flatten());
+        node.transport.counters.verify_mismatches.add(wrong.count() as u64);
+        with_indexes(report, members).map(Outcome::Verified)
+    })
 }
 
-async fn all(node: &NodeShared, of: DigestOf) -> Result<VerifyReport, AdminError> {
+/// A [`VerifyReport`] cannot grow, so a wrong index fails the operation. No client of any release overlooks that.
+fn with_indexes(mut report: VerifyReport, members: Vec<MemberIndexes>) -> Result<VerifyReport, AdminError> {
+    let mut faults = Vec::new();
+    for MemberIndexes { name, wrong } in members {
+        match wrong {
+            Some(wrong) => faults.extend(wrong.iter().map(|index| fault_text(&name, index))),
+            None => report.unreachable.push(name),
+        }
+    }
+    if faults.is_empty() {
+        return Ok(report);
+    }
+
+    let different = report.tables.iter().filter(|table| !table.equal);
+    faults.extend(different.map(|table| format!("the copies of {} differ", table.table)));
+    faults
+        .extend(report.unreachable.iter().map(|node| format!("the copies on {node} could not be compared")));
+    Err(AdminError::refused(joined(faults, "; ")))
+}
+
+fn fault_text(node: &NodeName, wrong: &WrongIndex) -> String {
+    let WrongIndex { table, index, entries, entries_expected } = wrong;
+    format!(
+        "the stored index {index} of table {table} on {node} differs from the table's records ({entries} entries, and the \
+         records give {entries_expected}); the node rebuilds the index now, so run `verify` again when `index list` \
+         there shows no rebuild"
+    )
+}
+
+async fn copies(node: &NodeShared, of: DigestOf) -> Result<VerifyReport, AdminError> {
     replica(node)?;
     let (log_index, members) = compare::collect(node, of).await?;
     let view = replica(node)?.store.view();
@@ -49,4 +88,37 @@ async fn all(node: &NodeShared, of: DigestOf) -> Result<VerifyReport, AdminError
 /// A digest as operators read it.
 pub(crate) fn hex(digest: &TableDigest) -> String {
     format!("{:032x}", digest.sum)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(name: &str, wrong: Option<Vec<WrongIndex>>) -> MemberIndexes {
+        MemberIndexes { name: name.parse().unwrap(), wrong }
+    }
+
+    fn report(equal: bool) -> VerifyReport {
+        let verdict = TableVerdict { table: "user".parse().unwrap(), equal, copies: Vec::new() };
+        VerifyReport { log_index: 7, tables: vec![verdict], unreachable: Vec::new() }
+    }
+
+    #[test]
+    fn a_member_that_has_not_compared_its_indexes_counts_as_unreachable() {
+        let members = vec![member("n1@h", Some(Vec::new())), member("n2@h", None)];
+        let unreachable = with_indexes(report(true), members).unwrap().unreachable;
+        assert_eq!(joined(unreachable, " "), "n2@h");
+    }
+
+    #[test]
+    fn a_wrong_index_fails_the_comparison_and_hides_no_other_fault() {
+        let table = "user".parse().unwrap();
+        let wrong = WrongIndex { table, index: "mail".to_owned(), entries: 4, entries_expected: 5 };
+        let members = vec![member("n1@h", Some(vec![wrong])), member("n2@h", None)];
+        let message = with_indexes(report(false), members).unwrap_err().message;
+        for part in ["index mail of table user on n1@h differs", "copies of user differ", "on n2@h could not"]
+        {
+            assert!(message.contains(part), "{message}");
+        }
+    }
 }

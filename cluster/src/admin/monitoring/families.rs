@@ -229,7 +229,7 @@ impl Metrics {
         all.one("registrations", "The names that are registered in the cluster.", gauge(self.registrations));
         all.one(
             "verify_mismatches_total",
-            "Tables whose copies differed.",
+            "Tables whose copies differed, and stored indexes that differed from their tables.",
             MetricValue::Counter(self.verify_mismatches),
         );
         let backed_up = self.last_backup_unix_ms.map(|at| gauge(at / 1_000));

@@ -100,7 +100,7 @@ pub struct Metrics {
     pub registrations: u64,
     /// The connections that this node has refused, as for a wrong secret.
     pub connections_refused: u64,
-    /// The tables whose copies differed in a `verify` on this node.
+    /// The tables whose copies differed, and the stored indexes that differed from their tables, in a `verify` on this node.
     pub verify_mismatches: u64,
     /// The time of the last scheduled backup that was verified, or of a later backup of all tables that this node has sent, in
     /// milliseconds since 1970.

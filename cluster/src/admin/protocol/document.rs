@@ -245,7 +245,7 @@ pub struct IndexSummary {
     pub active: bool,
     /// `ready`, `building` or `unavailable`, on this node.
     pub state: String,
-    /// Why it is unavailable, or how many records are indexed so far.
+    /// Why it is unavailable, how many records are indexed so far, or that it is stored on disk.
     pub detail: Option<String>,
     /// How many entries it has.
     pub entries: u64,

@@ -27,7 +27,8 @@ impl Node {
     }
 
     /// Changes an option of a table, as `store-admin table set --yes` does: a shorter time to live deletes the older records
-    /// at once. The node logs what the change loses.
+    /// at once. The node logs what the change loses. After [`TableOption::StoredIndexes`] the nodes move the indexes in the
+    /// background, and the indexes stay readable.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -45,7 +46,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`TableError`] if there is no such table, or the option contradicts another one.
+    /// [`TableError`] if there is no such table, the option contradicts another one, or it needs a higher feature level.
     ///
     /// # Cancel safety
     ///

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeName, TableId};
-use tabularaft_store::{StoreError, TableDigest, TableView};
+use tabularaft_store::{StoreError, TableDigest, TableView, View};
 
 use crate::base::runtime;
 use crate::engine::error::WriteError;
@@ -14,8 +14,10 @@ use crate::engine::rpc::message::{Answer, Call, DigestOf};
 use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
-/// How long a node may take to apply the barrier and digest its tables.
+/// How long a node may take to apply the barrier and digest small tables.
 const DIGEST_MS: u64 = 120_000;
+/// How slowly a node may read large tables.
+const READ_BYTES_PER_MS: u64 = 2_000;
 const BARRIER_WAIT_MS: u64 = 30_000;
 
 /// The digests of one member; `None` if it gave none.
@@ -31,6 +33,12 @@ impl MemberDigests {
     }
 }
 
+/// How long a member may take to read all its copies, judged by this node's copies.
+pub(super) fn reading_ms(view: &View) -> u64 {
+    let bytes: u64 = view.tables().map(|copy| copy.bytes()).sum();
+    DIGEST_MS + bytes / READ_BYTES_PER_MS
+}
+
 /// The digests of all members at one log index.
 pub(crate) async fn collect(
     node: &NodeShared,
@@ -40,12 +48,13 @@ pub(crate) async fn collect(
     let token = runtime::random_u64();
     let deadline = runtime::after(node.config.write_timeout());
     let at = replica.write(Request::one(Op::Barrier { token }), deadline).await?.index;
+    let patience_ms = reading_ms(&replica.store.view());
     let replica = &replica;
     let asked = replica.peers.members().into_iter().map(|KnownMember { id, name, address }| async move {
         let answer = if id == replica.node() {
             own_digests(replica, token, of).await
         } else {
-            let answer = replica.peers.call_within(&address, &Call::Digests { token, of }, DIGEST_MS).await;
+            let answer = replica.peers.call_within(&address, &Call::Digests { token, of }, patience_ms).await;
             answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
         };
         let tables = match answer {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tabularaft_schema::__private::{Loss, LossKind};
 use tabularaft_schema::{CopyMode, Schema, SchemaChange, TableName, TableOption};
+use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{Effect, LogIndex};
 
 use super::checked::CheckedChange;
@@ -52,6 +53,11 @@ impl Planner for Settings {
         if self.copy.is_some() {
             refuse_waiting(&*node.replica().ok_or(WriteError::Stopped)?, table)?;
         }
+        // A leader of an older release could not even read the request.
+        if self.stored_indexes(basis).is_some() {
+            let what = format!("the option stored_indexes of table {table}");
+            basis.view.system().require_level(STORED_INDEXES, &what).map_err(refused)?;
+        }
         let changes = self.changes(basis);
         if changes.is_empty() {
             return Ok(None);
@@ -61,7 +67,8 @@ impl Planner for Settings {
         for change in &changes {
             next = next.apply(change).map_err(refused)?.unwrap_or(next);
         }
-        let mut losses = basis.losses(&next.require(table).map_err(refused)?.def, &basis.layout);
+        let changed = next.require(table).map_err(refused)?;
+        let mut losses = basis.losses(&changed.def, &next.layout(changed));
         losses.extend(self.lost_disks(basis));
         Ok(Some(Plan { effects: changes.into_iter().map(Effect::Schema).collect(), losses, trial: None }))
     }
@@ -77,10 +84,16 @@ impl Settings {
         let table = basis.name();
         let before = &basis.table.def.options;
         let after = self.options.iter().fold(before.clone(), |options, option| options.with(*option));
-        let options = after.changes_from(before).into_iter();
+        let options = after.changes_from(before).into_iter().chain(self.stored_indexes(basis));
         let options = options.map(|option| SchemaChange::SetOption { table: table.clone(), option });
         let copy = self.copy.map(|mode| SchemaChange::SetDefaultCopy { table: table.clone(), mode });
         options.chain(copy).collect()
+    }
+
+    /// The change of the one option that the layout has, and not the definition.
+    fn stored_indexes(&self, basis: &Basis) -> Option<TableOption> {
+        let last = self.options.iter().rfind(|option| matches!(option, TableOption::StoredIndexes(_)));
+        last.copied().filter(|option| *option != TableOption::StoredIndexes(basis.layout.stores_indexes()))
     }
 
     /// The new mode also replaces those of single nodes, which the definition does not show.

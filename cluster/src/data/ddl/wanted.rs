@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Difference, IndexDef, Layout, TableDef, TableId, TableName};
 use tabularaft_store::View;
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
+use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS, STORED_INDEXES};
 
 use super::sharded::declared_for;
 use crate::base::simulation::{self, Mutation};
@@ -188,6 +188,11 @@ pub(super) fn layout_at(view: &View, own: &Declaration) -> Arc<Layout> {
 
 /// Refuses a layout that would mean something else without its details.
 pub(crate) fn check_level(view: &View, table: &TableName, layout: &Layout) -> Result<(), String> {
+    if layout.stores_indexes() {
+        let what = format!("the option stored_indexes of table {table}");
+        view.system().require_level(STORED_INDEXES, &what).map_err(|error| error.to_string())?;
+    }
+
     let what = match (layout.expires(), layout.fields().iter().find(|field| field.of.has_date())) {
         (Some(field), _) => format!("table {table}, whose records expire by the field {field},"),
         (None, Some(field)) => format!("table {table}, with a date in the field {},", field.name),

@@ -108,6 +108,8 @@ pub(crate) enum Call {
         copies: Vec<(TableName, Option<CopyMode>)>,
         hold_only: BTreeSet<TableName>,
     },
+    /// This node's stored indexes that differ from their tables, as [`Answer::Json`]. Since feature level 4.
+    CompareIndexes,
 }
 
 /// Version of the bytes of a call.

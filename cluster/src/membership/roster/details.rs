@@ -15,6 +15,7 @@ use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use crate::membership::changes::held_tables;
+use crate::membership::roster::index_memory;
 use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::health;
@@ -59,7 +60,7 @@ pub(crate) struct Reported {
     /// Whether its settings have `voter = false`.
     #[serde(default)]
     pub(crate) declines_vote: bool,
-    /// What its program declares and the tables do not do.
+    /// What its program declares and the tables do not do, and other advice on its tables.
     #[serde(default)]
     pub(crate) drift: Vec<String>,
     /// `None` from releases up to 0.1.2.
@@ -187,6 +188,9 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
 fn drift(node: &NodeShared, view: &View) -> Vec<String> {
     let mut warnings = node.record_types.warnings(view);
     warnings.extend(held_tables::unknown_names(node, view));
+    if !node.storage.is_diskless() {
+        warnings.extend(index_memory::suggestions(view, index_memory::MUCH_BYTES));
+    }
     warnings
 }
 

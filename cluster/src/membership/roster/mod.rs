@@ -4,6 +4,7 @@ mod api;
 pub(crate) mod autopilot;
 pub(crate) mod details;
 pub(crate) mod full_volumes;
+mod index_memory;
 pub(crate) mod leadership;
 pub(crate) mod needed_functions;
 pub(crate) mod own_status;

@@ -5,6 +5,7 @@ mod commands;
 mod declarations;
 mod deployed_indexes;
 mod in_doubt;
+mod index_option;
 mod lent;
 mod losses;
 mod new_ends;

@@ -62,6 +62,21 @@ async fn each_difference_of_a_definition_is_reported_and_stops_a_move_until_the_
 }
 
 #[tokio::test]
+async fn a_new_part_stores_its_indexes_as_its_source_does_and_a_difference_stops_a_move() {
+    let two = TwoShards::start().await;
+    add_notes(&two, 20, 1).await;
+    let name = part_name::<Note>();
+    two.a.set_table_option(&name, TableOption::StoredIndexes(true)).await.unwrap();
+    says(two.ask_for_all_slots("b").await, "option stored_indexes is true in a and false in b");
+
+    two.b.drop_table(&name).await.unwrap();
+    two.ask_for_all_slots("b").await.unwrap();
+    two.finish_moves().await;
+    assert_eq!(two.shards.verify().await.unwrap(), [""; 0]);
+    assert_eq!(part::<Note>(&two.b).count(), Ok(20));
+}
+
+#[tokio::test]
 async fn no_slot_leaves_a_table_that_the_home_does_not_know_or_goes_to_a_holder_that_has_lost_its_part() {
     let two = TwoShards::start().await;
     add_notes(&two, 20, 1).await;

@@ -180,11 +180,13 @@ pub(crate) enum Command {
     /// Checks that all copies of every table are equal.
     ///
     /// Each member computes a digest of its copies at the same log index, while reads and writes continue.
-    /// Run the command regularly, because damage in a disc-only table can otherwise stay unnoticed for a long
+    /// Each member also compares its stored indexes with its records, and rebuilds an index that differs. Run
+    /// the command regularly, because damage in a disc-only table can otherwise stay unnoticed for a long
     /// time.
     ///
-    /// The exit code is 1 if copies differ, or if a member's copies could not be compared, for example
-    /// because the member is down. Tables with local content are not compared.
+    /// The exit code is 1 if copies differ, if a stored index differs from its table, or if a member's copies
+    /// could not be compared, for example because the member is down. Tables with local content are not
+    /// compared.
     Verify(VerifyArgs),
     /// Writes a consistent backup of the tables to a file.
     ///

@@ -15,7 +15,8 @@ pub(crate) enum IndexCommand {
     /// writes continue while the index is built. The command returns when every running node has built the
     /// index.
     ///
-    /// Each node holds its indexes in memory, also for a disc-only table, and rebuilds them when it starts.
+    /// Each node holds its indexes in memory, and rebuilds them when it starts. A disc-only table can keep its
+    /// indexes on disk instead: see `table set --stored-indexes`.
     Add(AddIndexArgs),
     /// Drops a secondary index.
     ///
@@ -30,7 +31,7 @@ pub(crate) enum IndexCommand {
     /// Lists the secondary indexes of a table.
     ///
     /// The output shows what each index covers, its size, and whether the node at --node can read through it
-    /// yet.
+    /// yet. BYTES is the size in memory. The state of a stored index has its size on disk.
     List {
         /// The table whose indexes are listed
         table: TableName,

@@ -203,7 +203,7 @@ mod tests {
         "table transform t --add note:string? --drop size --record-version 7 --now",
         "table transform t --field id:u64 --field note:string?",
         "table set t --read-only on --ttl 30s --records-max 10 --bytes-max none --load-order -2",
-        "table set t --record-bytes-max 100 --copy disc-only --ttl none",
+        "table set t --record-bytes-max 100 --copy disc-only --ttl none --stored-indexes on",
         "put t {}",
         "get t k --read linearizable",
         "delete t k",

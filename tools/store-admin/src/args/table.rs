@@ -58,7 +58,7 @@ pub(crate) enum TableCommand {
         /// The table's new name
         to: TableName,
     },
-    /// Changes the time to live, limits or copy mode of a table.
+    /// Changes the time to live, limits or storage of a table.
     ///
     /// The table stays in use, and options that you do not name stay as they are. A shorter --ttl deletes
     /// records, and `--copy ram` gives up the copies on disk; --dry-run shows such losses first.
@@ -207,6 +207,13 @@ pub(crate) struct SetTo {
     /// longer survive a restart of all nodes.
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: Option<CopyMode>,
+    /// Keep the indexes of disc-only copies on disk (on), or in memory (off).
+    ///
+    /// Stored indexes need little memory and no rebuild at a start, but multiply the disk writes. Function
+    /// indexes stay in memory. The nodes move the indexes in the background, and `index list` shows the
+    /// progress. Before `off`, check that the indexes fit into the memory of every node.
+    #[arg(long, value_name = "on|off", value_parser = on_or_off)]
+    pub(crate) stored_indexes: Option<bool>,
 }
 
 impl SetTo {
@@ -219,6 +226,7 @@ impl SetTo {
             self.bytes_max.map(|bytes| TableOption::BytesMax(bytes.0)),
             self.record_bytes_max.map(|bytes| TableOption::RecordBytesMax(bytes.0)),
             self.load_order.map(TableOption::LoadOrder),
+            self.stored_indexes.map(TableOption::StoredIndexes),
         ];
         options.into_iter().flatten().collect()
     }
@@ -306,6 +314,12 @@ pub(crate) struct Definition {
     /// rejected.
     #[arg(long = "unique-index", value_name = "NAME")]
     pub(crate) unique_indexes: Vec<IndexArg>,
+    /// Keep the indexes of disc-only copies on disk instead of in memory.
+    ///
+    /// Use this flag if the indexes would not fit into memory. Stored indexes multiply the disk writes.
+    /// `table set --stored-indexes` changes the option later.
+    #[arg(long, conflicts_with = "local_content")]
+    pub(crate) stored_indexes: bool,
     /// Delete each record when the node that wrote it is gone.
     ///
     /// Use an owned table for ephemeral data, such as sessions or routes. A node's records are deleted when

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use tabularaft::TableName;
-use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::TableChange;
+use tabularaft::admin::{AdminError, AdminErrorKind};
 use tabularaft::schema::__private::{Definition, Loss, LossKind, losses};
 use tabularaft::schema::{Layout, RecordShape, TableDef};
 
@@ -96,6 +96,13 @@ async fn plan_settings<'a>(part: &'a Part, args: &SetArgs) -> Result<PartPlan<'a
     let is_checked = checked.is_some();
     let losses = match checked {
         Some(losses) => losses,
+        None if args.to.stored_indexes.is_some() => {
+            return Err(AdminError::new(
+                AdminErrorKind::Refused,
+                "the node runs an older release without --stored-indexes: upgrade all members, then run \
+                 `store-admin cluster upgrade`",
+            ));
+        }
         None => estimate_settings(&part.client.table(&part.table).await?.def, args),
     };
     Ok(PartPlan { part, change, losses, is_checked })

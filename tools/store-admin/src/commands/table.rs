@@ -150,7 +150,7 @@ fn definition(args: Definition) -> Outcome<(TableDef, Layout)> {
     let options =
         TableOptions { owned: args.owned, local_content: args.local_content, ..TableOptions::default() };
     let def = builder.options(options).build().map_err(Failure::usage)?;
-    let layout = Layout::new(def.shape.version, fields);
+    let layout = Layout::new(def.shape.version, fields).with_stored_indexes(args.stored_indexes);
     layout.check_table(&def).map_err(Failure::usage)?;
     Ok((def, layout))
 }

@@ -179,6 +179,6 @@ impl Description {
 
     fn document(&self) -> TableDocument<'_> {
         let Self { info, layout, former, record_versions } = self;
-        TableDocument { info, former, layout, record_versions }
+        TableDocument { info, stored_indexes: layout.stores_indexes(), former, layout, record_versions }
     }
 }

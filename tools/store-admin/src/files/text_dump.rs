@@ -10,6 +10,7 @@
 //! ```
 //!
 //! Format 2 differs in the property `layout` of a definition. Format 3 adds `details` and `history` to it.
+//! Format 4 adds the property `stored_indexes` to a definition.
 //! A dump has the oldest format that holds its tables. In any format, the first line has `epoch` if the cluster's epoch is
 //! above 0; releases up to 0.1.2 ignore that property.
 //!
@@ -31,7 +32,7 @@ use tempfile::TempDir;
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::lines::{Lines, RECORD_BYTES_MAX, line_bytes_max, without_line};
 
-const FORMAT: u32 = 3;
+const FORMAT: u32 = 4;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -73,7 +74,12 @@ pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Out
     let tables = || reader.tables().iter().zip(reader.layouts());
     let has_layouts = tables().any(|(table, layout)| !layout.is_only(&table.def.shape));
     let has_details = reader.layouts().iter().any(|layout| layout.has_details());
-    let format = if has_details { FORMAT } else { 1 + u32::from(has_layouts) };
+    let stores_indexes = reader.layouts().iter().any(|layout| layout.stores_indexes());
+    let format = match (stores_indexes, has_details) {
+        (true, _) => FORMAT,
+        (false, true) => 3,
+        (false, false) => 1 + u32::from(has_layouts),
+    };
     emit(&Line::Dump(Head::of(reader.header(), format)))?;
     for (table, layout) in tables() {
         emit(&Line::Table(layout.with_definition(&table.def)))?;
@@ -298,7 +304,7 @@ mod tests {
     #[test]
     fn a_line_that_does_not_fit_is_named_with_its_reason() {
         for (from, to, line, reason) in [
-            (r#""format":1"#, r#""format":4"#, 1, "format 4"),
+            (r#""format":1"#, r#""format":5"#, 1, "format 5"),
             (r#"{"dump""#, r#"{"pump""#, 1, "pump"),
             (r#""type":"string""#, r#""type":"text""#, 2, "text"),
             (r#"{"text":"a"}"#, r#"{"text":1}"#, 5, "table word"),

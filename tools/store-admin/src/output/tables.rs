@@ -42,6 +42,7 @@ pub(crate) fn list_text(tables: &[ListedTable]) -> String {
 pub(crate) struct TableDocument<'a> {
     #[serde(flatten)]
     pub(crate) info: &'a TableInfo,
+    pub(crate) stored_indexes: bool,
     /// The shapes of former record versions that records may still have.
     pub(crate) former: &'a [RecordShape],
     pub(crate) layout: &'a Layout,
@@ -107,7 +108,7 @@ fn definition_text(document: &TableDocument<'_>) -> String {
         head.row(["in use".into(), in_use]);
     }
     head.row(["record limit".into(), bytes(info.record_bytes_max.into())]);
-    head.row(["options".into(), options(info)]);
+    head.row(["options".into(), options(document)]);
     if let Some(field) = document.layout.expires() {
         head.row(["expires".into(), format!("each record at its {field}")]);
     }
@@ -189,12 +190,13 @@ fn index_cells(index: &IndexSummary) -> [String; 7] {
     ]
 }
 
-fn options(info: &TableInfo) -> String {
-    let options = &info.def.options;
+fn options(document: &TableDocument<'_>) -> String {
+    let options = &document.info.def.options;
     let named = [
         (options.owned, "owned"),
         (options.local_content, "local content"),
         (options.read_only, "read-only"),
+        (document.stored_indexes, "stored indexes"),
     ];
     let mut set: Vec<String> =
         named.into_iter().filter(|(set, _)| *set).map(|(_, name)| name.to_owned()).collect();

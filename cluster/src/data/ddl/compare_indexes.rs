@@ -1,0 +1,92 @@
+//! Has each member compare its stored indexes with its own records. A view has both, so the members need no common log index.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{NodeName, TableName};
+use tabularaft_store::feature_level::STORED_INDEXES;
+use tabularaft_store::{Store, StoreError};
+
+use super::compare::reading_ms;
+use crate::base::runtime;
+use crate::engine::replica::Replica;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::message::{Answer, Call};
+
+/// A stored index whose entries are not those of its table's records.
+// Sent between members as JSON: add fields, never change one.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct WrongIndex {
+    pub(crate) table: TableName,
+    pub(crate) index: String,
+    pub(crate) entries: u64,
+    pub(crate) entries_expected: u64,
+}
+
+/// What one member has found; `None` if it has not compared its indexes.
+pub(crate) struct MemberIndexes {
+    pub(crate) name: NodeName,
+    pub(crate) wrong: Option<Vec<WrongIndex>>,
+}
+
+/// Asks the members that are not `skipped`; none if no table stores its indexes.
+pub(crate) async fn collect(replica: &Arc<Replica>, skipped: &[NodeName]) -> Vec<MemberIndexes> {
+    let view = replica.store.view();
+    let schema = view.schema();
+    let has_option = schema.tables().any(|table| schema.layout(table).stores_indexes());
+    if !has_option || view.system().feature_level() < STORED_INDEXES {
+        return Vec::new();
+    }
+    // The indexes may be as large as their tables.
+    let patience_ms = 2 * reading_ms(&view);
+    drop(view);
+
+    let mut members = replica.peers.members();
+    members.retain(|member| !skipped.contains(&member.name));
+    futures::future::join_all(members.into_iter().map(|member| ask(replica, member, patience_ms))).await
+}
+
+async fn ask(replica: &Arc<Replica>, member: KnownMember, patience_ms: u64) -> MemberIndexes {
+    let KnownMember { id, name, address } = member;
+    let answered = match id == replica.node() {
+        true => Ok(answer(replica).await),
+        false => replica.peers.call_within(&address, &Call::CompareIndexes, patience_ms).await,
+    };
+    let wrong = match answered {
+        Ok(Answer::Json(json)) => serde_json::from_str(&json).ok(),
+        other => {
+            tracing::warn!(node = %name, ?other, "a member has not compared its stored indexes");
+            None
+        }
+    };
+    MemberIndexes { name, wrong }
+}
+
+/// This node's wrong indexes. The node begins to rebuild each of them from the records.
+pub(crate) async fn answer(replica: &Arc<Replica>) -> Answer {
+    let replica = Arc::clone(replica);
+    match runtime::blocking(move || wrong_indexes(&replica.store)).await {
+        Ok(Ok(wrong)) => Answer::Json(serde_json::json!(wrong).to_string()),
+        Ok(Err(error)) => Answer::Failed(error.to_string()),
+        Err(error) => Answer::Failed(error.to_string()),
+    }
+}
+
+fn wrong_indexes(store: &Store) -> Result<Vec<WrongIndex>, StoreError> {
+    let view = store.view();
+    let mut wrong = Vec::new();
+    for copy in view.tables().filter(|copy| copy.is_ready()) {
+        let table = &copy.def().name;
+        for found in copy.check_stored_indexes()? {
+            tracing::error!(%table, index = %found.index, "a stored index differs from the records of its table");
+            store.rebuild_stored_index(copy.id(), &found.index)?;
+            wrong.push(WrongIndex {
+                table: table.clone(),
+                index: found.index,
+                entries: found.entries,
+                entries_expected: found.entries_expected,
+            });
+        }
+    }
+    Ok(wrong)
+}

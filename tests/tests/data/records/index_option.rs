@@ -1,0 +1,139 @@
+//! The option `stored_indexes`, as programs and operators set it, see it, and carry it to other clusters.
+
+use std::path::Path;
+
+use tabularaft::schema::TableOption;
+use tabularaft::{Node, NodeBuilder};
+use tabularaft_tests::{PATIENCE, eventually};
+
+use crate::records::support::{Admin, node, node_at_level_3, record, says, warnings};
+
+record!(Visit(table = "visit", copy = "disc-only", stored_indexes) { #[key] id: u32, #[index] page: u32 });
+record!(PlainVisit(table = "visit", copy = "disc-only") { #[key] id: u32, #[index] page: u32 });
+
+const CREATE: &str =
+    "table create visit --kind set --copy disc-only --field id:u64 --field page:u64 --key id --index page";
+
+fn on_disk(name: &str, dir: &Path) -> NodeBuilder {
+    Node::builder(name).data_dir(dir.join(name)).listen("127.0.0.1:0")
+}
+
+fn has_option(node: &Node, table: &str) -> bool {
+    let view = node.store_view().unwrap();
+    view.schema().layout(view.schema().table(table).unwrap()).stores_indexes()
+}
+
+fn words(line: &str) -> Vec<&str> {
+    line.split(' ').collect()
+}
+
+async fn await_place(node: &Node, is_on_disk: bool) {
+    let is_there = || {
+        let listed = Admin::of(node).line("index list visit");
+        listed.contains("ready") && !listed.contains("rebuilt") && listed.contains("on disk") == is_on_disk
+    };
+    eventually("the index is in its place", PATIENCE, is_there).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_operator_switches_the_option_on_every_member_and_verify_compares_the_indexes() {
+    let dir = tempfile::tempdir().unwrap();
+    let first = on_disk("n1@localhost", dir.path()).start().await.unwrap();
+    let second = on_disk("n2@localhost", dir.path()).join(first.listen_address().to_string());
+    let second = second.start().await.unwrap();
+    first.create_table::<Visit>().await.unwrap();
+    let visits = first.table::<Visit>().unwrap();
+    visits.insert(&Visit { id: 1, page: 7 }).await.unwrap();
+    let admin = Admin::of(&first);
+    await_place(&first, true).await;
+
+    let plan = admin.line("table set visit --stored-indexes off --dry-run");
+    assert_eq!(plan, "Changing visit sets stored-indexes to off.\n");
+    for (word, is_on) in [("off", false), ("on", true)] {
+        admin.line(&format!("table set visit --stored-indexes {word}"));
+        assert_eq!(admin.line("table info visit").contains("stored indexes"), is_on);
+        assert_eq!(warnings(&first, "visit").await, "");
+        await_place(&first, is_on).await;
+        await_place(&second, is_on).await;
+        assert_eq!(visits.by(<Visit as tabularaft::Record>::indexes().page).get(7).unwrap().len(), 1);
+        admin.line("verify");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_that_a_command_has_created_keeps_the_option_through_a_restart_and_its_first_program() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = on_disk("n1@localhost", dir.path()).start().await.unwrap();
+    Admin::of(&node).line(&format!("{CREATE} --stored-indexes"));
+    node.shutdown().await;
+
+    let node = on_disk("n1@localhost", dir.path()).start().await.unwrap();
+    assert!(has_option(&node, "visit"));
+    // Its fields are narrower than those of the command.
+    node.create_table::<PlainVisit>().await.unwrap();
+    assert!(has_option(&node, "visit"));
+    assert_eq!(warnings(&node, "visit").await, "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_dumps_and_definitions_carry_the_option() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("saved").display().to_string();
+    for is_declared in [false, true] {
+        let source = node().await;
+        let admin = Admin::of(&source);
+        match is_declared {
+            true => source.client().create_table::<Visit>().await.unwrap(),
+            false => drop(admin.line(&format!("{CREATE} --stored-indexes"))),
+        }
+        let file = format!("{file}-{is_declared}");
+        admin.line(&format!("backup {file}.backup"));
+        admin.line(&format!("dump --all {file}.ndjson"));
+        let definition = admin.line("table info visit --definition");
+        says(&definition, &["\"stored_indexes\""]);
+        std::fs::write(format!("{file}.json"), definition).unwrap();
+
+        let ways = [("restore", "backup"), ("load --all", "ndjson"), ("table create --from-json", "json")];
+        for (command, suffix) in ways {
+            let target = node().await;
+            Admin::of(&target).line(&format!("{command} {file}.{suffix}"));
+            assert!(has_option(&target, "visit"), "{command}, {is_declared}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backup_from_before_the_option_takes_it_away_only_with_the_exact_definition() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("all.backup").display().to_string();
+    let node = node().await;
+    let admin = Admin::of(&node);
+    admin.line(CREATE);
+    admin.line(&format!("backup {file}"));
+    says(admin.refused(&words(&format!("{CREATE} --stored-indexes"))), &["--stored-indexes on"]);
+    admin.line("table set visit --stored-indexes on");
+
+    admin.line(&format!("restore {file} --replace"));
+    assert!(has_option(&node, "visit"));
+    admin.line(&format!("restore {file} --replace --exact-definition"));
+    assert!(!has_option(&node, "visit"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_option_is_refused_below_level_4_and_for_local_content() {
+    let old = node_at_level_3().await;
+    let admin = Admin::of(&old);
+    let parts = ["stored_indexes", "feature level 4", "cluster upgrade"];
+    says(old.create_table::<Visit>().await.unwrap_err(), &parts);
+    says(admin.refused(&words(&format!("{CREATE} --stored-indexes"))), &parts);
+    old.create_table::<PlainVisit>().await.unwrap();
+    says(admin.refused(&words("table set visit --stored-indexes on")), &parts);
+    admin.line("table set visit --stored-indexes off");
+
+    record!(Private(table = "private", local_content) { #[key] id: u8 });
+    let node = node().await;
+    node.create_table::<Private>().await.unwrap();
+    let name = "private".parse().unwrap();
+    let refusal = node.set_table_option(&name, TableOption::StoredIndexes(true)).await.unwrap_err();
+    says(refusal, &["exclude each other"]);
+}
