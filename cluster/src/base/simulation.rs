@@ -125,6 +125,7 @@ struct Simulation {
     faults: BTreeSet<(NodeFault, u64)>,
     has_caches: bool,
     has_slow_rewrites: bool,
+    has_small_load_buffers: bool,
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
@@ -165,6 +166,7 @@ mod control {
             faults: Default::default(),
             has_caches: true,
             has_slow_rewrites: false,
+            has_small_load_buffers: false,
         }));
     }
 
@@ -204,6 +206,11 @@ mod control {
         running(|simulation| simulation.has_caches = false);
     }
 
+    /// Stores that are opened from now on buffer few changes of a table that they load, as if its copy took very long.
+    pub fn shrink_load_buffers() {
+        running(|simulation| simulation.has_small_load_buffers = true);
+    }
+
     /// From now on the rewrite after a struct change takes few records at a time, as if the tables were large.
     pub fn slow_rewrites() {
         running(|simulation| simulation.has_slow_rewrites = true);
@@ -217,7 +224,8 @@ mod control {
 
 #[cfg(any(test, feature = "test-hooks"))]
 pub use control::{
-    begin, clear, disable_caches, end, inject, mutate, mutate_process, set_unix_ms, slow_rewrites,
+    begin, clear, disable_caches, end, inject, mutate, mutate_process, set_unix_ms, shrink_load_buffers,
+    slow_rewrites,
 };
 #[cfg(any(test, feature = "test-hooks"))]
 use control::{process_has, running};
@@ -237,9 +245,12 @@ pub(crate) fn has(mutation: Mutation) -> bool {
     process_has(mutation) || running(|simulation| simulation.mutation == Some(mutation)).unwrap_or(false)
 }
 
-/// The default options of a store, which a simulation may take the cache from.
+/// The default options of a store, whose cache and buffers a simulation may shrink.
 pub(crate) fn store_defaults(node: NodeName) -> StoreOptions {
-    let defaults = StoreOptions::new(node);
+    let mut defaults = StoreOptions::new(node);
+    if running(|simulation| simulation.has_small_load_buffers).unwrap_or(false) {
+        defaults.load_buffer_bytes = 64 * 1024;
+    }
     let has_cache = running(|simulation| simulation.has_caches).unwrap_or(true);
     if has_cache { defaults } else { StoreOptions { cache_bytes: 0, ..defaults } }
 }

@@ -7,10 +7,12 @@ use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, TableName};
 use super::chunk::WireChunk;
 use super::disk_writer::DiskWriter;
 use super::error::ChunkError;
-use crate::checkpoint::{DiskTable, Generation, TablesFile};
+use crate::checkpoint::{Generation, TablesFile};
 use crate::error::StoreError;
 use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
 use crate::table::digest::TableDigest;
+use crate::table::dirty_keys::DirtyKeys;
+use crate::table::disk_records::DiskRecords;
 
 /// Gathers the chunks of one table in order. Nothing of it is visible until it is finished and installed; dropping it
 /// unfinished removes what it has written.
@@ -51,11 +53,15 @@ enum Target {
 pub struct LoadedTable {
     pub(crate) id: TableId,
     pub(crate) records: LoadedRecords,
+    /// Of the records as they have arrived.
     pub(crate) digest: TableDigest,
-    /// Keys and values together.
+    /// Keys and values together, as they have arrived.
     pub(crate) bytes: u64,
     /// Where they are on disk, in the modes that keep them there.
     pub(crate) generation: Option<Generation>,
+    /// How many changes from a catch-up the generation lacks, and their size.
+    pub(crate) unsaved_keys: u64,
+    pub(crate) unsaved_bytes: usize,
 }
 
 /// A complete copy that has not been compared with its source yet.
@@ -64,9 +70,11 @@ pub struct UncheckedTable {
     table: LoadedTable,
 }
 
+/// The records, and what their generation lacks.
+#[expect(clippy::large_enum_variant, reason = "it is moved once")]
 pub(crate) enum LoadedRecords {
-    Memory(MemoryTable),
-    Disk(Arc<DiskTable>),
+    Memory { records: MemoryTable, changed: DirtyKeys },
+    Disk(DiskRecords),
 }
 
 impl TableBuilder {
@@ -152,7 +160,8 @@ impl TableBuilder {
         let (records, generation) = match self.target {
             Target::Disk(writer) => {
                 let (generation, table) = writer.finish()?;
-                (LoadedRecords::Disk(table), Some(generation))
+                let records = DiskRecords::of(table, self.progress.records, self.progress.bytes);
+                (LoadedRecords::Disk(records), Some(generation))
             }
             Target::Ordered(builder) => {
                 saved(MemoryTable::Ordered(builder.finish()), self.mode, self.id, self.file)?
@@ -162,7 +171,15 @@ impl TableBuilder {
             }
         };
         let (digest, bytes) = (self.digest, self.progress.bytes);
-        let table = LoadedTable { id: self.id, records, digest, bytes, generation };
+        let table = LoadedTable {
+            id: self.id,
+            records,
+            digest,
+            bytes,
+            generation,
+            unsaved_keys: 0,
+            unsaved_bytes: 0,
+        };
         Ok(UncheckedTable { name: self.def.name.clone(), table })
     }
 
@@ -194,12 +211,12 @@ fn saved(
     file: Option<Arc<TablesFile>>,
 ) -> Result<(LoadedRecords, Option<Generation>), StoreError> {
     let Some(file) = file.filter(|_| mode.is_on_disk()) else {
-        return Ok((LoadedRecords::Memory(records), None));
+        return Ok((LoadedRecords::Memory { records, changed: DirtyKeys::whole() }, None));
     };
     let mut writer = DiskWriter::new(&file, id);
     writer.push_all(&records)?;
     let (generation, _) = writer.finish()?;
-    Ok((LoadedRecords::Memory(records), Some(generation)))
+    Ok((LoadedRecords::Memory { records, changed: DirtyKeys::default() }, Some(generation)))
 }
 
 impl UncheckedTable {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, NodeName, TableDef, TableId};
+use tabularaft_schema::{CopyMode, NodeName, Schema, TableDef, TableId};
 
 use crate::checkpoint::TablesFile;
 use crate::copy::{LoadedTable, TableBuilder};
@@ -52,6 +52,12 @@ impl Staging {
     /// The position of the snapshot.
     pub fn applied(&self) -> Option<Position> {
         self.cluster.applied
+    }
+
+    /// The schema of the snapshot.
+    #[doc(hidden)]
+    pub fn schema(&self) -> &Schema {
+        &self.cluster.schema
     }
 
     /// The tables that this node holds according to the snapshot, those of the highest `load_order` first.

@@ -4,7 +4,7 @@ use crate::entry::effect::Effect;
 use crate::entry::position::LogIndex;
 
 /// The effects on a table that is being loaded, to be applied to the records when these have arrived. Bounded: when
-/// it is full it starts again, and only a copy taken from then on can be used.
+/// it is full it starts again, and an older copy has to catch up from the log first.
 pub(crate) struct CatchUpBuffer {
     /// The buffer holds every effect on the table after this log index.
     floor: LogIndex,
@@ -34,10 +34,6 @@ impl CatchUpBuffer {
     pub(crate) fn push(&mut self, index: u64, effect: &Effect, record_version: u32) {
         let bytes = EFFECT_OVERHEAD_BYTES + payload_bytes(effect);
         if self.bytes + bytes > self.bytes_max {
-            tracing::warn!(
-                index,
-                "too much was written to a table while it was loaded, its copy starts again"
-            );
             *self = Self::new(LogIndex(index), self.bytes_max);
             return;
         }

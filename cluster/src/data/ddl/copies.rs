@@ -6,12 +6,13 @@ use futures::future::BoxFuture;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::TableDigest;
 
-use super::compare;
+use super::{compare, copy_room};
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
 use crate::engine::error::{TableError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call, DescribedTable, DigestOf};
 use crate::engine::write::Rejection;
 use crate::engine::write::copy_rules::why_voter_keeps;
@@ -20,6 +21,9 @@ use crate::node::shared::NodeShared;
 const POLL_MS: u64 = 50;
 /// How long a node may be unreachable while its copy is made.
 const GIVE_UP_MS: u64 = 15_000;
+/// How long the checkpoint of a new copy may take, and for how many of the copy's bytes it gets another millisecond.
+const CHECKPOINT_MS: u64 = 30_000;
+const CHECKPOINT_BYTES_PER_MS: u64 = 5_000;
 
 /// A copy that was made and compared with the others.
 pub(crate) struct Copied {
@@ -49,6 +53,7 @@ pub(crate) fn copy_table<'a>(
         refuse_waiting(&replica, table)?;
         let held_before = view.schema().mode_on(table.as_str(), to).is_some();
         drop(view);
+        copy_room::check(&replica, table, mode, std::slice::from_ref(&target)).await?;
         if let Some(from) = from {
             let source = member(&replica, from)?;
             holds(&replica, &source, id).await?;
@@ -57,7 +62,7 @@ pub(crate) fn copy_table<'a>(
         node.change_schema(SchemaChange::SetCopy { table: table.clone(), node: to.clone(), mode }).await?;
         let copied = loaded(&replica, &target, id, mode, on_progress).await?;
         if mode != CopyMode::Ram {
-            call(&replica, &target, &Call::Checkpoint).await?;
+            await_checkpoint(&replica, &target, &copied).await?;
         }
         let digest = equal_digest(node, id, to, table).await?;
         on_progress(progress(&copied));
@@ -120,6 +125,7 @@ pub(crate) fn set_default_copy<'a>(
     Box::pin(async move {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
         refuse_waiting(&replica, table)?;
+        copy_room::check_holders(&replica, table, mode).await?;
         node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
         await_holders(&replica, table, mode, |_| true, on_progress).await
     })
@@ -149,7 +155,7 @@ pub(super) async fn await_holders(
             held => held?,
         };
         if mode != CopyMode::Ram {
-            call(replica, &target, &Call::Checkpoint).await?;
+            await_checkpoint(replica, &target, &held).await?;
         }
         on_progress(progress(&held));
     }
@@ -190,7 +196,22 @@ fn member(replica: &Replica, name: &NodeName) -> Result<KnownMember, TableError>
 }
 
 async fn call(replica: &Arc<Replica>, target: &KnownMember, call: &Call) -> Result<Answer, TableError> {
-    match replica.peers.call(&target.address, call).await {
+    answer_of(target, replica.peers.call(&target.address, call).await)
+}
+
+/// Waits until the target has its copy on disk.
+async fn await_checkpoint(
+    replica: &Replica,
+    target: &KnownMember,
+    held: &DescribedTable,
+) -> Result<(), TableError> {
+    let within_ms = CHECKPOINT_MS + held.bytes / CHECKPOINT_BYTES_PER_MS;
+    answer_of(target, replica.peers.call_within(&target.address, &Call::Checkpoint, within_ms).await)
+        .map(drop)
+}
+
+fn answer_of(target: &KnownMember, answer: Result<Answer, PeerError>) -> Result<Answer, TableError> {
+    match answer {
         Ok(Answer::Failed(why)) => Err(TableError::Copy(format!("{}: {why}", target.name))),
         Ok(answer) => Ok(answer),
         Err(error) => Err(TableError::Copy(format!("{}: {error}", target.name))),

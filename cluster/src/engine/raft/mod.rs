@@ -48,7 +48,7 @@ pub(crate) use handle::{Proposal, ProposalOutcome, RaftError, RaftHandle};
 pub(crate) use hearing::Hearing;
 pub(crate) use leadership::Leadership;
 pub(crate) use log_store::{sync_every_entry, vote_only_after};
-pub(crate) use offline_apply::{StoredVoters, last_changes, replay, voters_of};
+pub(crate) use offline_apply::{StoredVoters, last_changes, read_batches, replay, voters_of};
 pub(crate) use server::RaftSession;
 pub(crate) use snapshot::Offering;
 pub(crate) use snapshot_offer::{SnapshotAnswer, SnapshotOffer};

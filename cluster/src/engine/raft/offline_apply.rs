@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::Range;
 
+use bytes::Bytes;
 use openraft::EntryPayload;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::log::RaftLog;
@@ -83,6 +85,23 @@ pub(crate) fn voters_of(view: &tabularaft_store::View) -> BTreeMap<NodeId, Strin
     state.iter().flat_map(|(_, stored)| voter_sets(stored.membership())).flatten().collect()
 }
 
+/// The entries of `range` that the log has, up to about `bytes_max`. Each comes with its batch, if it carries one.
+pub(crate) fn read_batches(
+    log: &RaftLog,
+    range: Range<u64>,
+    bytes_max: usize,
+) -> io::Result<Vec<(Position, Option<Bytes>)>> {
+    let mut batches = Vec::new();
+    for entry in log.read(range, bytes_max).map_err(io::Error::other)? {
+        let at = entry.position;
+        match codec::from_log(entry)?.payload {
+            EntryPayload::Normal(payload) => batches.push((at, Some(payload.0))),
+            EntryPayload::Blank | EntryPayload::Membership(_) => batches.push((at, None)),
+        }
+    }
+    Ok(batches)
+}
+
 /// For each table, the first index from which on this log shows no change of its records up to the given index.
 pub(crate) fn last_changes(
     log: &RaftLog,
@@ -93,13 +112,13 @@ pub(crate) fn last_changes(
     let mut changed = BTreeMap::new();
     let mut next = purged().0 + 1;
     while next < end {
-        let read = log.read(next..end, READ_BYTES_MAX).map_err(io::Error::other)?;
-        let Some(last) = read.last() else { return Ok(upto.clone()) };
-        next = last.position.index + 1;
-        for entry in read {
-            let at = entry.position.log_index();
-            let EntryPayload::Normal(payload) = codec::from_log(entry)?.payload else { continue };
-            let batch = Batch::decode(&payload.0).map_err(io::Error::other)?;
+        let read = read_batches(log, next..end, READ_BYTES_MAX)?;
+        let Some((last, _)) = read.last() else { return Ok(upto.clone()) };
+        next = last.index + 1;
+        for (position, payload) in read {
+            let at = position.log_index();
+            let Some(payload) = payload else { continue };
+            let batch = Batch::decode(&payload).map_err(io::Error::other)?;
             let tables = batch.effects.iter().filter_map(Effect::table);
             changed.extend(tables.filter(|table| upto.get(table) >= Some(&at)).map(|table| (table, at)));
         }

@@ -8,11 +8,13 @@ use std::time::Instant;
 use futures::StreamExt as _;
 use futures::future::join_all;
 use tabularaft_schema::{CopyMode, NodeId, Table, TableId, TableName};
-use tabularaft_store::{CopyState, LogIndex, MemberStatus, View, feature_level};
+use tabularaft_store::{CopyState, LoadedTable, LogIndex, MemberStatus, View, feature_level};
 
 use super::Replica;
+use super::copy_catch_up;
 use super::copy_sources::{Source, why_waiting};
 use super::informants;
+use super::progress::{LogHold, Waiting};
 use super::reconcile::{Next, Reconcile};
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
@@ -20,7 +22,7 @@ use crate::base::simulation::{self, Mutation};
 use crate::engine::config::downing::OnDown;
 use crate::engine::raft::{Hearing, RaftHandle, last_changes, voters_of};
 use crate::engine::rpc::client::KnownMember;
-
+use crate::engine::transfer::room::{Room, travelling_bytes};
 use crate::engine::transfer::{CopyError, OpenedCopy, blocking};
 use crate::engine::write::{Op, Request, held_copies};
 use crate::transport::fault_log::Report;
@@ -68,7 +70,7 @@ impl Reconcile for CopyLoader {
     const PAUSE_MS: u64 = POLL_MS;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        let wanted = wanted(replica);
+        let mut wanted = wanted(replica);
         if wanted.is_empty() {
             *self = Self::default();
             replica.loading.waiting.lock().clear();
@@ -85,7 +87,8 @@ impl Reconcile for CopyLoader {
             let asks_all = replica.electorate().has(replica.node());
             let sources =
                 if asks_all { Source::ask_all(replica).await } else { ask_some(replica, &wanted).await };
-            self.explain(replica, &wanted, &sources).await;
+            let too_large = take_out_too_large(replica, &mut wanted, &sources);
+            self.explain(replica, &wanted, &sources, too_large).await;
             if asks_all {
                 self.restart_lost(replica, &wanted, &sources).await;
             }
@@ -96,9 +99,15 @@ impl Reconcile for CopyLoader {
 }
 
 impl CopyLoader {
-    /// Reports the tables that wait for a member's disk, and looks up their last changes while the log has them.
-    async fn explain(&mut self, replica: &Replica, wanted: &[Wanted], sources: &[Source]) {
-        let mut reasons = BTreeMap::new();
+    /// Reports the tables that wait for a member's disk beside the other `reasons`, and looks up their last changes while
+    /// the log has them.
+    async fn explain(
+        &mut self,
+        replica: &Replica,
+        wanted: &[Wanted],
+        sources: &[Source],
+        mut reasons: BTreeMap<TableName, Waiting>,
+    ) {
         let mut floors = BTreeMap::new();
         for wanted in wanted {
             let needed = if self.withheld.remove(&wanted.table.id)
@@ -160,7 +169,10 @@ impl CopyLoader {
                 OpenedCopy::open(Arc::clone(&replica.peers), &member.address, needed, replica.term()).await;
             let is_open = opened.is_ok();
             let copied = async { copy(replica, &mut run, opened?).await }.await;
-            let Err(error) = copied else { continue };
+            let Err(error) = copied else {
+                tasks.splice(..0, run);
+                continue;
+            };
             if let Some((failed, Report { times, .. })) =
                 run.front().zip(replica.peers.faults.note(&member.address, "copy not loaded"))
             {
@@ -266,6 +278,28 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
     wanted
 }
 
+/// Takes out the copies that would fill this node's volume, and returns why they wait.
+fn take_out_too_large(
+    replica: &Replica,
+    wanted: &mut Vec<Wanted>,
+    sources: &[Source],
+) -> BTreeMap<TableName, Waiting> {
+    let schema = Arc::clone(replica.store.view().schema());
+    let mut room = Room::of(&replica.store);
+    let mut reasons = BTreeMap::new();
+    wanted.retain(|Wanted { table, mode, .. }| {
+        let Some((records, bytes)) = sources.iter().filter_map(|source| source.size_of(table.id)).max()
+        else {
+            return true;
+        };
+        let Err(no_room) = room.take(&schema, table, *mode, records, bytes) else { return true };
+        let why = format!("a copy does not fit on {}: {no_room}", replica.name);
+        reasons.insert(table.def.name.clone(), Waiting { why, absent: Vec::new() });
+        false
+    });
+    reasons
+}
+
 /// The `hold_only` list of a learner that has restarted with another one. Until the cluster has stored the list, the
 /// schema gives the learner the tables of its former list.
 fn unannounced_list<'a>(replica: &'a Replica, view: &View) -> Option<&'a BTreeSet<TableName>> {
@@ -309,24 +343,40 @@ async fn ask_some(replica: &Replica, wanted: &[Wanted]) -> Vec<Source> {
     join_all(asked.map(|member| Source::ask(replica, member))).await
 }
 
-/// Takes out each task that is done. After an error the first one is the one that has failed.
+/// Takes out each task that is done. After an error the first one is the one that has failed. Otherwise those are left
+/// that follow a catch-up: a newer view serves them better.
 async fn copy(
     replica: &Arc<Replica>,
     tasks: &mut VecDeque<Task<'_>>,
     source: OpenedCopy,
 ) -> Result<(), CopyError> {
     tasks.retain(|task| source.offers(task.wanted.table.id).is_some());
-    let installed = install(replica, tasks, &source).await;
+    let offered = tasks.iter().filter_map(|task| source.offers(task.wanted.table.id));
+    let copy_bytes = offered.map(|table| travelling_bytes(table.records, table.bytes)).sum();
+    let _held_log = replica.loading.hold_log(LogHold { after: source.at, copy_bytes });
+
+    let behind = install_until_behind(replica, tasks, &source).await;
+    let snapshot = source.meta.clone();
+    // Before the catch-up: the source keeps all that is overwritten for as long as it holds the view.
     source.close().await;
+
+    let installed = match (behind, tasks.front().map(|task| task.wanted)) {
+        (Ok(Some(loaded)), Some(wanted)) => {
+            let installed = copy_catch_up::install(replica, loaded, snapshot, wanted.floor).await;
+            installed.map(|at| finish_first(replica, tasks, at))
+        }
+        (behind, _) => behind.map(drop),
+    };
     tasks.iter().for_each(|task| replica.loading.ended(task.wanted.table.id));
     installed
 }
 
-async fn install(
+/// Installs the copies in their order, up to one that has to catch up from the log. Returns that copy.
+async fn install_until_behind(
     replica: &Replica,
     tasks: &mut VecDeque<Task<'_>>,
     source: &OpenedCopy,
-) -> Result<(), CopyError> {
+) -> Result<Option<LoadedTable>, CopyError> {
     let builder = |Wanted { table, mode, .. }: &Wanted| {
         replica.store.table_builder(table.id, Arc::clone(&table.def), *mode)
     };
@@ -335,6 +385,10 @@ async fn install(
     while let Some((loaded, &Task { wanted, .. })) = fetched.next().await.zip(tasks.front()) {
         let loaded = loaded?;
         let at = source.at.max(wanted.floor);
+        if copy_catch_up::is_needed(&replica.store.view(), wanted.table.id, at) {
+            return Ok(Some(loaded));
+        }
+
         let store = Arc::clone(&replica.store);
         let installed = blocking(move || {
             let mut writer = store.writer();
@@ -343,11 +397,15 @@ async fn install(
             Ok(())
         });
         installed.await?;
-        replica.loading.ended(wanted.table.id);
-        tracing::info!(table = %wanted.table.def.name, %at, "copy loaded");
-        tasks.pop_front();
+        finish_first(replica, tasks, at);
     }
-    Ok(())
+    Ok(None)
+}
+
+fn finish_first(replica: &Replica, tasks: &mut VecDeque<Task<'_>>, at: LogIndex) {
+    let Some(Task { wanted, .. }) = tasks.pop_front() else { return };
+    replica.loading.ended(wanted.table.id);
+    tracing::info!(table = %wanted.table.def.name, %at, "copy loaded");
 }
 
 #[cfg(test)]

@@ -48,6 +48,12 @@ impl Source {
         self.loaded().any(|loaded| loaded == table)
     }
 
+    /// The records and bytes of its copy, if that is loaded.
+    pub(crate) fn size_of(&self, table: TableId) -> Option<(u64, u64)> {
+        let held = self.description.as_ref()?.tables.iter().find(|held| held.id == table && !held.loading)?;
+        Some((held.records, held.bytes))
+    }
+
     /// Whether the schema says that it holds the table on disk.
     pub(crate) fn keeps_on_disk(&self, table: &Table) -> bool {
         table.mode_on(&self.member.name).is_some_and(CopyMode::is_on_disk)

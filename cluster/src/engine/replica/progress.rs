@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeName, TableId, TableName};
+use tabularaft_store::LogIndex;
 
 use crate::base::progress::Progress;
 
@@ -16,6 +17,25 @@ pub(crate) struct Loading {
     pub(crate) waiting: Mutex<BTreeMap<TableName, Waiting>>,
     /// The `hold_only` list with which this node has started, if it has one.
     pub(crate) hold_only: OnceLock<BTreeSet<TableName>>,
+    /// One task loads all copies, from one view at a time.
+    log_hold: Mutex<Option<LogHold>>,
+}
+
+/// The part of this node's log that the copies under way may need to catch up.
+#[derive(Clone, Copy)]
+pub(super) struct LogHold {
+    pub(super) after: LogIndex,
+    /// The size of those copies.
+    pub(super) copy_bytes: u64,
+}
+
+/// Releases the log when the copies end, however they end.
+pub(super) struct HeldLog<'a>(&'a Loading);
+
+impl Drop for HeldLog<'_> {
+    fn drop(&mut self) {
+        *self.0.log_hold.lock() = None;
+    }
 }
 
 /// A table that no running member can give to this node. It travels as JSON.
@@ -34,6 +54,21 @@ struct Entry {
 }
 
 impl Loading {
+    pub(super) fn hold_log(&self, hold: LogHold) -> HeldLog<'_> {
+        *self.log_hold.lock() = Some(hold);
+        HeldLog(self)
+    }
+
+    pub(super) fn release_log_upto(&self, index: LogIndex) {
+        if let Some(hold) = &mut *self.log_hold.lock() {
+            hold.after = index;
+        }
+    }
+
+    pub(super) fn log_hold(&self) -> Option<LogHold> {
+        *self.log_hold.lock()
+    }
+
     pub(super) fn set_progress(&self, table: TableId, progress: Progress) {
         self.tables.lock().entry(table).or_default().progress = Some(progress);
     }

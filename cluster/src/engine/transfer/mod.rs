@@ -7,6 +7,7 @@ mod digests;
 mod message;
 mod offered_table;
 mod receiver;
+pub(crate) mod room;
 mod source;
 pub(crate) mod stride;
 pub(crate) mod view_leases;

@@ -14,6 +14,7 @@ use tabularaft_store::{
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
+use super::room::{NoRoom, Room};
 use super::stride::Stride;
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
@@ -44,6 +45,8 @@ pub(crate) enum CopyError {
     Failed { address: String, why: String },
     #[error("{address} has not loaded table {table}, so this node keeps its own copy on disk")]
     WouldLoseCopy { address: String, table: TableName },
+    #[error("the tables do not fit on this node: {0}")]
+    NoRoom(#[from] NoRoom),
     #[error(transparent)]
     Store(#[from] tabularaft_store::StoreError),
 }
@@ -190,7 +193,8 @@ impl OpenedCopy {
     }
 
     /// Copies every table that this node is to hold. Tables that the source has not loaded are loaded later.
-    /// It fails if one of those is among `on_disk`: the copy that it would replace may be the last one.
+    /// It fails if one of those is among `on_disk`: the copy that it would replace may be the last one. It also
+    /// fails, before it copies anything, if the tables do not fit on the volume.
     pub(crate) async fn fetch_store(
         &self,
         store: &Arc<Store>,
@@ -207,6 +211,7 @@ impl OpenedCopy {
                 });
             }
         }
+        self.check_room(store, &staging)?;
         let tables = staging.tables();
         let builders = tables.iter().map(|held| staging.builder(held.id)).collect::<Result<_, _>>()?;
         let on_progress = |id, progress| {
@@ -219,6 +224,17 @@ impl OpenedCopy {
             staging.add(loaded?)?;
         }
         Ok(staging)
+    }
+
+    /// The node keeps the copies that it has until all new ones are complete.
+    fn check_room(&self, store: &Store, staging: &Staging) -> Result<(), NoRoom> {
+        let mut room = Room::of(store);
+        for held in staging.tables() {
+            if let Some((table, offered)) = staging.schema().table_by_id(held.id).zip(self.offers(held.id)) {
+                room.take(staging.schema(), table, held.mode, offered.records, offered.bytes)?;
+            }
+        }
+        Ok(())
     }
 
     /// Fetches one chunk, and retries when the connection breaks: this is where an interrupted copy resumes.

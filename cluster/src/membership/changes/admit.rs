@@ -9,12 +9,12 @@ use super::leader_answer::{leading, write, write_in_term};
 use super::presence::{is_alive, reach};
 use super::vote_changes::take_vote;
 use crate::base::runtime;
-use crate::engine::raft::{Peer, RaftError};
+use crate::engine::raft::{Peer, RaftError, RaftHandle};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
 use crate::engine::write::Op;
 
-/// How long a node that is added may take to catch up with the log.
+/// How long a node that is added may go without gaining on the end of the log.
 const CATCH_UP_MS: u64 = 120_000;
 /// How long the leader tries to reach a joiner.
 const REACH_MS: u64 = 3_000;
@@ -108,7 +108,23 @@ pub(crate) async fn finish(replica: &Replica, node: NodeId) -> Result<Answer, Ra
     raft.add_learner(node, Peer { name: member.name.clone(), address: member.address }).await?;
     // Other nodes may join and leave while this one catches up.
     drop(one_at_a_time);
-    let caught_up = raft.wait_for_log_on(node, CATCH_UP_MS).await;
+    let caught_up = await_catch_up(replica, raft, node).await;
     caught_up.map_err(|error| error.context(format!("{} has not caught up with the log", member.name)))?;
     Ok(Answer::Done)
+}
+
+/// Waits as long as the node gains on the writers: after a long copy it lacks much of the log.
+async fn await_catch_up(replica: &Replica, raft: &RaftHandle, node: NodeId) -> Result<(), RaftError> {
+    loop {
+        let lacked = entries_lacking(replica, raft, node);
+        match raft.wait_for_log_on(node, CATCH_UP_MS).await {
+            Err(RaftError::Failed(_)) if entries_lacking(replica, raft, node) < lacked => {}
+            caught_up => return caught_up,
+        }
+    }
+}
+
+fn entries_lacking(replica: &Replica, raft: &RaftHandle, node: NodeId) -> u64 {
+    let last = replica.last_position().map_or(0, |last| last.index);
+    last.saturating_sub(raft.acknowledged_by(node).map_or(0, |at| at.index))
 }

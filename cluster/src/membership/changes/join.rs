@@ -21,7 +21,7 @@ use crate::base::text::duration_text;
 use crate::data::ddl::boot_tables;
 use crate::engine::error::JoinError;
 use crate::engine::replica::{Replica, disk_failure};
-use crate::engine::rpc::leader::LeaderClient;
+use crate::engine::rpc::leader::{LeaderClient, LeaderError};
 use crate::engine::rpc::member_outcome::{Joined, RemoveOptions};
 use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::changes::incarnation::open_replica;
@@ -34,7 +34,7 @@ use crate::node::shutdown_hooks::HookFailed;
 
 /// How long the admission may take; another node may become the leader meanwhile.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long catching up with the log and the promotion may take.
+/// How long a node waits to be added while it gets no log entry.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a node that catches up waits for a cluster without a leader. The start of the node may be waiting too, and
 /// the cluster may need what the node had before its join.
@@ -256,8 +256,14 @@ async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) 
     let members = [joining.members().to_vec(), super::removal_watch::other_members(replica)].concat();
     let added = async {
         let finish = Call::JoinFinish { node: replica.node() };
-        let added = replica.leader().call(&finish, &members, FINISH_TIMEOUT).await;
-        added.map(drop).map_err(|why| rolled_back(step, &why))
+        loop {
+            let last = replica.last_position();
+            match replica.leader().call(&finish, &members, FINISH_TIMEOUT).await {
+                // The leader ends the wait if this node does not gain on the writers.
+                Err(LeaderError::NoAnswer { .. }) if replica.last_position() > last => {}
+                added => return added.map(drop).map_err(|why| rolled_back(step, &why)),
+            }
+        }
     };
     let watched = Arc::downgrade(replica);
     let mut leadership = replica.leadership.clone();

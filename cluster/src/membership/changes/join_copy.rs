@@ -80,7 +80,12 @@ pub(super) async fn fetch(
 
 /// Another source does not help against a failure of this node's disk.
 fn is_own_fault(error: &CopyError) -> bool {
-    matches!(error, CopyError::Store(error) if !matches!(error, StoreError::CopyDiffers { .. } | StoreError::Chunk { .. }))
+    match error {
+        CopyError::Store(error) => {
+            !matches!(error, StoreError::CopyDiffers { .. } | StoreError::Chunk { .. })
+        }
+        error => matches!(error, CopyError::NoRoom(_)),
+    }
 }
 
 async fn open(
