@@ -13,8 +13,8 @@ use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 
 /// The files of the operating system, with faults that tests and the test cluster ask for. Clones share them.
 ///
-/// Each write, sync, rename, creation and removal is a step that may fail. Calls for metadata are counted apart.
-/// Reads and the lock of a data directory never fail.
+/// Each write, sync, rename, creation and removal is a step that may fail. Reads and calls for metadata are counted
+/// apart. The lock of a data directory never fails.
 #[derive(Debug, Clone, Default)]
 pub struct FaultyDisk(Arc<Faults>);
 
@@ -33,10 +33,13 @@ struct State {
     keeps_cache: bool,
     free_bytes: Option<u64>,
     lookups_until_failure: u64,
+    reads_until_failure: u64,
     writes_until_failure: u64,
+    writes_until_full: u64,
     syncs_until_failure: u64,
     steps_until_death: u64,
     is_dead: bool,
+    steps: u64,
     syncs: u64,
     reads: u64,
     holds_syncs: bool,
@@ -86,6 +89,11 @@ impl FaultyDisk {
         self.state().is_full = full;
     }
 
+    /// Of the steps from now that need space, the `number`-th finds none, once.
+    pub fn lack_space_at_write(&self, number: u64) {
+        self.state().writes_until_full = number;
+    }
+
     /// From now on the page cache cannot be dropped, as on macOS and Windows.
     pub fn keep_cache(&self) {
         self.state().keeps_cache = true;
@@ -100,6 +108,12 @@ impl FaultyDisk {
     /// the fault. Returns whether the fault that was set before is still to come.
     pub fn fail_lookup_number(&self, number: u64) -> bool {
         std::mem::replace(&mut self.state().lookups_until_failure, number) > 0
+    }
+
+    /// The `number`-th read from now fails, once; 0 cancels the fault. Returns whether the fault that was set before
+    /// is still to come.
+    pub fn fail_read_number(&self, number: u64) -> bool {
+        std::mem::replace(&mut self.state().reads_until_failure, number) > 0
     }
 
     /// The next sync fails, once.
@@ -130,6 +144,12 @@ impl FaultyDisk {
         self.state().is_dead
     }
 
+    /// How many steps were asked for so far, syncs included.
+    #[must_use]
+    pub fn steps(&self) -> u64 {
+        self.state().steps
+    }
+
     /// How many syncs were asked for so far.
     #[must_use]
     pub fn syncs(&self) -> u64 {
@@ -153,9 +173,19 @@ impl FaultyDisk {
         }
     }
 
+    fn before_read(&self) -> io::Result<()> {
+        let mut state = self.state();
+        state.reads += 1;
+        match counts_down_to_zero(&mut state.reads_until_failure) {
+            true => Err(io::Error::other("the read failed (injected)")),
+            false => Ok(()),
+        }
+    }
+
     /// Asked before a step that needs space.
     fn before_growth(&self) -> io::Result<()> {
-        if self.state().is_full {
+        let lacks_space = counts_down_to_zero(&mut self.state().writes_until_full);
+        if lacks_space || self.state().is_full {
             return Err(io::Error::new(io::ErrorKind::StorageFull, "no space left (injected)"));
         }
         self.before_write()
@@ -199,6 +229,7 @@ impl FaultyDisk {
 
 impl State {
     fn live_through_step(&mut self) -> io::Result<()> {
+        self.steps += 1;
         self.is_dead |= counts_down_to_zero(&mut self.steps_until_death);
         if self.is_dead { Err(io::Error::other("the disk is gone (injected)")) } else { Ok(()) }
     }
@@ -279,8 +310,7 @@ impl DiskFile for FaultyFile {
     }
 
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        self.disk.state().reads += 1;
-        self.file.read_exact_at(bytes, offset)
+        self.disk.before_read().and_then(|()| self.file.read_exact_at(bytes, offset))
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {

@@ -55,6 +55,25 @@ impl Samples {
         }
     }
 
+    /// Raises the level of the single node, gives its disc-only tables stored indexes, and restarts the node.
+    pub(crate) fn check_with_stored_indexes(&self) {
+        let tables = ["set_disc_only", "ordered_set_disc_only", "bag_disc_only"];
+        let mut nodes = self.start(&self.path("one"), 1);
+        let node = &mut nodes[0];
+        let why = node.refused(&format!("table set {} --stored-indexes on", tables[0]));
+        assert!(why.contains("feature level 4") && why.contains("cluster upgrade"), "{why}");
+
+        node.done("cluster upgrade");
+        for table in tables {
+            node.done(&format!("table set {table} --stored-indexes on"));
+            node.await_text(&format!("index list {table}"), "on disk");
+        }
+        node.stop();
+        node.start();
+        node.await_line("ready name=");
+        self.check("one", &nodes);
+    }
+
     /// Runs a command that loads all tables into a new node.
     pub(crate) fn check_loaded(&self, command: &str, file: &Path) {
         let nodes = self.start(&self.path("none"), 1);

@@ -25,6 +25,11 @@ fn data_directories_open_whole() {
 }
 
 #[test]
+fn the_tables_of_level_3_get_stored_indexes_after_the_upgrade() {
+    Samples::of(&archive("8185483", "stored")).check_with_stored_indexes();
+}
+
+#[test]
 fn backups_and_dumps_are_restored_whole() {
     for samples in samples() {
         samples.check_loaded("restore", &samples.path("all.backup"));

@@ -202,7 +202,7 @@ fn the_hold_only_lists_of_level_4_are_read() {
     assert_eq!(on_disk(data.path()).view().system().hold_only(2), Some(&tables));
 }
 
-fn check_level_4(file: &str, bytes: &[u8]) {
+pub(super) fn check_level_4(file: &str, bytes: &[u8]) {
     let path = dir().with_file_name("store-v4").join(file);
     if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
         std::fs::write(&path, bytes).unwrap();

@@ -121,7 +121,7 @@ fn key(number: usize) -> Vec<u8> {
 }
 
 /// Damages a page that holds something. `older` is the file as it was one write ago.
-fn strike(bytes: &mut Vec<u8>, older: &[u8], number: u64, numbers: &mut Numbers) {
+pub(super) fn strike(bytes: &mut Vec<u8>, older: &[u8], number: u64, numbers: &mut Numbers) {
     let wants_branch = number.is_multiple_of(3);
     let pages = (0..bytes.len()).step_by(PAGE_BYTES);
     let pages: Vec<_> =

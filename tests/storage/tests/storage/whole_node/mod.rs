@@ -5,6 +5,6 @@ mod crash_points;
 pub(crate) mod cut;
 pub(crate) mod damages;
 pub(crate) mod flips;
-mod power;
+pub(crate) mod power;
 mod receipts;
 mod run;

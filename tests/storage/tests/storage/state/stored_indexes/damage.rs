@@ -1,0 +1,79 @@
+//! Damage to a database with stored indexes, while its store runs or is stopped: no answer is wrong.
+//!
+//! `cargo xtask flips --count N` runs more damages than the suite does.
+
+use std::fs;
+use std::path::Path;
+use std::sync::Arc;
+
+use tabularaft_store::os::files::OsFiles;
+use tabularaft_store::{Store, StoreError};
+
+use super::script::{Script, open};
+use crate::state::running_damage::strike;
+use crate::whole_node::damages::{self, Numbers};
+use crate::whole_node::flips::{copy, scratch};
+
+/// How many damages the suite tries.
+const COUNT: u64 = 80;
+
+/// Reads, writes the last entry of the script, and reads again.
+fn use_store(script: &Script, store: &Store, reads_first: bool) -> Result<(), StoreError> {
+    if reads_first {
+        script.check(store)?;
+    }
+    script.play(store)?;
+    store.close()
+}
+
+/// Returns whether the damage was reported.
+fn try_damage(script: &Script, dir: &Path, number: u64, numbers: &mut Numbers) -> bool {
+    let file = dir.join("tables.redb");
+    let older = fs::read(&file).unwrap();
+    let store = open(dir, Arc::new(OsFiles)).unwrap();
+    // Some pages are now known from their parents, and some from their writes.
+    script.play_up_to(&store, script.entries() - 1).unwrap();
+    store.checkpoint_now(true).unwrap();
+
+    let is_stopped = number.is_multiple_of(2);
+    if is_stopped {
+        store.close().unwrap();
+    }
+    let mut bytes = fs::read(&file).unwrap();
+    strike(&mut bytes, &older, number, numbers);
+    fs::write(&file, bytes).unwrap();
+
+    let reads_first = numbers.below(2) == 0;
+    let opened = if is_stopped { open(dir, Arc::new(OsFiles)) } else { Ok(Arc::clone(&store)) };
+    let used = opened.and_then(|store| use_store(script, &store, reads_first));
+    drop(store);
+
+    // A write must not have given a damaged page a new checksum.
+    let again = open(dir, Arc::new(OsFiles)).and_then(|store| script.check(&store));
+    for error in [&used, &again].into_iter().filter_map(|outcome| outcome.as_ref().err()) {
+        assert!(error.to_string().contains("tables.redb"), "damage {number}: {error}");
+    }
+    used.is_err()
+}
+
+#[test]
+fn damage_anywhere_in_a_database_with_stored_indexes_gives_no_wrong_answer() {
+    let mut script = Script::filled();
+    let original = scratch();
+    let store = open(original.path(), Arc::new(OsFiles)).unwrap();
+    script.play(&store).and_then(|()| store.close()).unwrap();
+
+    script.churn(5);
+    script.churn(5);
+    script.pause();
+
+    let (count, mut numbers) = damages::asked(COUNT);
+    let dir = scratch();
+    let mut reported = 0;
+    for number in 0..count {
+        copy(original.path(), dir.path());
+        reported += u64::from(try_damage(&script, dir.path(), number, &mut numbers));
+    }
+    println!("stored indexes: {} harmless, {reported} reported", count - reported);
+    assert!(reported > 0 && reported < count, "both happen");
+}
