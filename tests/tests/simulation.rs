@@ -42,6 +42,8 @@ fn a_random_operator_breaks_no_promise() {
     let checked: u64 =
         reports.iter().map(|report| report.tally.of("checked: record that had to be there")).sum();
     assert!(checked > 500, "the model has excused nearly everything: {checked}");
+    let entries: u64 = reports.iter().map(|report| report.tally.of("checked: entry of a stored index")).sum();
+    assert!(entries > 1_000, "hardly any index was stored: {entries}");
     assert_eq!(run(0), reports[0], "a seed repeats its run");
 }
 

@@ -31,6 +31,9 @@ impl Bounds {
     pub(super) fn look(&mut self, stage: &FleetState) -> Result<(), String> {
         let now_ms = stage.world.now_ms();
         self.applied.extend(stage.newest().and_then(applied).map(|at| (now_ms, at)));
+        // A node that receives a copy keeps a log for tables that it does not have yet.
+        let record_bytes =
+            stage.world.nodes().map(|(_, node)| node.metrics().record_bytes).max().unwrap_or(0);
         for machine in stage.world.machines() {
             let broken = machine.with_node(|node| {
                 if node.standing().is_none_or(|standing| standing.cluster != stage.cluster) {
@@ -40,7 +43,7 @@ impl Bounds {
                 check_always(node, &metrics)?;
                 // A purge needs a checkpoint, and so a disk that answers.
                 let can_purge = machine.disk_period_ms == 1 && !stage.hung_reads.contains(&machine.number);
-                let long_log = why_too_long(&metrics).filter(|_| can_purge);
+                let long_log = why_too_long(&metrics, record_bytes).filter(|_| can_purge);
                 Ok(long_log.or_else(|| self.why_stale(node, now_ms).filter(|_| metrics.ready)))
             });
             let broken = broken.transpose().map_err(|why: String| format!("{}: {why}", machine.name))?;
@@ -68,8 +71,8 @@ fn applied(node: &Node) -> Option<(u64, u64)> {
 }
 
 /// A node that has no leader, or whose disk has failed, gets no more entries and purges none.
-fn why_too_long(metrics: &Metrics) -> Option<String> {
-    let bound = LOG_BYTES_MAX + metrics.record_bytes;
+fn why_too_long(metrics: &Metrics, record_bytes: u64) -> Option<String> {
+    let bound = LOG_BYTES_MAX + 2 * record_bytes;
     (metrics.has_quorum && metrics.log_bytes > bound)
         .then(|| format!("its log has {} bytes, more than {bound}", metrics.log_bytes))
 }

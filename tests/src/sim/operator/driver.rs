@@ -12,10 +12,12 @@ use tempfile::TempDir;
 use tokio::task::JoinHandle;
 
 use super::advice;
+use super::badges;
 use super::bounds::Bounds;
 use super::deployments;
 use super::exposure::Exposure;
 use super::held_tables::{HeldTablesCheck, with_list};
+use super::index_oracle::IndexOracle;
 use super::kind::{NodeKind, TableKind};
 use super::records::{self, Attempt, BULK_BYTES_PER_SECOND, BULK_EVERY_MS, FAMILIES};
 use super::requests::{self, Arguments, JOB};
@@ -28,6 +30,7 @@ use crate::sim::network::Host;
 use crate::sim::random::Random;
 
 const BOUNDS_EVERY_MS: u64 = 250;
+const INDEXES_EVERY_MS: u64 = 250;
 
 /// Commands of one lane wait for each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +40,7 @@ enum Lane {
     Records,
     Bulk,
     Deployments,
+    Badges,
     Advice(Host),
 }
 
@@ -45,7 +49,7 @@ impl Lane {
         match self {
             Self::Nodes | Self::Advice(_) => 1,
             Self::Tables => 3,
-            Self::Records | Self::Bulk | Self::Deployments => 8,
+            Self::Records | Self::Bulk | Self::Deployments | Self::Badges => 8,
         }
     }
 }
@@ -60,6 +64,7 @@ pub(in crate::sim) struct Operator {
     exposure: Exposure,
     bounds: Bounds,
     held_tables: HeldTablesCheck,
+    index_oracle: IndexOracle,
     sessions: u64,
     running: Vec<(Lane, JoinHandle<Attempt>)>,
     /// The processes that have the periodic job, by machine and number of the start.
@@ -82,6 +87,7 @@ impl Operator {
             exposure: Exposure::default(),
             bounds: Bounds::new(swarm.write_timeout_ms()),
             held_tables: HeldTablesCheck::default(),
+            index_oracle: IndexOracle::default(),
             swarm,
             sessions: 0,
             running: Vec::new(),
@@ -124,6 +130,10 @@ impl Operator {
         if self.swarm.deploys() && self.random.once_in(60) {
             let any = self.arguments(stage);
             self.start(stage, Lane::Deployments, host, |session| deployments::act(session, any));
+        }
+        if self.swarm.stores_indexes() && self.random.once_in(60) {
+            let any = self.arguments(stage);
+            self.start(stage, Lane::Badges, host, |session| badges::act(session, any));
         }
         self.start_job(stage, host);
         self.load(stage);
@@ -341,6 +351,10 @@ impl Operator {
             self.bounds.look(stage)?;
             let diskless = self.swarm.diskless().map(|host| stage.name(host));
             notes.departures.check(stage, diskless.as_ref())?;
+        }
+        if now_ms.is_multiple_of(INDEXES_EVERY_MS) {
+            *notes.counts.entry("checked: entry of a stored index").or_default() +=
+                self.index_oracle.look(stage)?;
         }
         notes.violation.take().map_or(Ok(()), Err)
     }

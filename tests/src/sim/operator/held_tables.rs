@@ -6,6 +6,7 @@ use tabularaft::schema::Table;
 use tabularaft::store::{RESTORING_PREFIX, View};
 use tabularaft::{NodeName, TableName};
 
+use super::badges;
 use super::deployments;
 use super::records::{FAMILIES, family_of};
 use crate::sim::fleet_state::FleetState;
@@ -13,7 +14,7 @@ use crate::sim::fleet_state::FleetState;
 const LISTED: &str = "first_0";
 
 /// The workloads use their tables at every node.
-const OF_WORKLOADS: [&str; 14] = [
+const OF_WORKLOADS: [&str; 15] = [
     "ram_event",
     "ram_count",
     "ram_word",
@@ -27,6 +28,7 @@ const OF_WORKLOADS: [&str; 14] = [
     "disc_draft",
     "disc_tome_count",
     "disc_filler",
+    badges::TABLE,
     deployments::TABLE,
 ];
 

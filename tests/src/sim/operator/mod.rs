@@ -8,17 +8,20 @@
 //! | `session.rs`, `requests.rs`, `records.rs` | one request at one node, with its random arguments |
 //! | `model.rs`, `exposure.rs` | which records must be there, and when the promises allow a loss |
 //! | `deployments.rs` | programs of two record versions that come and go, and their expiring records |
+//! | `badges.rs`, `index_oracle.rs` | a table whose stored indexes are switched and rebuilt, and the entries that each index must have |
 //! | `bounds.rs` | what holds at each node all the time |
 //! | `held_tables.rs` | a learner with a `hold_only` list, which never holds another table |
 //! | `advice.rs` | the commands that the status names |
 
 mod advice;
+mod badges;
 mod bounds;
 mod departures;
 mod deployments;
 mod driver;
 mod exposure;
 mod held_tables;
+mod index_oracle;
 mod kind;
 mod model;
 mod records;

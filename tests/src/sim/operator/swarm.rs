@@ -58,6 +58,10 @@ impl Swarm {
         self.has("deployments", 2)
     }
 
+    pub(super) fn stores_indexes(&self) -> bool {
+        self.has("stored indexes", 2)
+    }
+
     /// The machine whose clock is an hour ahead.
     pub(super) fn wrong_clock(&self) -> Option<Host> {
         let mut random = Random::new(self.seed, "wrong clock");
