@@ -9,7 +9,7 @@ use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use crate::Failure;
 use crate::Line;
 
-/// No command takes longer; a node that does not answer has failed.
+/// No ordinary command takes longer; a node that does not answer has failed.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 /// A running process that speaks [`Line`]s; dropping it kills it.
@@ -21,6 +21,7 @@ pub struct Process {
     child: Child,
     commands: ChildStdin,
     replies: Lines<BufReader<ChildStdout>>,
+    patience: Duration,
 }
 
 impl Process {
@@ -40,10 +41,16 @@ impl Process {
         let commands = child.stdin.take().ok_or("a process without standard input")?;
         let replies = child.stdout.take().ok_or("a process without standard output")?;
         let replies = BufReader::new(replies).lines();
-        let mut process = Self { name, address: String::new(), child, commands, replies };
+        let mut process = Self { name, address: String::new(), child, commands, replies, patience: PATIENCE };
         let started = process.reply().await?;
         started.text("address")?.clone_into(&mut process.address);
         Ok(process)
+    }
+
+    /// The same process, for commands that take this long at most.
+    #[must_use]
+    pub fn with_patience(self, patience: Duration) -> Self {
+        Self { patience, ..self }
     }
 
     /// Sends a command and waits for its reply.
@@ -82,6 +89,15 @@ impl Process {
         Ok(())
     }
 
+    /// Kills the process and waits for its end.
+    ///
+    /// # Errors
+    ///
+    /// When the process is gone.
+    pub async fn kill(&mut self) -> Result<(), Failure> {
+        Ok(self.child.kill().await?)
+    }
+
     /// Its process id, unless it is gone.
     pub fn id(&self) -> Result<u32, Failure> {
         Ok(self.child.id().ok_or("the process has ended")?)
@@ -106,9 +122,9 @@ impl Process {
     }
 
     async fn reply(&mut self) -> Result<Line, Failure> {
-        let line = tokio::time::timeout(PATIENCE, self.replies.next_line())
+        let line = tokio::time::timeout(self.patience, self.replies.next_line())
             .await
-            .map_err(|_| format!("{} did not answer within {PATIENCE:?}", self.name))??;
+            .map_err(|_| format!("{} did not answer within {:?}", self.name, self.patience))??;
         line.ok_or_else(|| format!("the process of {} has ended; what it said is above", self.name))?.parse()
     }
 }

@@ -4,6 +4,7 @@ mod callers;
 mod classics;
 mod client;
 mod copy_mode;
+mod orders;
 mod reads;
 mod records;
 mod tables;
@@ -17,7 +18,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use tabularaft::remote::Client;
-use tabularaft::{Lifecycle, Node, Secret};
+use tabularaft::{CopyMode, Lifecycle, Node, NodeConfig, Secret};
 use tokio::sync::broadcast::error::RecvError;
 use tracing_subscriber::EnvFilter;
 
@@ -46,6 +47,15 @@ pub struct NodeArgs {
     /// Keeps nothing on disk.
     #[arg(long)]
     diskless: bool,
+    /// Joins as a learner that holds no table until it is given a copy.
+    #[arg(long)]
+    holds_no_table: bool,
+    /// The setting `checkpoint_bytes`.
+    #[arg(long, default_value_t = NodeConfig::default().checkpoint_bytes)]
+    checkpoint_bytes: u64,
+    /// The setting `log_keep_bytes`.
+    #[arg(long, default_value_t = NodeConfig::default().log_keep_bytes)]
+    log_keep_bytes: u64,
     /// Runs the node on the runtime of its callers: `worker_threads(0)`.
     #[arg(long)]
     pub inline: bool,
@@ -61,12 +71,20 @@ pub async fn run(args: NodeArgs) -> Result<(), Failure> {
     if let Some(seed) = &args.client_of {
         return served::serve(client::ClientCallers(Client::connect([seed], None).await?), seed).await;
     }
-    let mut builder = Node::builder(args.name).data_dir(args.dir).listen(args.listen);
+    let config = NodeConfig {
+        checkpoint_bytes: args.checkpoint_bytes,
+        log_keep_bytes: args.log_keep_bytes,
+        ..NodeConfig::default()
+    };
+    let mut builder = Node::builder(args.name).config(config).data_dir(args.dir).listen(args.listen);
     if let Some(file) = args.secret_file {
         builder = builder.secret(Secret::load(file)?);
     }
     if args.diskless {
         builder = builder.diskless();
+    }
+    if args.holds_no_table {
+        builder = builder.hold_only([]);
     }
     if args.inline {
         builder = builder.worker_threads(0);
@@ -94,6 +112,9 @@ impl Served for TabularaftNode {
             "create" => tables::create(&self.node, command).await?,
             "fill" => tables::fill(&self.node, command).await?,
             "wait" => tables::wait(&self.node, command, PATIENCE).await?,
+            "orders" => orders::serve(&self.node, command).await?,
+            // A change of the copy mode returns after a checkpoint, even if the mode stays the same.
+            "checkpoint" => self.node.set_copy_mode(&"item".parse()?, CopyMode::Disc).await?,
             "check" => return classics::check(&self.node, command),
             "tpcb" | "telecom" => return classics::run(&self.node, command).await,
             "write" | "rmw" | "bag-insert" => return callers::run(&self.node, command).await,
@@ -101,7 +122,7 @@ impl Served for TabularaftNode {
             "read" | "read-many" | "range" | "bag-read" | "index-read" => {
                 return reads::run(&self.node, command);
             }
-            "begin-writes" => self.writers = Some(writers::Writers::begin(&self.node.table()?, command)?),
+            "begin-writes" => self.writers = Some(writers::Writers::begin(&self.node, command)?),
             "end-writes" => return self.writers.take().ok_or("no writers run")?.end().await,
             "stop" => self.node.shutdown().await,
             _ => return Err(unknown(command)),

@@ -9,9 +9,10 @@ use compare_lines::{Failure, Line};
 use hdrhistogram::Histogram;
 use parking_lot::Mutex;
 use rand::RngExt;
-use tabularaft::{Table, WriteError};
+use tabularaft::{Node, Record, Table, WriteError};
 use tokio::task::JoinSet;
 
+use crate::orders::Order;
 use crate::records::Item;
 
 /// Latencies are recorded with a precision of 1 %, up to a minute.
@@ -72,8 +73,21 @@ impl Seen {
 }
 
 impl Writers {
-    pub(super) fn begin(table: &Table<Item>, command: &Line) -> Result<Self, Failure> {
-        let records = command.number("records")?;
+    pub(super) fn begin(node: &Node, command: &Line) -> Result<Self, Failure> {
+        match command.text("table")? {
+            "order" => Self::begin_on(&node.table()?, command, Order::new),
+            _ => Self::begin_on(&node.table()?, command, |number, stamp| Item {
+                key: key(number),
+                value: value(number, stamp),
+            }),
+        }
+    }
+
+    fn begin_on<R: Record>(
+        table: &Table<R>,
+        command: &Line,
+        make: fn(u64, u64) -> R,
+    ) -> Result<Self, Failure> {
         let callers: usize = command.number("callers")?;
         let stop = Arc::new(AtomicBool::new(false));
         let count_from = Instant::now() + Duration::from_secs_f64(command.number("warm-up")?);
@@ -84,9 +98,16 @@ impl Writers {
             if caller % CALLERS_PER_HISTOGRAM == 0 {
                 all_seen.push(Arc::new(Mutex::new(Seen::nothing()?)));
             }
-            let seen = all_seen.last().map(Arc::clone).ok_or("no histogram")?;
-            let (stop, gap) = (Arc::clone(&stop), Arc::clone(&gap));
-            tasks.spawn(write_until(table.clone(), stop, gap, seen, records, count_from));
+            let writer = Writer {
+                table: table.clone(),
+                make,
+                records: command.number("records")?,
+                pause: Duration::from_millis(command.number_or("pause-ms", 0)?),
+                count_from,
+                gap: Arc::clone(&gap),
+                seen: all_seen.last().map(Arc::clone).ok_or("no histogram")?,
+            };
+            tasks.spawn(writer.write_until(Arc::clone(&stop)));
         }
         Ok(Self { stop, gap, seen: all_seen, count_from, tasks })
     }
@@ -115,26 +136,38 @@ impl Writers {
     }
 }
 
-async fn write_until(
-    table: Table<Item>,
-    stop: Arc<AtomicBool>,
+/// One caller.
+struct Writer<R: Record> {
+    table: Table<R>,
+    /// The record of a number, with a stamp that differs from write to write.
+    make: fn(u64, u64) -> R,
+    records: u64,
+    /// After each write.
+    pause: Duration,
+    count_from: Instant,
     gap: Arc<Gap>,
     seen: Arc<Mutex<Seen>>,
-    records: u64,
-    count_from: Instant,
-) {
-    let mut stamp = 0;
-    while !stop.load(Ordering::Relaxed) {
-        stamp += 1;
-        let number = rand::rng().random_range(0..records);
-        let item = Item { key: key(number), value: value(number, stamp) };
-        let began = Instant::now();
-        let written = table.insert(&item).await;
-        if written.is_ok() {
-            gap.note();
-        }
-        if began >= count_from {
-            seen.lock().note(began.elapsed(), written);
+}
+
+impl<R: Record> Writer<R> {
+    async fn write_until(self, stop: Arc<AtomicBool>) {
+        let mut stamp = 0;
+        while !stop.load(Ordering::Relaxed) {
+            stamp += 1;
+            let number = rand::rng().random_range(0..self.records);
+            let record = (self.make)(number, stamp);
+            let began = Instant::now();
+            let written = self.table.insert(&record).await;
+            if written.is_ok() {
+                self.gap.note();
+            }
+            if began >= self.count_from {
+                self.seen.lock().note(began.elapsed(), written);
+            }
+
+            if !self.pause.is_zero() {
+                tokio::time::sleep(self.pause).await;
+            }
         }
     }
 }

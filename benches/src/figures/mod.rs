@@ -7,6 +7,7 @@ mod expiry;
 mod failover;
 mod growth;
 mod idle;
+mod large;
 mod learners;
 pub mod overload;
 mod schema_changes;
@@ -72,6 +73,8 @@ pub enum Figure {
         #[arg(value_parser = ["cpu", "view"])]
         part: Option<String>,
     },
+    /// A disc-only table that is much larger than the memory of its node
+    Large(large::Large),
     /// The writes that `cargo xtask cost` counts
     WriteCost {
         /// How many write at once
@@ -100,6 +103,7 @@ impl Figure {
             Self::Transactions => transactions::take().await,
             Self::Expiry => expiry::take().await,
             Self::Growth { part } => growth::take(part.as_deref()).await,
+            Self::Large(large) => large::take(&large).await,
             Self::WriteCost { callers, writes } => write_cost::take(callers, writes).await,
             Self::Node(node) => bench_node::run(node).await,
         }
