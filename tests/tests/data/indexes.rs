@@ -1,5 +1,6 @@
 //! Secondary indexes: added, read, enforced and dropped while a cluster works.
 
+mod large_unique;
 mod leaders;
 mod readiness;
 mod reading;

@@ -15,7 +15,6 @@ use super::plan::{Basis, Plan, Planner, Setback, Trial};
 use super::trial::{count_ends, try_elsewhere, try_here};
 use super::versions::{self, MemberVersions};
 use crate::base::progress::OnProgress;
-use crate::base::runtime;
 use crate::base::text::joined;
 use crate::engine::error::{TableError, WriteError};
 use crate::engine::write::as_checked::{is_redefined, redefined};
@@ -82,7 +81,7 @@ impl<'a> CheckedChange<'a> {
 
         let ops = effects.into_iter().map(|effect| op_for(effect, checked)).collect();
         let request = Request::transaction(Vec::new(), ops, None).if_defined_as(id, digest);
-        let committed = self.node.write(request, runtime::after(self.node.config.write_timeout())).await?;
+        let committed = self.node.replica().ok_or(WriteError::Stopped)?.write_when_checked(request).await?;
 
         let losses = joined(plan.losses.iter().map(|loss| &loss.what), ", ");
         tracing::info!(table = %self.table, losses, "a table has another definition");
@@ -133,7 +132,7 @@ impl<'a> CheckedChange<'a> {
         let field = basis.layout.field_for_expiry_of(&next.layout).map(str::to_owned);
         let copy = basis.view.table(basis.table.id).filter(|_| !default_ends.is_empty()).cloned();
         // First, since it fails unless the copy is loaded.
-        let checked = try_here(basis.view, next, Arc::clone(on_progress)).await?;
+        let checked = try_here(self.node, basis.view, next, Arc::clone(on_progress)).await?;
 
         if let Some((copy, field)) = copy.zip(field) {
             let count = count_ends(copy, field.clone(), default_ends).await?;

@@ -1,7 +1,7 @@
 //! Changes the shape of a table's records while the table is in use.
 //!
 //! First every record of a view is checked for whether it can be migrated, while writes continue. Then the leader
-//! checks what was written since, with nothing in flight, and logs the change: it happens as a whole or not at
+//! checks what was written since, see `write::open_checks`, and logs the change: it happens as a whole or not at
 //! all. From then on records are read through their migration, and the leader rewrites them in the background, see
 //! `replica::migration`.
 

@@ -34,6 +34,7 @@ pub(super) fn reshaping(
 
 /// Checks the records of this node's copy, and returns the last version that was checked.
 pub(super) async fn try_here(
+    node: &NodeShared,
     view: Arc<View>,
     next: Reshaping,
     on_progress: Arc<OnProgress<'static>>,
@@ -45,11 +46,8 @@ pub(super) async fn try_here(
     })?;
     let checked = view.last_version();
     drop(view);
-    let checking =
-        runtime::blocking(move || match held.def().shape != next.def.shape || next.reader.is_some() {
-            true => next.check_records(&held, 0, &*on_progress),
-            false => next.check_unique(&held, 0),
-        });
+    let space = node.replica().ok_or(WriteError::Stopped)?.store.sort_space();
+    let checking = runtime::blocking(move || next.check_records(&held, &space, &*on_progress));
     checking.await.map_err(|_| WriteError::Stopped)?.map_err(WriteError::Rejected)?;
     Ok(checked)
 }
@@ -129,5 +127,5 @@ async fn read_all(node: &NodeShared, change: LayoutChange) -> Result<(), TableEr
     catch_up(node).await?;
     let view = view_of(node)?;
     let Some(next) = reshaping(&view, &table, &Effect::Layout(change))? else { return Ok(()) };
-    try_here(view, Reshaping { reader: own.reader, ..next }, Arc::new(|_| {})).await.map(drop)
+    try_here(node, view, Reshaping { reader: own.reader, ..next }, Arc::new(|_| {})).await.map(drop)
 }

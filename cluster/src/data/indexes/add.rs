@@ -13,7 +13,7 @@ use crate::base::runtime;
 use crate::engine::error::{ReadError, TableError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::ReportedState;
-use crate::engine::write::Rejection;
+use crate::engine::write::{Op, Rejection, Request};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -129,7 +129,7 @@ pub(crate) fn add<'a>(
                 return Ok(());
             }
             if all_have_built(node, &replica, table, id, &name, on_progress).await? {
-                activate(node, table, &name).await?;
+                activate(node, &replica, table, &name).await?;
             } else {
                 runtime::sleep(runtime::ms(POLL_MS)).await;
             }
@@ -181,13 +181,18 @@ async fn all_have_built(
 }
 
 /// Activates the index. A unique index for which there are duplicates is dropped instead.
-async fn activate(node: &NodeShared, table: &TableName, index: &str) -> Result<LogIndex, TableError> {
+async fn activate(
+    node: &NodeShared,
+    replica: &Replica,
+    table: &TableName,
+    index: &str,
+) -> Result<(), WriteError> {
     let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
-    let activated = node.change_schema(activation).await;
-    if let Err(TableError::Write(WriteError::Rejected(Rejection::Duplicates { .. }))) = &activated {
+    let activated = replica.write_when_checked(Request::one(Op::Schema(activation))).await;
+    if let Err(WriteError::Rejected(Rejection::Duplicates { .. })) = &activated {
         drop_again(node, table, index).await;
     }
-    activated
+    activated.map(drop)
 }
 
 async fn drop_again(node: &NodeShared, table: &TableName, index: &str) {

@@ -16,6 +16,8 @@ use crate::engine::write::{Op, Rejection, Request};
 
 /// How long the node that added an index has to activate it, before the leader does so.
 const ADDER_MS: u64 = 10_000;
+/// The adder gets a millisecond more for so many records, since it is the adder that has to learn of duplicates.
+const RECORDS_PER_MS: u64 = 100;
 
 type IndexName = (TableId, String);
 
@@ -38,7 +40,10 @@ impl Reconcile for IndexCompletion {
                 continue;
             }
             let since = *self.built_since.entry(index.clone()).or_insert_with(runtime::now);
-            if runtime::now().saturating_duration_since(since) >= runtime::ms(ADDER_MS) {
+            let records = replica.store.view().table(index.0).map_or(0, |copy| copy.len());
+            if runtime::now().saturating_duration_since(since)
+                >= runtime::ms(ADDER_MS + records / RECORDS_PER_MS)
+            {
                 finish(replica, &table, &index.1).await;
             }
         }
@@ -55,14 +60,13 @@ fn building(replica: &Replica) -> Vec<(IndexName, TableName)> {
 }
 
 async fn finish(replica: &Arc<Replica>, table: &TableName, index: &str) {
-    let write = |change| replica.write_for_task(Request::one(Op::Schema(change)));
     let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
-    match write(activation).await {
+    match replica.write_when_checked(Request::one(Op::Schema(activation))).await {
         Ok(_) => tracing::info!(%table, index, "an index was activated in place of its adder"),
         Err(WriteError::Rejected(Rejection::Duplicates { values, .. })) => {
             tracing::warn!(%table, index, values, "an index cannot be unique and is dropped again");
             let dropped = SchemaChange::DropIndex { table: table.clone(), index: index.to_owned() };
-            if let Err(error) = write(dropped).await {
+            if let Err(error) = replica.write_for_task(Request::one(Op::Schema(dropped))).await {
                 tracing::debug!(%error, %table, index, "the index is not dropped yet");
             }
         }

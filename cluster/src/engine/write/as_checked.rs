@@ -24,7 +24,7 @@ impl Request {
 }
 
 /// Changes of the schema are decided with nothing in flight, so the leader's view has every earlier one.
-pub(super) fn check(schema: &Schema, request: &Request) -> Result<(), Rejection> {
+pub(crate) fn check(schema: &Schema, request: &Request) -> Result<(), Rejection> {
     let mut conditions = request.record_versions.iter().filter(|(id, _)| id.0 & DIGEST != 0);
     let holds = conditions.all(|(id, digest)| {
         schema.table_by_id(TableId(id.0 & !DIGEST)).is_some_and(|table| schema.digest(table) == *digest)

@@ -9,6 +9,7 @@ use super::disk_space::DiskSpace;
 use super::guard_check::check;
 use super::held_copies;
 use super::index_changes::changed_entries;
+use super::open_checks::OpenChecks;
 use super::operations::operate;
 use super::overlay::Overlay;
 use super::pending_effects::{PendingEffects, Rules};
@@ -30,6 +31,7 @@ pub(crate) struct Decider {
     /// Set while a request that may delete copies is decided.
     pub(super) placement: held_copies::Placement,
     bags: BagForms,
+    pub(super) checks: OpenChecks,
 }
 
 impl Decider {
@@ -44,6 +46,7 @@ impl Decider {
             space: DiskSpace::UNLIMITED,
             placement: held_copies::Placement::default(),
             bags: BagForms::default(),
+            checks: OpenChecks::default(),
         }
     }
 
@@ -81,6 +84,9 @@ impl Decider {
         }
         let claims = claimed_values(&pending)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;
+        if let Some(change) = pending.unchecked.take() {
+            self.checks.require(view, change)?;
+        }
         // The last check, since it also takes the space.
         self.space.take(view, &pending.effects)?;
         let PendingEffects { growth, effects: mut decided, rows, wiped, next_version, .. } = pending;
@@ -93,6 +99,7 @@ impl Decider {
             self.recent.note_whole(key.0, next_version.saturating_sub(1));
             self.overlay.wipe(entry, key);
         }
+        self.checks.note(&decided);
         effects.append(&mut decided);
         for (table, growth) in growth {
             if let Some(copy) = view.table(table) {

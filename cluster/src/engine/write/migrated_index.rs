@@ -1,25 +1,25 @@
 //! Unique indexes of a table whose records get another shape: a migration that gives two records the same value is
 //! rejected.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, TableDef, Upgrade};
-use tabularaft_store::os::activity::note_step;
-use tabularaft_store::{Duplicates, StoredRecord, TableView};
+use tabularaft_store::{DuplicateFinder, Duplicates, SortSpace, Sorted, Sorter, StoreError, TableView};
 
-use crate::engine::write::rejection::not_applicable;
-use crate::engine::write::{DUPLICATES_LISTED_MAX, Rejection, refuse_duplicates};
+use super::duplicates::{DUPLICATES_LISTED_MAX, refuse_duplicates};
+use super::rejection::{Rejection, not_applicable};
 
-/// Checks that no record written after `after_version` has the same value of a unique index as another record once
-/// both are migrated. With version 0 all records are compared with each other.
-pub(crate) fn check_unique(
+/// How many records of one value are looked for. A rejection lists no more.
+const HOLDERS_MAX: usize = 4;
+
+/// The unique indexes of `next` that the table enforces already, and whose values may change with the records' shape.
+pub(super) fn changed_unique<'a>(
     copy: &TableView,
-    next: &TableDef,
+    next: &'a TableDef,
     layout: &Arc<Layout>,
     upgrade: &Upgrade,
-    after_version: u64,
-) -> Result<(), Rejection> {
+) -> Vec<&'a IndexDef> {
+    let mut changed = Vec::new();
     for enforced in copy.indexes().iter().filter(|index| index.is_enforced()) {
         let present = enforced.def();
         let Some(renamed) = present.renamed(copy.layout(), layout) else { continue };
@@ -28,164 +28,142 @@ pub(crate) fn check_unique(
         };
         // An index whose values do not change is unique already, unless missing ones begin to count.
         let is_same = upgrade.is_automatic() && present.on.keeps_entries(copy.layout(), layout);
-        if is_same && !enforced.keys().is_some_and(IndexKeys::has_added_part) {
-            continue;
+        if !is_same || enforced.keys().is_some_and(IndexKeys::has_added_part) {
+            changed.push(index);
         }
-        check_index(copy, next, layout, upgrade, index, after_version)?;
     }
-    Ok(())
+    changed
 }
 
-/// As [`check_unique`], for one index, which the table need not have yet.
-pub(super) fn check_index(
-    copy: &TableView,
-    next: &TableDef,
-    layout: &Arc<Layout>,
-    upgrade: &Upgrade,
-    index: &IndexDef,
-    after_version: u64,
-) -> Result<(), Rejection> {
-    let keys =
-        IndexKeys::with_layout(next, layout, index).map_err(|error| Rejection::Schema(error.to_string()))?;
-    Migrated { copy, next, upgrade, keys, index }.check(after_version)
-}
-
-/// An index over the migrated records.
-struct Migrated<'a> {
-    copy: &'a TableView,
-    next: &'a TableDef,
-    upgrade: &'a Upgrade,
+/// The entries that the migrated records would have in a unique index, in an external sort.
+///
+/// Entries are only added. So those of a record that was changed or deleted since are stale, and two entries with one value
+/// are duplicates only if both records still have the value.
+pub(super) struct MigratedIndex {
+    index: IndexDef,
     keys: IndexKeys,
-    index: &'a IndexDef,
+    next: Arc<TableDef>,
+    space: SortSpace,
+    /// The entries since the last comparison.
+    added: Option<Sorter>,
+    /// The entries of each earlier comparison.
+    compared: Vec<Sorted>,
+    /// Reused for each record.
+    values: IndexValues,
 }
 
-impl Migrated<'_> {
-    fn check(&self, after_version: u64) -> Result<(), Rejection> {
-        let written = |stored: &StoredRecord<'_>| stored.version() > after_version;
-        let mut wanted: HashSet<Vec<u8>> = HashSet::new();
-        if after_version > 0 {
-            self.each(written, |value, _| {
-                wanted.insert(value.to_vec());
-            })?;
-            if wanted.is_empty() {
-                return Ok(());
-            }
-        }
-        let mut entries: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
-        self.each(
-            |_| true,
-            |value, key| {
-                if after_version == 0 || wanted.contains(value) {
-                    entries.push((value.to_vec(), key.to_vec()));
-                }
-            },
-        )?;
-        entries.sort_unstable_by(|one, other| {
-            note_step();
-            one.cmp(other)
-        });
-        let in_order = entries.iter().map(|(value, key)| (value.as_slice(), key.as_slice()));
-        let found = Duplicates::among(in_order, DUPLICATES_LISTED_MAX);
-        refuse_duplicates(self.copy, self.index, Some(&self.keys), &found)
+/// How to tell that an entry is stale.
+#[derive(Clone, Copy)]
+pub(super) struct Newest<'a> {
+    pub(super) copy: &'a TableView,
+    pub(super) upgrade: &'a Upgrade,
+    /// Whether any record was written since the first entry was added.
+    pub(super) is_written: bool,
+}
+
+impl MigratedIndex {
+    /// For an index of `next`, which the table need not have yet.
+    pub(super) fn new(
+        next: &Arc<TableDef>,
+        layout: &Arc<Layout>,
+        index: &IndexDef,
+        space: &SortSpace,
+    ) -> Result<Self, Rejection> {
+        let keys = IndexKeys::with_layout(next, layout, index);
+        Ok(Self {
+            index: index.clone(),
+            keys: keys.map_err(|error| Rejection::Schema(error.to_string()))?,
+            next: Arc::clone(next),
+            space: space.clone(),
+            added: None,
+            compared: Vec::new(),
+            values: IndexValues::default(),
+        })
     }
 
-    /// Gives the index values of the selected records, with their storage keys, to `take`. Skips records that
-    /// cannot be migrated: another check finds those.
-    fn each(
-        &self,
-        of: impl Fn(&StoredRecord<'_>) -> bool,
-        mut take: impl FnMut(&[u8], &[u8]),
-    ) -> Result<(), Rejection> {
-        let mut values = IndexValues::default();
-        for stored in self.copy.rows() {
-            note_step();
-            let stored = stored.map_err(|error| not_applicable(self.copy.def(), error))?;
-            if !of(&stored) {
-                continue;
-            }
-            let record = self.upgrade.record(stored.record_version(), stored.value());
-            let Ok(record) = record else { continue };
-            if self.keys.values(&self.next.shape, &record, &mut values).is_ok() {
-                let present = values.iter().filter(|value| !self.keys.is_missing(value));
-                present.for_each(|value| take(value, stored.key()));
-            }
+    /// Adds the entries of a migrated record. A record whose values cannot be found has none, as in the index itself.
+    pub(super) fn add(&mut self, storage_key: &[u8], record: &[u8]) -> Result<(), Rejection> {
+        if self.keys.values(&self.next.shape, record, &mut self.values).is_err() {
+            return Ok(());
+        }
+        for value in self.values.iter().filter(|value| !self.keys.is_missing(value)) {
+            let added = self.added.get_or_insert_with(|| self.space.sorter());
+            added.push(value, storage_key).map_err(|error| self.failed(&error))?;
         }
         Ok(())
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use bytes::Bytes;
-    use tabularaft_schema::{FieldType, RecordShape, SchemaChange, Table, Value};
-    use tabularaft_store::{Batch, Effect, Position, Store, StoreOptions};
-
-    use super::*;
-
-    fn without_last_digit(mut values: Vec<Value>) -> Result<Vec<Value>, String> {
-        if let Some(Value::U64(number)) = values.get_mut(1) {
-            *number /= 10;
-        }
-        Ok(values)
+    /// Compares the entries since the last call with each other and with all earlier ones.
+    pub(super) fn compare(&mut self, newest: Newest<'_>) -> Result<(), Rejection> {
+        let Some(added) = self.added.take().map(Sorter::finish) else { return Ok(()) };
+        let found = self.duplicates(&added, newest).map_err(|error| self.failed(&error))?;
+        self.compared.push(added);
+        refuse_duplicates(newest.copy, &self.index, Some(&self.keys), &found)
     }
 
-    tabularaft_schema::register_migration!("migrated_badge", 1 => 2, without_last_digit);
+    fn duplicates(&self, added: &Sorted, newest: Newest<'_>) -> Result<Duplicates, StoreError> {
+        let mut finder = DuplicateFinder::new(DUPLICATES_LISTED_MAX);
+        let mut entries = added.cursor()?;
+        let mut earlier = self.compared.iter().map(Sorted::cursor).collect::<Result<Vec<_>, _>>()?;
+        let mut value = Vec::new();
+        let mut holders = Vec::new();
 
-    const FIELDS: [(&str, FieldType); 2] = [("id", FieldType::U64), ("number", FieldType::U64)];
+        while let Some(entry) = entries.entry() {
+            value.clear();
+            value
+                .extend_from_slice(self.keys.value_type().split_key(entry).map_or(entry, |(value, _)| value));
 
-    /// A table with a record for each number, of the versions from 1 on.
-    fn table(numbers: &[u64]) -> (Arc<TableView>, Table) {
-        let store = Store::open(StoreOptions::new("n1@localhost".parse().unwrap())).unwrap();
-        let mut def = TableDef::builder("migrated_badge").unwrap().key("id").unique_index("number");
-        for (name, field_type) in FIELDS {
-            def = def.field(name, field_type);
+            // No value is a prefix of another, so the entries that begin with the value are its own.
+            for cursor in std::iter::once(&mut entries).chain(&mut earlier) {
+                cursor.seek(&value)?;
+                while let Some(key) = cursor.entry().and_then(|entry| entry.strip_prefix(value.as_slice())) {
+                    self.add_holder(&mut holders, key, &value, newest)?;
+                    cursor.advance()?;
+                }
+            }
+
+            holders.sort_unstable();
+            holders.drain(..).for_each(|key| finder.push(&value, &key));
         }
-        let mut writer = store.writer();
-        let mut apply = |index, effects| {
-            let batch = Batch { term: 1, decided: Vec::new(), effects, based_on: None };
-            writer.apply(Position::new(1, index), &batch.encode(true)).unwrap();
-            writer.publish();
-        };
-        apply(1, vec![Effect::Schema(def.build().unwrap().into())]);
-        let view = store.view();
-        let known = view.schema().table("migrated_badge").unwrap();
-        let put = |(id, number): (u64, &u64)| Effect::Put {
-            table: known.id,
-            key: Bytes::copy_from_slice(&id.to_be_bytes()),
-            value: known.def.shape.encode(&[Value::U64(id), Value::U64(*number)]).unwrap().into(),
-            version: id,
-            owner: None,
-        };
-        apply(2, (1..).zip(numbers).map(put).collect());
-        let shape = RecordShape::new(2, FIELDS);
-        let change = SchemaChange::Transform { table: known.def.name.clone(), shape };
-        let next = store.view().schema().apply(&change).unwrap().unwrap();
-        let next = Table::clone(next.table("migrated_badge").unwrap());
-        (Arc::clone(store.view().table(known.id).unwrap()), next)
+        Ok(finder.finish())
     }
 
-    fn refused(numbers: &[u64], after_version: u64) -> Option<(u64, Vec<String>)> {
-        let (copy, next) = table(numbers);
-        match check_unique(
-            &copy,
-            &next.def,
-            &Arc::new(Layout::of_shape(&next.def.shape)),
-            &Upgrade::of(&next),
-            after_version,
-        ) {
-            Ok(()) => None,
-            Err(Rejection::Duplicates { values, first, .. }) => Some((values, first[0].keys.clone())),
-            Err(other) => panic!("{other}"),
+    /// Invariant: if `holders` has several keys, none is stale. Most values have one entry, whose record is not read.
+    fn add_holder(
+        &self,
+        holders: &mut Vec<Vec<u8>>,
+        key: &[u8],
+        value: &[u8],
+        newest: Newest<'_>,
+    ) -> Result<(), StoreError> {
+        if holders.len() >= HOLDERS_MAX || holders.iter().any(|holder| holder == key) {
+            return Ok(());
         }
+        if let [only] = holders.as_slice()
+            && self.is_stale(only, value, newest)?
+        {
+            holders.clear();
+        }
+        if holders.is_empty() || !self.is_stale(key, value, newest)? {
+            holders.push(key.to_vec());
+        }
+        Ok(())
     }
 
-    #[test]
-    fn records_that_a_migration_makes_alike_are_found_whichever_of_them_came_late() {
-        assert_eq!(refused(&[10, 20, 30], 0), None);
-        let keys = || ["1", "3"].map(String::from).to_vec();
-        assert_eq!(refused(&[10, 20, 15, 25], 0), Some((2, keys())));
-        assert_eq!(refused(&[10, 20, 15], 2), Some((1, keys())), "of the earlier one it was known");
-        assert_eq!(refused(&[10, 20, 15], 3), None, "nothing came since");
-        assert_eq!(refused(&[10, 20, 15, 30], 3), None, "what came since is alike to none");
+    fn is_stale(&self, key: &[u8], value: &[u8], newest: Newest<'_>) -> Result<bool, StoreError> {
+        if !newest.is_written {
+            return Ok(false);
+        }
+        let Some(row) = newest.copy.get(key)? else { return Ok(true) };
+        let Ok(record) = newest.upgrade.record(row.record_version(), row.value()) else { return Ok(true) };
+
+        let mut values = IndexValues::default();
+        let has_values = self.keys.values(&self.next.shape, &record, &mut values).is_ok();
+        Ok(!has_values || !values.contains(value))
+    }
+
+    fn failed(&self, error: &StoreError) -> Rejection {
+        let why = format!("index {} could not be checked for duplicates: {error}", self.index.name);
+        not_applicable(&self.next, why)
     }
 }

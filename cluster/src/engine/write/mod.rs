@@ -5,6 +5,7 @@
 //! caller -> proposer (any node, batches) -> leader's sequencer -> Raft log -> apply -> publish view -> wake the caller
 //! ```
 
+mod activation_check;
 pub(crate) mod as_checked;
 mod bag_forms;
 #[cfg(test)]
@@ -16,6 +17,7 @@ mod decide;
 mod decide_tests;
 mod decided_state;
 mod disk_space;
+mod duplicates;
 mod durability;
 pub(crate) mod functions;
 mod guard;
@@ -26,13 +28,17 @@ mod in_flight;
 mod index_changes;
 mod local;
 pub(crate) mod member_disks;
-pub(crate) mod migrated_index;
+mod migrated_index;
+mod open_checks;
+#[cfg(test)]
+mod open_checks_tests;
 mod operations;
 mod overlay;
 mod pending_effects;
 mod proposer;
 mod quota;
 mod recent_changes;
+mod record_check;
 mod record_version;
 mod rejection;
 mod replies;
@@ -40,6 +46,7 @@ mod request;
 mod reshape;
 mod send_attempts;
 mod sequencer;
+mod session;
 mod size;
 #[cfg(test)]
 mod size_tests;
@@ -64,9 +71,8 @@ pub use rejection::{DuplicateValue, Rejection, TableLimit};
 pub(crate) use replies::Unconfirmed;
 pub(crate) use request::{Committed, Op, Request, Rewritten, conditional_deletions};
 pub(crate) use sequencer::Sequencer;
-pub(crate) use size::{EFFECTS_BYTES_MAX, MIGRATED_BYTES_MAX};
+pub(crate) use size::EFFECTS_BYTES_MAX;
 pub(crate) use submission::{Proposer, Submitted, WAITING_BYTES_MAX};
-pub(crate) use unique_index::{DUPLICATES_LISTED_MAX, refuse_duplicates};
 pub use update::Delta;
 pub(crate) use update::{Combine, Update, appendix};
 pub(crate) use work::Work;

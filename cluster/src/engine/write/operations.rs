@@ -183,8 +183,12 @@ fn update(
 fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<OpResult, Rejection> {
     let view = pending.state.view;
     let effect = Effect::Schema(change.clone());
-    check_level(pending, &effect, "an index over several fields or a nested one")?;
-    check_index_change(view, change)?;
+    let what = match change {
+        SchemaChange::SetOption { .. } => "storing indexes on disk",
+        _ => "an index over several fields or a nested one",
+    };
+    check_level(pending, &effect, what)?;
+    check_index_change(pending, change)?;
     super::copy_rules::check(view, change)?;
     match change {
         SchemaChange::Transform { table, .. } => return reshape(pending, table, effect, Some(0)),

@@ -12,6 +12,7 @@ use super::bag_forms::BagForms;
 use super::decided_state::DecidedState;
 use super::guard::Guard;
 use super::hot::row_lock_table::RecordKey;
+use super::open_checks::UncheckedChange;
 use super::overlay::{PendingRow, is_under, with_prefix};
 use super::quota::{Count, Growth, check_growth, check_writable, is_limited};
 use super::rejection::{Rejection, name, not_applicable};
@@ -52,6 +53,8 @@ pub(super) struct PendingEffects<'a> {
     /// The records that it changes, as it leaves them; `None`: deleted.
     pub(super) rows: BTreeMap<RecordKey, Option<PendingRow>>,
     pub(super) next_version: u64,
+    /// The effect for which all records of a table have yet to be checked.
+    pub(super) unchecked: Option<UncheckedChange>,
 }
 
 impl<'a> PendingEffects<'a> {
@@ -77,6 +80,7 @@ impl<'a> PendingEffects<'a> {
             system: None,
             rows: BTreeMap::new(),
             next_version,
+            unchecked: None,
         }
     }
 
@@ -192,6 +196,22 @@ impl<'a> PendingEffects<'a> {
         note_step();
         self.bytes += effect.bytes_max();
         self.effects.push(effect);
+    }
+
+    /// Makes the request depend on a check that the records of the table fit the change. Those with versions up to `checked` do.
+    pub(super) fn require_check(
+        &mut self,
+        copy: &TableView,
+        change: &Effect,
+        checked: u64,
+    ) -> Result<(), Rejection> {
+        match self.unchecked.replace(UncheckedChange { table: copy.id(), change: change.clone(), checked }) {
+            None => Ok(()),
+            Some(_) => Err(not_applicable(
+                copy.def(),
+                "a request makes at most one change that all records must fit",
+            )),
+        }
     }
 
     /// What the effects so far take in an entry, at most.

@@ -36,8 +36,8 @@ pub(super) fn declare(
     Ok(OpResult::HadEffect(is_new))
 }
 
-/// All records with versions up to `checked` are known to fit the change; later ones are checked here, while
-/// nothing is in flight. With `None` all are known to fit.
+/// All records with versions up to `checked` are known to fit the change, and the request waits for a check of the later ones.
+/// With `None` all are known to fit.
 pub(super) fn reshape(
     pending: &mut PendingEffects,
     table: &TableName,
@@ -56,11 +56,12 @@ pub(super) fn reshape(
     check_schema(&next)?;
     match (before, checked) {
         (None, _) => check_functions(&reshaping.def)?,
-        (Some(before), Some(checked)) if before.def.shape != reshaping.def.shape => {
-            reshaping.upgrade.check().map_err(refused)?;
-            reshaping.check_records(pending.table(before.id)?, checked, &|_| {})?;
+        (Some(before), Some(checked)) => {
+            if before.def.shape != reshaping.def.shape {
+                reshaping.upgrade.check().map_err(refused)?;
+            }
+            pending.require_check(pending.table(before.id)?, &change, checked)?;
         }
-        (Some(before), Some(checked)) => reshaping.check_unique(pending.table(before.id)?, checked)?,
         (Some(_), None) => {}
     }
     pending.push(change);

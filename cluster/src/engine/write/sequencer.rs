@@ -1,32 +1,30 @@
 //! The sequencer: the one task that decides all requests, in order, while this node leads.
 
-use std::collections::HashSet;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 
 use tabularaft_store::os::activity::Activity;
-use tabularaft_store::{Batch, Decided, Effect, Link, LogIndex, RequestId, Seen, Store, View};
+use tabularaft_store::{Decided, Effect, Link, LogIndex, RequestId, Seen, Store};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::copy_rules;
-use super::decide::Decider;
 use super::disk_space::SharedVoterSpace;
 use super::durability::Unsynced;
-use super::hot::row_lock_service::LockService;
 use super::in_flight::{InFlight, Next};
 use super::member_disks::MemberDisks;
 use super::pending_effects::Rules;
-use super::replies::{EntryIndex, PendingOutcome, PendingReply, Unconfirmed};
+use super::replies::{PendingOutcome, PendingReply, Unconfirmed};
 use super::request::{Committed, Request};
 use super::send_attempts::Attempts;
+use super::session::{Open, Proposed, Session, Term};
 use super::size::ENTRY_BYTES;
 use super::work::Work;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation, NodeFault};
-use crate::engine::raft::{Leadership, Proposal, ProposalOutcome, RaftHandle};
+use crate::engine::raft::{Leadership, ProposalOutcome, RaftHandle};
 use crate::engine::rpc::message::{RequestOutcome, Sending, WriteBatch};
 
 /// Entries proposed and not yet applied. More of them make batches smaller, not writes faster.
@@ -43,54 +41,6 @@ pub(crate) struct Sequencer {
     pub(crate) unconfirmed: mpsc::Sender<Unconfirmed>,
     pub(crate) runtimes: Runtimes,
     pub(crate) activity: Arc<Activity>,
-}
-
-/// What the sequencer knows while it leads one term.
-struct Term {
-    term: u64,
-    attempts: Attempts,
-    /// The number of the newest batch that was proposed, accepted or not.
-    last_number: u64,
-    unsynced: Unsynced,
-}
-
-/// What the sequencer knows until an entry is lost. Then it waits for everything in flight, and starts a new
-/// session on a view that shows which of those entries were applied.
-struct Session<'a> {
-    of: &'a mut Term,
-    decider: Decider,
-    /// The number of the batch that the next one is based on.
-    follows: u64,
-    next_entry: u64,
-    in_flight: InFlight<Proposed>,
-    /// Requests of entries in flight, so that a retry of one is not decided a second time.
-    deciding: HashSet<RequestId>,
-    locks: LockService,
-}
-
-/// An entry in flight.
-struct Proposed {
-    entry: u64,
-    proposal: Proposal,
-    index: EntryIndex,
-    requests: Vec<RequestId>,
-    replies: Vec<PendingReply>,
-    /// Notified if the entry is applied; dropped if it is lost.
-    followers: Vec<oneshot::Sender<()>>,
-}
-
-/// The entry being filled.
-struct Open {
-    entry: u64,
-    index: EntryIndex,
-    /// What its decisions are based on, besides the overlay. Not older than the last retirement from the overlay,
-    /// so that no change is missing from both.
-    view: Arc<View>,
-    batch: Batch,
-    /// What its effects and outcomes take, at most.
-    bytes: usize,
-    needs_sync: bool,
-    replies: Vec<PendingReply>,
 }
 
 /// Nothing more can be decided in this session: an entry, the leadership or the replica is gone.
@@ -133,7 +83,7 @@ impl Sequencer {
 
     async fn decide_until_lost(&mut self, of: &mut Term) {
         let term = of.term;
-        let mut state = Session::begin(of, &self.store.view(), self.rules);
+        let mut state = Session::begin(of, &self.store, self.rules);
         while self.step(&mut state).await.is_ok() {}
         self.drain(term, state.in_flight).await;
     }
@@ -164,6 +114,10 @@ impl Sequencer {
             () = runtime::sleep_until(state.locks.next_expiry()) => {
                 let view = self.store.view();
                 state.locks.expire(state.decider.state(&view));
+                Ok(())
+            }
+            () = runtime::sleep_until(state.decider.checks.next_expiry()) => {
+                state.decider.checks.expire();
                 Ok(())
             }
             // Also without room: the entries in flight may wait for a checkpoint.
@@ -402,35 +356,6 @@ impl Sequencer {
         for follower in entry.followers {
             let _ = follower.send(());
         }
-    }
-}
-
-impl<'a> Session<'a> {
-    /// It lasts as long as the term may, so it keeps no view.
-    fn begin(of: &'a mut Term, view: &View, rules: Rules) -> Self {
-        Self {
-            follows: view.last_batch(of.term),
-            decider: Decider::new(view, view.last_version() + 1, rules),
-            next_entry: 0,
-            in_flight: InFlight::default(),
-            deciding: HashSet::new(),
-            locks: LockService::new(of.term),
-            of,
-        }
-    }
-
-    /// A number that no batch of this term has had.
-    fn next_number(&mut self) -> u64 {
-        self.of.last_number = self.of.last_number.max(self.follows) + 1;
-        self.of.last_number
-    }
-
-    fn open(&mut self, view: Arc<View>) -> Open {
-        let entry = self.next_entry;
-        self.next_entry += 1;
-        let batch = Batch { term: self.of.term, ..Batch::default() };
-        let (index, replies) = (EntryIndex::default(), Vec::new());
-        Open { entry, index, view, batch, bytes: 0, needs_sync: false, replies }
     }
 }
 

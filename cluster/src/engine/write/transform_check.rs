@@ -5,13 +5,15 @@ use std::sync::Arc;
 use tabularaft_schema::__private::{Reader, unless_it_panics};
 use tabularaft_schema::{IndexDef, Layout, Schema, SchemaError, TableDef, TableName, Upgrade};
 use tabularaft_store::os::activity::note_step;
-use tabularaft_store::{Effect, StoreError, StoredRecord, TableView};
+use tabularaft_store::{Effect, RowRef, SortSpace, StoreError, TableView, key_of_storage_key};
 
+use super::migrated_index::{MigratedIndex, Newest, changed_unique};
+use super::record_check::{RecordCheck, WrittenKeys, cost_of};
+use super::rejection::Rejection;
+use super::size::MIGRATED_BYTES_MAX;
 use crate::base::progress::Progress;
-use crate::engine::write::migrated_index::{check_index, check_unique};
-use crate::engine::write::{MIGRATED_BYTES_MAX, Rejection};
 
-/// How many records are checked between two reports.
+/// About how many records are checked between two reports.
 const RECORDS_PER_REPORT: u64 = 4_096;
 
 /// A table as it would be after a change of its shape or layout.
@@ -49,43 +51,26 @@ impl Reshaping {
         Ok(Some((next, reshaping)))
     }
 
-    /// Checks that all records written after this version can be migrated, keep their keys, and have no value of a unique
-    /// index that another record has.
+    /// Runs a whole [`ReshapingCheck`] on one copy. Blocks.
     pub(crate) fn check_records(
-        &self,
-        copy: &TableView,
-        after_version: u64,
+        self,
+        copy: &Arc<TableView>,
+        space: &SortSpace,
         on_progress: &dyn Fn(Progress),
     ) -> Result<(), Rejection> {
-        for (number, stored) in (0..).zip(copy.rows()) {
-            note_step();
-            if number % RECORDS_PER_REPORT == 0 {
-                on_progress(Progress::of_records(number, copy.len()));
-            }
-            let failed = |error: StoreError| rejected(copy, None, &error.to_string());
-            let stored = stored.map_err(failed)?;
-            if stored.version() > after_version {
-                self.check_record(copy, &stored).map_err(|why| rejected(copy, Some(&stored), &why))?;
+        let Some(mut check) = ReshapingCheck::new(self, copy, 0, space)? else { return Ok(()) };
+        loop {
+            on_progress(Progress::of_records(check.scanned, copy.len()));
+            if check.step(copy, &WrittenKeys::default(), RECORDS_PER_REPORT)? {
+                return Ok(());
             }
         }
-        self.check_unique(copy, after_version)
     }
 
-    /// The part of [`check_records`](Self::check_records) that a change needs even if it rewrites no record.
-    pub(crate) fn check_unique(&self, copy: &TableView, after_version: u64) -> Result<(), Rejection> {
-        for index in &self.coming {
-            check_index(copy, &self.def, &self.layout, &self.upgrade, index, after_version)?;
-        }
-        check_unique(copy, &self.def, &self.layout, &self.upgrade, after_version)
-    }
-
-    fn check_record(&self, copy: &TableView, stored: &StoredRecord<'_>) -> Result<(), String> {
-        let record = self
-            .upgrade
-            .record(stored.record_version(), stored.value())
-            .map_err(|error| error.to_string())?;
+    /// Why a migrated record cannot replace the one under the storage key, if so.
+    fn check_migrated(&self, copy: &TableView, storage_key: &[u8], record: &[u8]) -> Result<(), String> {
         if let Some(read) = self.reader {
-            let read = unless_it_panics(|| read(&record)).ok_or("the record type panicked at it")?;
+            let read = unless_it_panics(|| read(record)).ok_or("the record type panicked at it")?;
             read.map_err(|error| format!("{error}; change or delete the record, or register a migration"))?;
         }
         if record.len() > MIGRATED_BYTES_MAX {
@@ -94,16 +79,116 @@ impl Reshaping {
                 record.len()
             ));
         }
-        let key = self.def.key_of_record(&record).map_err(|error| error.to_string())?;
-        match key.as_bytes() == copy.record_key(stored) {
+        let key = self.def.key_of_record(record).map_err(|error| error.to_string())?;
+        match key.as_bytes() == key_of_storage_key(copy.def(), storage_key) {
             true => Ok(()),
             false => Err("the migration changes its key".to_owned()),
         }
     }
 }
 
-fn rejected(copy: &TableView, stored: Option<&StoredRecord<'_>>, why: &str) -> Rejection {
-    let key = stored.and_then(|stored| key_of(copy, stored));
+/// Checks that all records can be migrated, keep their keys, and have no value of a unique index that another record has.
+pub(super) struct ReshapingCheck {
+    next: Reshaping,
+    /// Records with versions up to this one are known to fit, and are migrated only for `indexes`.
+    checked: u64,
+    indexes: Vec<MigratedIndex>,
+    /// The copy that is scanned, and the last storage key that was read; `None` after its last record.
+    scan: Option<(Arc<TableView>, Option<Vec<u8>>)>,
+    scanned: u64,
+    is_written: bool,
+}
+
+impl ReshapingCheck {
+    /// `None` if no record can be in the way of the change.
+    pub(super) fn new(
+        next: Reshaping,
+        copy: &Arc<TableView>,
+        checked: u64,
+        space: &SortSpace,
+    ) -> Result<Option<Self>, Rejection> {
+        let unique = next.coming.iter().chain(changed_unique(copy, &next.def, &next.layout, &next.upgrade));
+        let indexes = unique.map(|index| MigratedIndex::new(&next.def, &next.layout, index, space));
+        let indexes = indexes.collect::<Result<Vec<_>, _>>()?;
+
+        let keeps_records = copy.def().shape == next.def.shape && next.reader.is_none();
+        if keeps_records && indexes.is_empty() {
+            return Ok(None);
+        }
+
+        let checked = if keeps_records { u64::MAX } else { checked };
+        let scan = Some((Arc::clone(copy), None));
+        Ok(Some(Self { next, checked, indexes, scan, scanned: 0, is_written: false }))
+    }
+
+    /// Checks the next records of the scan, and returns whether none is left.
+    fn continue_scan(&mut self, cost_max: u64) -> Result<bool, Rejection> {
+        let Some((copy, after)) = self.scan.take() else { return Ok(true) };
+        let mut cost = 0;
+        for stored in copy.rows_after(after.as_deref()) {
+            let stored = stored.map_err(|error| unreadable(&copy, &error))?;
+            self.check_row(&copy, stored.key(), stored.row())?;
+            self.scanned += 1;
+
+            cost += cost_of(stored.key().len() + stored.value().len());
+            if cost > cost_max {
+                self.scan = Some((Arc::clone(&copy), Some(stored.key().to_vec())));
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn check_row(&mut self, copy: &TableView, storage_key: &[u8], row: RowRef<'_>) -> Result<(), Rejection> {
+        note_step();
+        let is_checked = row.version() <= self.checked;
+        if is_checked && self.indexes.is_empty() {
+            return Ok(());
+        }
+
+        let record = match self.next.upgrade.record(row.record_version(), row.value()) {
+            Ok(record) => record,
+            // The change does not touch this record, and no index has an entry for it.
+            Err(_) if is_checked => return Ok(()),
+            Err(error) => return Err(rejected(copy, Some(storage_key), &error.to_string())),
+        };
+        if !is_checked {
+            let fit = self.next.check_migrated(copy, storage_key, &record);
+            fit.map_err(|why| rejected(copy, Some(storage_key), &why))?;
+        }
+        self.indexes.iter_mut().try_for_each(|index| index.add(storage_key, &record))
+    }
+}
+
+impl RecordCheck for ReshapingCheck {
+    fn step(
+        &mut self,
+        newest: &Arc<TableView>,
+        written: &WrittenKeys,
+        cost_max: u64,
+    ) -> Result<bool, Rejection> {
+        for key in written.iter() {
+            self.is_written = true;
+            if let Some(row) = newest.get(key).map_err(|error| unreadable(newest, &error))? {
+                self.check_row(newest, key, row.as_row_ref())?;
+            }
+        }
+        if !self.continue_scan(cost_max)? {
+            return Ok(false);
+        }
+
+        let newest = Newest { copy: newest, upgrade: &self.next.upgrade, is_written: self.is_written };
+        self.indexes.iter_mut().try_for_each(|index| index.compare(newest))?;
+        Ok(true)
+    }
+}
+
+fn unreadable(copy: &TableView, error: &StoreError) -> Rejection {
+    rejected(copy, None, &error.to_string())
+}
+
+fn rejected(copy: &TableView, storage_key: Option<&[u8]>, why: &str) -> Rejection {
+    let key = storage_key.and_then(|storage_key| key_of(copy, storage_key));
     Rejection::Migration {
         table: copy.def().name.to_string(),
         key: key.unwrap_or_else(|| "(unreadable)".to_owned()),
@@ -112,9 +197,9 @@ fn rejected(copy: &TableView, stored: Option<&StoredRecord<'_>>, why: &str) -> R
 }
 
 /// The key as operators write it.
-fn key_of(copy: &TableView, stored: &StoredRecord<'_>) -> Option<String> {
+fn key_of(copy: &TableView, storage_key: &[u8]) -> Option<String> {
     let text = |part: serde_json::Value| part.as_str().map_or_else(|| part.to_string(), str::to_owned);
-    Some(match copy.layout().key_to_json(copy.def(), copy.record_key(stored)).ok()? {
+    Some(match copy.layout().key_to_json(copy.def(), key_of_storage_key(copy.def(), storage_key)).ok()? {
         serde_json::Value::Array(parts) => parts.into_iter().map(text).collect::<Vec<_>>().join(", "),
         only => text(only),
     })
