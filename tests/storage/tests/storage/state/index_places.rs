@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tabularaft_schema::{
@@ -27,9 +26,9 @@ fn doubled(mut values: Vec<Value>) -> Result<Vec<Value>, String> {
 
 register_migration!("stored_and_migrated", 1 => 2, doubled);
 
-/// Threads of which the index builder works only while the gate is open.
+/// Threads of which the index builder works only while the gate is open. Closing waits for the end of a step.
 #[derive(Debug, Clone, Default)]
-struct BuildGate(Arc<AtomicBool>);
+struct BuildGate(Arc<Mutex<bool>>);
 
 struct GatedWorker(BuildGate, Box<dyn Worker>);
 
@@ -44,9 +43,11 @@ impl Threads for BuildGate {
 
 impl Worker for GatedWorker {
     fn step(&mut self, waits: bool) -> Step {
-        if self.0.0.load(Ordering::SeqCst) {
+        let is_open = self.0.0.lock().unwrap();
+        if *is_open {
             return self.1.step(waits);
         }
+        drop(is_open);
         std::thread::sleep(Duration::from_millis(1));
         Step::Idle
     }
@@ -66,7 +67,7 @@ impl GatedStore {
     }
 
     fn allow_builds(&self, is_allowed: bool) {
-        self.gate.0.store(is_allowed, Ordering::SeqCst);
+        *self.gate.0.lock().unwrap() = is_allowed;
     }
 }
 
