@@ -60,7 +60,7 @@ async fn size(replica: &Replica, table: TableId) -> Option<(u64, u64)> {
         .view()
         .table(table)
         .filter(|copy| copy.is_ready())
-        .map(|copy| (copy.len(), copy.bytes()));
+        .map(|copy| (copy.len(), copy.payload_bytes()));
     if own.is_some() {
         return own;
     }

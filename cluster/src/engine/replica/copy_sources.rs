@@ -48,10 +48,12 @@ impl Source {
         self.loaded().any(|loaded| loaded == table)
     }
 
-    /// The records and bytes of its copy, if that is loaded.
+    /// The records of its copy and about the bytes of their keys and values, if the copy is loaded.
     pub(crate) fn size_of(&self, table: TableId) -> Option<(u64, u64)> {
         let held = self.description.as_ref()?.tables.iter().find(|held| held.id == table && !held.loading)?;
-        Some((held.records, held.bytes))
+        // A copy in memory reports its heap, whose pages may be half empty.
+        let bytes = if held.mode == CopyMode::DiscOnly { held.bytes } else { held.bytes / 2 };
+        Some((held.records, bytes))
     }
 
     /// Whether the schema says that it holds the table on disk.

@@ -9,6 +9,7 @@ use tabularaft_store::View;
 pub(crate) struct OfferedTable {
     pub(crate) id: TableId,
     pub(crate) records: u64,
+    /// Keys and values together. Releases up to 0.1.2 send the heap of a copy in memory.
     pub(crate) bytes: u64,
 }
 
@@ -16,6 +17,6 @@ impl OfferedTable {
     /// What a view offers: every loaded copy, except of tables whose content is private to the node.
     pub(crate) fn of(view: &View) -> Vec<Self> {
         let ready = view.tables().filter(|copy| copy.is_ready() && !copy.def().options.local_content);
-        ready.map(|copy| Self { id: copy.id(), records: copy.len(), bytes: copy.bytes() }).collect()
+        ready.map(|copy| Self { id: copy.id(), records: copy.len(), bytes: copy.payload_bytes() }).collect()
     }
 }

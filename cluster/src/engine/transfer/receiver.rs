@@ -178,14 +178,15 @@ impl OpenedCopy {
         }
         let mut arrived = Some(self.chunk(table.id, None).await?);
         while let Some((chunk, next)) = arrived {
-            progress.bytes += chunk.len() as u64;
             let take = blocking(move || {
-                let records = builder.push(&chunk)?.records;
-                Ok((builder, records))
+                builder.push(&chunk)?;
+                Ok(builder)
             });
             // The source reads the next chunk while this one is added to the table.
             let (taken, following) = tokio::join!(take, self.chunk_after(table.id, next));
-            (builder, progress.records) = taken?;
+            builder = taken?;
+            progress.records = builder.progress().records;
+            progress.bytes = builder.progress().bytes;
             arrived = following?;
             on_progress(progress);
         }

@@ -40,7 +40,7 @@ impl Room {
         let free_bytes = store.free_bytes();
         let view = store.view();
         let on_disk = view.tables().filter(|copy| copy.mode().is_on_disk());
-        let used_bytes: u64 = on_disk.map(|copy| copy.bytes()).sum();
+        let used_bytes: u64 = on_disk.map(|copy| copy.payload_bytes()).sum();
         let reusable_bytes = store.volume().file_bytes.saturating_sub(used_bytes);
 
         Self::of_free_bytes(free_bytes.map(|free| free.saturating_add(reusable_bytes)))

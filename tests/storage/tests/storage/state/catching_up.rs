@@ -80,7 +80,7 @@ impl Copying {
         let own = table(&self.store, T);
         let theirs = table(&self.peer, T);
         assert_eq!(own.digest().unwrap(), theirs.digest().unwrap());
-        assert_eq!((own.len(), own.bytes()), (theirs.len(), theirs.bytes()));
+        assert_eq!((own.len(), own.payload_bytes()), (theirs.len(), theirs.payload_bytes()));
     }
 
     /// Overwrites, deletes and adds records, and writes to the other table in between.
