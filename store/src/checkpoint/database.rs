@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use parking_lot::{FairMutex, Mutex};
 use redb::{Database, ReadTransaction, TableHandle, WriteTransaction};
 
+use super::background_writes::BackgroundWrites;
 use super::detachable::DetachableFile;
 use super::failure::StoreFailure;
 use super::integrity::Unopened;
@@ -39,6 +40,9 @@ pub(crate) struct TablesFile {
     /// The number of each [`Generation`].
     held: Mutex<BTreeSet<u64>>,
     pub(super) orphans: Orphans,
+    pub(super) background_writes: BackgroundWrites,
+    /// How many bytes had been written to the file when the last write transaction began.
+    written_before_transaction: AtomicU64,
 }
 
 impl TablesFile {
@@ -72,6 +76,8 @@ impl TablesFile {
             next_generation: AtomicU64::new(1),
             held: Mutex::default(),
             orphans: Orphans::default(),
+            background_writes: BackgroundWrites::default(),
+            written_before_transaction: AtomicU64::new(0),
         };
         tables.find_next_generation()?;
         tables.orphans.note();
@@ -99,6 +105,7 @@ impl TablesFile {
         let mut transaction =
             self.database()?.begin_write().map_err(|error| self.failed("writing", error))?;
         drop(turn);
+        self.written_before_transaction.store(self.file.written_bytes(), Ordering::Relaxed);
 
         // After the wait: the transaction before may have failed.
         self.failure.check()?;
@@ -113,6 +120,17 @@ impl TablesFile {
         self.failure.check()?;
         transaction.commit().map_err(|error| self.failed("committing", error))?;
         self.failure.check()
+    }
+
+    /// As [`commit`](Self::commit), for each transaction of long work between checkpoints. Enough of them begin a
+    /// checkpoint, after which the pages that they have replaced are reused.
+    pub(super) fn commit_in_background(&self, transaction: WriteTransaction) -> Result<(), StoreError> {
+        // Before the commit, which lets the next transaction begin.
+        let written_before = self.written_before_transaction.load(Ordering::Relaxed);
+        self.commit(transaction)?;
+
+        self.background_writes.note_commit(self.file.written_bytes().saturating_sub(written_before));
+        Ok(())
     }
 
     /// Whether nothing will be committed any more. A long transaction must stop then: its pages would fill the memory.

@@ -12,6 +12,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::RwLock;
 use redb::StorageBackend as _;
@@ -27,6 +28,7 @@ pub(super) struct DetachableFile {
     state: RwLock<Attachment>,
     path: PathBuf,
     failure: Arc<StoreFailure>,
+    written_bytes: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -41,7 +43,12 @@ enum Attachment {
 impl DetachableFile {
     pub(super) fn new(path: &Path, file: Arc<dyn DiskFile>, failure: &Arc<StoreFailure>) -> Self {
         let state = RwLock::new(Attachment::Opening(file));
-        Self { state, path: path.to_owned(), failure: Arc::clone(failure) }
+        Self { state, path: path.to_owned(), failure: Arc::clone(failure), written_bytes: AtomicU64::new(0) }
+    }
+
+    /// How many bytes were written since the file was opened.
+    pub(super) fn written_bytes(&self) -> u64 {
+        self.written_bytes.load(Ordering::Relaxed)
     }
 
     /// From now on a failed write shows only as the failure of the store.
@@ -111,6 +118,7 @@ impl DiskFile for DetachableFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.written_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         self.change(|file| file.write_all_at(bytes, offset), |trial| trial.write(offset, bytes))
     }
 

@@ -21,7 +21,7 @@ impl TablesFile {
     ) -> Result<(), StoreError> {
         let transaction = self.write()?;
         insert(&transaction, tree, tombstones, entries).map_err(|error| self.failed("writing", error))?;
-        self.commit(transaction)
+        self.commit_in_background(transaction)
     }
 }
 

@@ -5,6 +5,7 @@
 //! recovery opens the file and applies the rest of the log again.
 
 mod backend;
+mod background_writes;
 mod compaction;
 mod database;
 mod detachable;

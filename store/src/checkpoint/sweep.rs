@@ -41,7 +41,7 @@ impl TablesFile {
         if orphans.is_empty() {
             transaction.abort().map_err(|error| self.failed("reading", error))?;
         } else {
-            self.commit(transaction)?;
+            self.commit_in_background(transaction)?;
             tracing::debug!(trees = orphans.len(), is_complete, "swept trees that no checkpoint refers to");
         }
         if is_complete {

@@ -4,6 +4,8 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use tabularaft_schema::CopyMode;
+
 use super::database::TablesFile;
 use super::schedule::Signal;
 use super::space::Volume;
@@ -12,6 +14,11 @@ use super::write_job::CheckpointJob;
 use crate::error::StoreError;
 use crate::os::threads::{Running, Step, Worker};
 use crate::store_shared::Shared;
+
+/// Fewer bytes of background work are worth a checkpoint only on a volume that is short of space.
+const BACKGROUND_BYTES_MIN: usize = 1 << 20;
+/// No checkpoint opens the local tables again, so the few pages that each slice replaces stay in use until a local write.
+const LOCAL_SLICE_BYTES_MIN: usize = 4 << 20;
 
 pub(crate) struct CheckpointThread {
     shared: Arc<Shared>,
@@ -41,6 +48,13 @@ impl CheckpointThread {
             }
         });
 
+        let store = Arc::downgrade(shared);
+        file.background_writes.report_to(move || {
+            if let Some(shared) = store.upgrade().filter(|shared| keeps_replaced_pages(shared)) {
+                shared.control.signal();
+            }
+        });
+
         let due = Instant::now() + shared.options.checkpoint_interval;
         let worker = Self { shared: Arc::clone(shared), file: Arc::clone(file), due };
         // The file of the local tables may have been opened with orphans, when nobody could be woken.
@@ -67,8 +81,9 @@ impl CheckpointThread {
     /// Removes up to this many slices from each file, and asks for another turn if there is more.
     fn sweep(&self, slices_max: usize) -> Result<(), StoreError> {
         let shared = self.shared.as_ref();
-        let slice_bytes = shared.options.slice_bytes() as u64;
         for file in self.files_with_orphans() {
+            let bytes_min = if Arc::ptr_eq(&file, &self.file) { 0 } else { LOCAL_SLICE_BYTES_MIN };
+            let slice_bytes = shared.options.slice_bytes().max(bytes_min) as u64;
             for _ in (0..slices_max).take_while(|_| file.has_orphans() && !shared.control.is_stopped()) {
                 shared.checkpointing.during(|| file.sweep(slice_bytes))?;
             }
@@ -112,11 +127,13 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
         state.wake_checkpoint_after_publish = true;
         return Ok(Outcome::NotNow);
     }
+    state.unsaved.anything |= keeps_replaced_pages(shared);
     // Before the freeze, which resets what is unsaved.
     let volume = shared.volume.get();
     let needed = state.unsaved.needed_on(volume);
     let done = Outcome::Done { changed_bytes: state.unsaved.changed_bytes };
     let Some(mut job) = state.freeze(file) else { return Ok(done) };
+    file.background_writes.reset();
     let epoch = shared.epoch();
     state.saving_bytes = needed;
     state.signal_checkpoint(shared);
@@ -124,8 +141,7 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
 
     let began = Instant::now();
     if should_spill(&job, shared.options.slice_bytes(), volume, needed) {
-        let spill = SpillWriter::beside(file.path(), &shared.options.files, shared.options.slice_bytes())?;
-        shared.checkpointing.during(|| job.spill(spill))?;
+        shared.checkpointing.during(|| spill(&mut job, shared, file));
     }
     // After the freeze, so that the sync covers every entry of this checkpoint.
     shared.options.purge_limit.sync_log();
@@ -152,6 +168,24 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
         state.publish(shared);
     }
     Ok(done)
+}
+
+/// Whether disc-only tables keep so many pages from being reused that a checkpoint should open them again, even if no
+/// record has changed.
+fn keeps_replaced_pages(shared: &Shared) -> bool {
+    let written_bytes = shared.file.as_ref().map_or(0, |file| file.background_writes.bytes());
+    let bytes_max = shared.options.checkpoint_bytes.max(BACKGROUND_BYTES_MIN) as u64;
+
+    written_bytes >= bytes_max.min(shared.volume.get().step_bytes())
+        && shared.view.load().tables().any(|table| table.mode() == CopyMode::DiscOnly)
+}
+
+/// The temporary file only saves memory, so the checkpoint does not depend on it.
+fn spill(job: &mut CheckpointJob, shared: &Shared, file: &TablesFile) {
+    let writer = SpillWriter::beside(file.path(), &shared.options.files, shared.options.slice_bytes());
+    if let Err(error) = writer.and_then(|writer| job.spill(writer)) {
+        tracing::warn!(%error, "the checkpoint keeps its changed records in memory");
+    }
 }
 
 /// The temporary file must not take space that the checkpoint or the log may need. On a volume that is short of space,

@@ -80,7 +80,7 @@ impl CheckpointJob {
         bytes.sum()
     }
 
-    /// Copies those records to a temporary file, and releases their tables.
+    /// Copies those records to a temporary file, and releases their tables. After an error the job is still complete.
     pub(super) fn spill(&mut self, mut spill: SpillWriter) -> Result<(), StoreError> {
         for table in &mut self.tables {
             if let TableWork::Keys { changed, records } = &table.work {

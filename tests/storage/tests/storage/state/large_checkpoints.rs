@@ -70,16 +70,30 @@ fn the_temporary_file_is_used_only_if_the_volume_has_room_for_it() {
         let dir = scratch();
         let disk = FaultyDisk::new();
         let (store, _) = changed(dir.path(), &disk);
-        // A checkpoint that uses the file fails over this.
-        std::fs::create_dir(dir.path().join(TEMPORARY)).unwrap();
+        // A checkpoint that uses the file removes it.
+        std::fs::write(dir.path().join(TEMPORARY), "").unwrap();
         if !has_room {
             disk.report_free_bytes(1 << 20);
             store.free_bytes();
         }
 
-        match store.checkpoint_now(true) {
-            Ok(()) => assert!(!has_room),
-            Err(error) => assert!(has_room && error.to_string().contains(TEMPORARY), "{error}"),
-        }
+        store.checkpoint_now(true).unwrap();
+        assert_eq!(dir.path().join(TEMPORARY).try_exists().unwrap(), !has_room);
+    }
+}
+
+#[test]
+fn a_checkpoint_goes_on_if_the_temporary_file_cannot_be_created_or_written() {
+    // The first step creates the file. Each table has more than one slice.
+    for step in 1..=5 {
+        let dir = scratch();
+        let disk = FaultyDisk::new();
+        let (store, _) = changed(dir.path(), &disk);
+        let expected = digests(&store);
+        disk.fail_write_number(step);
+        store.checkpoint_now(true).unwrap();
+        store.close().unwrap();
+
+        assert_eq!(digests(&on_disk(dir.path())), expected, "step {step}");
     }
 }

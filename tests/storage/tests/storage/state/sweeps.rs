@@ -10,7 +10,9 @@ use tabularaft_store::os::faulty_disk::FaultyDisk;
 use tabularaft_store::os::threads::{OsThreads, Running, Step, Threads, Worker};
 use tabularaft_store::{Effect, Store, StoreOptions};
 
-use super::harness::{Log, def, digests, on_disk, options, table, table_name, value, wait_until};
+use super::harness::{
+    Log, copy_into, def, digests, on_disk, options, table, table_builder, table_name, value, wait_until,
+};
 use crate::whole_node::flips::scratch;
 
 /// Each record of the large table fills a page.
@@ -21,14 +23,19 @@ const KEPT: TableId = TableId(2);
 
 /// Threads in which the checkpoint's worker takes a step only when the test says so.
 #[derive(Clone, Default)]
-struct Stepped(Arc<Mutex<Option<Box<dyn Worker>>>>);
+struct Stepped {
+    checkpointing: SteppedWorker,
+    dropping: SteppedWorker,
+}
+
+#[derive(Clone, Default)]
+struct SteppedWorker(Arc<Mutex<Option<Box<dyn Worker>>>>);
 
 impl Stepped {
+    /// Old views are dropped first, since they keep pages from being reused.
     fn step(&self) -> Step {
-        let mut worker = self.0.lock().unwrap();
-        let step = worker.as_mut().map_or(Step::Ended, |worker| worker.step(false));
-        worker.take_if(|_| step == Step::Ended);
-        step
+        self.dropping.join();
+        self.checkpointing.step()
     }
 
     fn step_until_idle(&self) {
@@ -38,21 +45,32 @@ impl Stepped {
 
 impl Threads for Stepped {
     fn start(&self, name: &'static str, worker: Box<dyn Worker>) -> io::Result<Box<dyn Running>> {
-        if name != "tabularaft-checkpoint" {
-            return OsThreads.start(name, worker);
-        }
-        *self.0.lock().unwrap() = Some(worker);
-        Ok(Box::new(self.clone()))
+        let stepped = match name {
+            "tabularaft-checkpoint" => &self.checkpointing,
+            "tabularaft-drop" => &self.dropping,
+            _ => return OsThreads.start(name, worker),
+        };
+        *stepped.0.lock().unwrap() = Some(worker);
+        Ok(Box::new(stepped.clone()))
     }
 }
 
-impl Running for Stepped {
+impl SteppedWorker {
+    fn step(&self) -> Step {
+        let mut worker = self.0.lock().unwrap();
+        let step = worker.as_mut().map_or(Step::Ended, |worker| worker.step(false));
+        worker.take_if(|_| step == Step::Ended);
+        step
+    }
+}
+
+impl Running for SteppedWorker {
     fn help(&self) {
         self.step();
     }
 
     fn join(&self) {
-        self.step_until_idle();
+        while self.step() == Step::Worked {}
     }
 
     fn is_current(&self) -> bool {
@@ -68,12 +86,16 @@ impl fmt::Debug for Stepped {
 
 /// A store that sweeps a sixteenth of the large table in each slice.
 fn stepped(dir: &Path) -> (Arc<Store>, Stepped, FaultyDisk) {
+    stepped_with(dir, 4 << 20)
+}
+
+fn stepped_with(dir: &Path, checkpoint_bytes: usize) -> (Arc<Store>, Stepped, FaultyDisk) {
     let threads = Stepped::default();
     let disk = FaultyDisk::new();
     let options = StoreOptions {
         threads: Arc::new(threads.clone()),
         files: Arc::new(disk.clone()),
-        checkpoint_bytes: 4 << 20,
+        checkpoint_bytes,
         ..options().with_dir(dir)
     };
     (Store::open(options).unwrap(), threads, disk)
@@ -182,6 +204,39 @@ fn a_held_view_keeps_the_records_that_are_swept_and_replaced() {
     store.checkpoint_now(true).unwrap();
 
     assert_eq!(held.digest().unwrap(), expected);
+}
+
+#[test]
+fn many_slices_beside_another_disc_only_table_reuse_their_pages_although_nobody_writes() {
+    let dir = scratch();
+    let mut log = filled(dir.path());
+    let file_bytes = || dir.path().join("tables.redb").metadata().unwrap().len();
+    // The file grows by doubling.
+    let bytes_max = 2 * file_bytes() + (1 << 20);
+    let (store, threads, _) = stepped_with(dir.path(), 64 << 10);
+    log.schema(SchemaChange::DropTable(table_name("large")));
+    log.feed(&store);
+    store.checkpoint_now(true).unwrap();
+
+    while threads.step() == Step::Worked {
+        assert!(file_bytes() <= bytes_max, "{} of {bytes_max} bytes", file_bytes());
+    }
+    assert!(!store.is_sweeping());
+    assert!(store.checkpoints().0 > 1);
+}
+
+#[test]
+fn a_copy_beside_another_disc_only_table_begins_a_checkpoint_that_frees_its_replaced_pages() {
+    let dir = scratch();
+    filled(dir.path());
+    let (store, threads, _) = stepped(dir.path());
+    let source = table(&store, LARGE);
+    let mut copy = table_builder(&store, LARGE);
+    copy_into(&mut copy, &source, 1 << 20);
+    let _loaded = copy.finish(source.digest().unwrap()).unwrap();
+
+    threads.step_until_idle();
+    assert_eq!(store.checkpoints().0, 1);
 }
 
 #[test]
