@@ -55,19 +55,23 @@ impl Badge {
     }
 }
 
+/// Creates the table and fills it, so that the first faults find its indexes on disk.
+pub(in crate::sim) async fn prepare_badges(session: Session, mut random: Random) -> Attempt {
+    session.node.create_table::<Badge>().await?;
+    let all: Vec<_> = (0..IDS).map(|id| Badge::random(id, &mut random)).collect();
+    session.node.table::<Badge>()?.insert_many(all).await?;
+    Ok(())
+}
+
 pub(super) async fn act(session: Session, mut any: Arguments) -> Attempt {
     session.require_cluster()?;
     let table: TableName = TABLE.parse()?;
-    if !session.client().tables().await?.iter().any(|known| known.name == table) {
-        return Ok(session.node.create_table::<Badge>().await?);
-    }
-
     match any.random.below(100) {
         0..12 => switch(&session, table, &mut any).await,
-        12..22 => alter(&session, table, &mut any).await,
-        22 => restore(&session, table).await,
-        23..26 => verify(&session).await,
-        26..40 => look_up(&session, any.random.below(VALUES)),
+        12..28 => alter(&session, table, &mut any).await,
+        28..30 => restore(&session, table).await,
+        30..33 => verify(&session).await,
+        33..45 => look_up(&session, any.random.below(VALUES)),
         _ => write(&session, &mut any.random).await,
     }
 }

@@ -58,7 +58,7 @@ impl Swarm {
         self.has("deployments", 2)
     }
 
-    pub(super) fn stores_indexes(&self) -> bool {
+    pub(in crate::sim) fn stores_indexes(&self) -> bool {
         self.has("stored indexes", 2)
     }
 

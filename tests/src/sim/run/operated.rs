@@ -14,7 +14,9 @@ use tabularaft::admin::protocol::{AdminRequest, ControlRequest};
 use super::{LOOK_EVERY_MS, Run};
 use crate::sim::fault::Fault;
 use crate::sim::network::Host;
-use crate::sim::operator::{Attempt, Operator, Session, Swarm, hold_only_list, prepare, probe, with_list};
+use crate::sim::operator::{
+    Attempt, Operator, Session, Swarm, hold_only_list, prepare, prepare_badges, probe, with_list,
+};
 use crate::sim::random::Random;
 
 /// For how long the status must say the same to be relied on. A disk counts as hung after 5 s.
@@ -89,6 +91,11 @@ impl Run {
         let with_list = with_list(&self.stage);
         self.command(0, |session| prepare(session.node, is_mixed, with_list, modes))?
             .map_err(|why| format!("the tables are not created: {why}"))?;
+        if swarm.stores_indexes() {
+            let badges = Random::new(self.plan.seed, "badges");
+            self.command(0, |session| prepare_badges(session, badges))?
+                .map_err(|why| format!("the table with stored indexes is not created: {why}"))?;
+        }
         for condition in swarm.conditions(self.hosts().len(), self.election_ms) {
             self.stage.apply(&condition);
         }
