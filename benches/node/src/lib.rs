@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use tabularaft::remote::Client;
-use tabularaft::{CopyMode, Lifecycle, Node, NodeConfig, Secret};
+use tabularaft::{CopyMode, Lifecycle, Node, NodeConfig, RemoveOptions, Secret};
 use tokio::sync::broadcast::error::RecvError;
 use tracing_subscriber::EnvFilter;
 
@@ -47,9 +47,9 @@ pub struct NodeArgs {
     /// Keeps nothing on disk.
     #[arg(long)]
     diskless: bool,
-    /// Joins as a learner that holds no table until it is given a copy.
+    /// Joins the member at this address, as a learner that holds no table until it is given a copy.
     #[arg(long)]
-    holds_no_table: bool,
+    learner_of: Option<String>,
     /// The setting `checkpoint_bytes`.
     #[arg(long, default_value_t = NodeConfig::default().checkpoint_bytes)]
     checkpoint_bytes: u64,
@@ -83,8 +83,8 @@ pub async fn run(args: NodeArgs) -> Result<(), Failure> {
     if args.diskless {
         builder = builder.diskless();
     }
-    if args.holds_no_table {
-        builder = builder.hold_only([]);
+    if let Some(peer) = args.learner_of {
+        builder = builder.hold_only([]).join(peer);
     }
     if args.inline {
         builder = builder.worker_threads(0);
@@ -107,6 +107,10 @@ impl Served for TabularaftNode {
             "join" => drop(self.node.join(command.text("peer")?).await?),
             "copy" => return self.join_for_a_copy(command.text("peer")?).await,
             "drop-copy" => self.node.leave().await?,
+            "remove" => {
+                let options = RemoveOptions { live: true, ..RemoveOptions::default() };
+                self.node.remove(&command.text("member")?.parse()?, options).await?;
+            }
             // It has begun with the process.
             "resume" => {}
             "create" => tables::create(&self.node, command).await?,

@@ -58,11 +58,10 @@ async fn restart(node: &mut MeasuredNode, records: u64) -> Result<f64, Failure> 
     Ok(usage.peak_memory_bytes)
 }
 
-/// Copies the table to a learner, which then builds its indexes and leaves. Returns the peak memory of both nodes.
+/// Copies the table to a learner, which then builds its indexes and is removed. Returns the peak memory of both nodes.
 async fn copy_under_writes(large: &Large, source: &mut MeasuredNode) -> Result<f64, Failure> {
     let records = large.records();
-    let mut target = MeasuredNode::start(&large.dir, 2, &["--holds-no-table"]).await?;
-    target.run(&[Line::new("join").with("peer", &source.process.address)]).await?;
+    let mut target = MeasuredNode::start(&large.dir, 2, &["--learner-of", &source.process.address]).await?;
 
     let writers =
         Line::new("begin-writes").with("table", "order").with("callers", WRITERS).with("warm-up", 0);
@@ -78,7 +77,8 @@ async fn copy_under_writes(large: &Large, source: &mut MeasuredNode) -> Result<f
     report::figure("copy_longest_write", writes.longest_micros as f64 / 1e3, "ms");
     report::figure("copy_failed_writes", writes.failed as f64, "writes");
 
-    target.run(&[Line::new("drop-copy")]).await?;
+    let peak_bytes = source.usage()?.peak_memory_bytes.max(copying_bytes).max(indexing_bytes);
     target.process.kill().await?;
-    Ok(source.usage()?.peak_memory_bytes.max(copying_bytes).max(indexing_bytes))
+    source.run(&[Line::new("remove").with("member", &target.name)]).await?;
+    Ok(peak_bytes)
 }
