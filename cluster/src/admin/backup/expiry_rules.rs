@@ -47,6 +47,8 @@ pub(super) struct ExpiryRules {
     live: Arc<Layout>,
     /// Whether a running program declares the `#[expires]` that the cluster's table has.
     is_field_declared: bool,
+    /// Whether the cluster has no table that tells what became of the backup's rules.
+    pub(super) is_table_dropped: bool,
 }
 
 impl ExpiryRules {
@@ -60,6 +62,7 @@ impl ExpiryRules {
             declared_ttl_ms: programs.iter().filter_map(|it| it.def.options.ttl_ms).min().unwrap_or(u64::MAX),
             live: Arc::clone(&live.layout),
             is_field_declared: programs.iter().any(declares_field),
+            is_table_dropped: false,
         }
     }
 
@@ -74,7 +77,7 @@ impl ExpiryRules {
                 FullDefinition { def, layout: Arc::new(saved.layout.with_expiry(None)) }
             }
         };
-        Self::new(&declared, programs)
+        Self { is_table_dropped: true, ..Self::new(&declared, programs) }
     }
 
     /// The definition without the rules that the cluster's table has lost, and with those that a running program relies on.

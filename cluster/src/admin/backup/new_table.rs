@@ -48,6 +48,11 @@ impl NewTable {
         Self { saved, loaded, result, preparers, unbuilt: Vec::new(), rules }
     }
 
+    /// Whether expiry rules are withheld because the cluster has dropped the backup's table.
+    pub(super) fn was_dropped(&self) -> bool {
+        self.rules.as_ref().is_some_and(|rules| rules.is_table_dropped)
+    }
+
     /// Replaces the prediction by what the programs have made of the hidden table.
     pub(super) fn note_prepared(&mut self, prepared: FullDefinition) {
         // A migration brings the rules of its record type along, which the cluster's table may have lost.

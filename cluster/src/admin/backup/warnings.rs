@@ -154,11 +154,19 @@ fn field_warning(field: &str) -> String {
 /// The rules of the backup that do not return.
 fn withheld_rules(table: &NewTable) -> Vec<String> {
     let NewTable { saved, result, .. } = table;
+    let fate = |change: &str| match table.was_dropped() {
+        true => format!(
+            "does not return, because the table was dropped, and the cluster cannot tell whether the rule was {change} \
+             before the drop"
+        ),
+        false => format!("has been {change} since, and does not return"),
+    };
+
     let is_relaxed = |saved_ms: &u64| result.def.options.ttl_ms.is_none_or(|ttl_ms| ttl_ms > *saved_ms);
     let by_age = saved.def.options.ttl_ms.filter(is_relaxed).map(ttl_text).map(|ttl| {
         format!(
-            "the backup's ttl of {ttl} has been removed or relaxed since, and does not return; to set it, run `store-admin \
-             table set {} --ttl {ttl} --yes`",
+            "the backup's ttl of {ttl} {}; to set it, run `store-admin table set {} --ttl {ttl} --yes`",
+            fate("removed or relaxed"),
             result.def.name
         )
     });
@@ -166,8 +174,8 @@ fn withheld_rules(table: &NewTable) -> Vec<String> {
         || result.layout.expires() != result.layout.field_for_expiry_of(&saved.layout);
     let by_field = saved.layout.expires().filter(|_| is_removed).map(|field| {
         format!(
-            "the backup's expiry by the field {field} has been removed since, and does not return; --exact-definition \
-             restores it"
+            "the backup's expiry by the field {field} {}; --exact-definition restores it",
+            fate("removed")
         )
     });
     by_age.into_iter().chain(by_field).collect()

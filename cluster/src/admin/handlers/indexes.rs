@@ -37,7 +37,16 @@ fn place(index: &IndexView) -> Option<String> {
         Some((records, records_total)) => {
             Some(format!("{place}, being rebuilt: {records} of {records_total} records"))
         }
-        None => index.is_stored().then(|| format!("{place}, {} MiB", index.stored_bytes().div_ceil(1 << 20))),
+        None => index.is_stored().then(|| format!("{place}, {}", size_text(index.stored_bytes()))),
+    }
+}
+
+/// A size in the largest binary unit that it reaches: `45 B`, `1.5 MiB`.
+fn size_text(bytes: u64) -> String {
+    let units = [(1_u64 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+    match units.into_iter().find(|(unit_bytes, _)| bytes >= *unit_bytes) {
+        Some((unit_bytes, unit)) => format!("{:.1} {unit}", bytes as f64 / unit_bytes as f64),
+        None => format!("{bytes} B"),
     }
 }
 
@@ -52,4 +61,15 @@ fn summary(info: IndexInfo, index: &IndexView) -> IndexSummary {
     };
     let IndexInfo { def, active, entries, bytes, .. } = info;
     IndexSummary { def, active, state: state.to_owned(), detail, entries, bytes }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_size_has_the_largest_unit_that_it_reaches() {
+        let texts = [0, 1023, 1024, 443_744, 3 << 19, 5 << 30].map(size_text);
+        assert_eq!(texts, ["0 B", "1023 B", "1.0 KiB", "433.3 KiB", "1.5 MiB", "5.0 GiB"]);
+    }
 }

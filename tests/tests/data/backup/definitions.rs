@@ -61,6 +61,24 @@ async fn a_removed_ttl_returns_only_with_the_exact_definition() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_rules_of_a_dropped_table_are_withheld_with_the_drop_as_the_reason() {
+    let node = node().await;
+    let admin = Admin::of(&node);
+    let create = "--kind set --copy disc --field id:u64 --field ends:timestamp --key id";
+    admin.line(&format!("table create ticket {create} --expires ends"));
+    admin.line(&format!("table create session {create}"));
+    set_ttl(&node, "session", Some(HOUR_MS)).await;
+    let saved = Saved::of(&node).await;
+    admin.line("table drop ticket");
+    admin.line("table drop session");
+
+    let warnings = replace(&node, &saved).await.warnings.join("\n");
+    let reason = "does not return, because the table was dropped, and the cluster cannot tell";
+    says(&warnings, &[&format!("field ends {reason}"), &format!("ttl of 1h {reason}"), "--exact-definition"]);
+    assert!(!warnings.contains("has been removed"), "{warnings}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_ttl_in_force_is_named_and_an_earlier_copy_does_not_bring_it_back() {
     let node = node().await;
     node.create_table::<DiscWord>().await.unwrap();

@@ -27,6 +27,13 @@ fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
+/// The stderr of a command that succeeds.
+fn notes(admin: &Admin, line: &str) -> String {
+    let output = admin.run(&words(line));
+    assert!(output.status.success(), "{line}: {output:?}");
+    String::from_utf8(output.stderr).unwrap()
+}
+
 async fn await_place(node: &Node, is_on_disk: bool) {
     let is_there = || {
         let listed = Admin::of(node).line("index list visit");
@@ -46,6 +53,8 @@ async fn an_operator_switches_the_option_on_every_member_and_verify_compares_the
     visits.insert(&Visit { id: 1, page: 7 }).await.unwrap();
     let admin = Admin::of(&first);
     await_place(&first, true).await;
+    let listed = admin.line("index list visit --json");
+    says(listed, &["\"on disk, ", " B\""]);
 
     let plan = admin.line("table set visit --stored-indexes off --dry-run");
     assert_eq!(plan, "Changing visit sets stored-indexes to off.\n");
@@ -73,6 +82,29 @@ async fn a_table_that_a_command_has_created_keeps_the_option_through_a_restart_a
     node.create_table::<PlainVisit>().await.unwrap();
     assert!(has_option(&node, "visit"));
     assert_eq!(warnings(&node, "visit").await, "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_commands_say_what_the_option_does_to_the_table() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = on_disk("n1@localhost", dir.path()).start().await.unwrap();
+    let admin = Admin::of(&node);
+    let no_effect = ["note: stored_indexes has no effect", "table set visit --copy disc-only"];
+    let create = CREATE.replace("disc-only", "disc");
+    says(notes(&admin, &format!("{create} --stored-indexes")), &no_effect);
+    says(notes(&admin, "table set visit --stored-indexes on"), &no_effect);
+    says(admin.line(&create), &["there already", "keeps its option stored_indexes"]);
+    says(admin.line(&format!("{create} --stored-indexes")), &["there already with the same definition"]);
+
+    // One copy with a mode of its own is enough.
+    admin.line("copy-table visit --to n1@localhost --copy disc-only");
+    says(notes(&admin, "table set visit --copy disc --dry-run"), &no_effect);
+    for flags in ["off --dry-run", "off"] {
+        says(notes(&admin, &format!("table set visit --stored-indexes {flags}")), &["note: ", "need memory"]);
+    }
+    assert!(!notes(&admin, "table set visit --stored-indexes off").contains("note: "));
+    says(notes(&admin, "table set visit --stored-indexes on"), &["in the background", "index list visit"]);
+    assert!(!notes(&admin, "table set visit --records-max 9").contains("note: "));
 }
 
 #[tokio::test(flavor = "multi_thread")]

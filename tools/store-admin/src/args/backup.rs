@@ -156,8 +156,10 @@ pub(crate) struct RestoreFlags {
     /// Restore the table's definition exactly, with its expiry rules.
     ///
     /// By default, a time to live or an expiry field that you have removed or relaxed since the backup does
-    /// not return. With this flag it returns, and can delete the restored records. The flag also restores a
-    /// table whose records a running program cannot migrate.
+    /// not return. Neither does the rule of a table that you have dropped, unless a running program declares
+    /// the rule: the cluster cannot tell whether you had removed the rule before the drop. With this flag the
+    /// rule returns, and can delete the restored records. The flag also restores a table whose records a
+    /// running program cannot migrate.
     #[arg(long)]
     pub(crate) exact_definition: bool,
     #[command(flatten)]

@@ -102,6 +102,10 @@ pub(crate) enum Command {
     /// The table stays readable and writable. The command returns when the copy is complete and its digest
     /// equals the digests of the other copies.
     ///
+    /// A learner that runs with --hold-only drops the copy of an unlisted table at its next restart, unless
+    /// the copy may be the only copy on a disk. To keep the copy, restart the learner with the table in its
+    /// list.
+    ///
     /// To change the copy mode on all nodes, use `table set --copy`. To duplicate a table under another name,
     /// use `backup` and `restore --into`.
     CopyTable(CopyTableArgs),
@@ -177,7 +181,7 @@ pub(crate) enum Command {
     /// If the node fails, the watch continues at another member without a gap. A watch through a URL has no
     /// such failover.
     Watch(WatchArgs),
-    /// Checks that all copies of every table are equal.
+    /// Compares the copies and stored indexes of every table.
     ///
     /// Each member computes a digest of its copies at the same log index, while reads and writes continue.
     /// Each member also compares its stored indexes with its records, and rebuilds an index that differs. Run
@@ -215,6 +219,9 @@ pub(crate) enum Command {
     ///
     /// By default the command is refused if a table already has records or has another definition. Choose
     /// --replace, --merge or --into then, and try the command with --dry-run first.
+    ///
+    /// A dropped table returns without its time to live and its expiry field, unless a running program
+    /// declares them or you give --exact-definition.
     ///
     /// If all nodes have lost their data, use `cluster form --from` instead, so that no client sees empty
     /// tables.

@@ -31,7 +31,10 @@ pub(crate) enum IndexCommand {
     /// Lists the secondary indexes of a table.
     ///
     /// The output shows what each index covers, its size, and whether the node at --node can read through it
-    /// yet. BYTES is the size in memory. The state of a stored index has its size on disk.
+    /// yet. BYTES is the size in memory.
+    ///
+    /// For a stored index, BYTES is only the changes since the last checkpoint. STATE has the estimated size
+    /// on disk, such as `ready: on disk, 1.5 GiB`.
     List {
         /// The table whose indexes are listed
         table: TableName,
@@ -99,6 +102,13 @@ impl FromStr for IndexArg {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if text.contains(',') {
+            return Err(format!(
+                "the flag takes one field; repeat the flag for several indexes, or create the table and then add a \
+                 compound index with `store-admin index add TABLE NAME --on {text}`"
+            ));
+        }
+
         match text.split_once(':') {
             None => Ok(Self(IndexDef::on_field(text))),
             Some(("each", field)) => Ok(Self(IndexDef::new(field, IndexOn::Each(field.to_owned())))),

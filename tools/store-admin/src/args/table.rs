@@ -36,12 +36,16 @@ pub(crate) enum TableCommand {
     /// only --from-json.
     ///
     /// If the table exists with the same definition, the command succeeds and changes nothing, so a script
-    /// may repeat it. If the table exists with another definition, the command fails.
+    /// may repeat it. If the table exists with another definition, the command fails. A table that has stored
+    /// indexes keeps them, even if you leave out --stored-indexes.
     Create(CreateArgs),
     /// Deletes a table and all its records, on every node.
     ///
     /// Only a backup can bring the table back. On a terminal, the command asks for confirmation. To keep the
     /// definition, use `table clear`.
+    ///
+    /// If you restore a dropped table, its time to live and its expiry field return only if a running program
+    /// declares them, or with `restore --exact-definition`.
     Drop(DestroyArgs),
     /// Deletes all records of a table, and keeps the table.
     ///
@@ -305,7 +309,8 @@ pub(crate) struct Definition {
     pub(crate) key: Vec<String>,
     /// Add a secondary index on this field; repeat for several indexes.
     ///
-    /// Give a field, a path such as `address.city`, or `each:FIELD` to index each item of a list.
+    /// Give a field, a path such as `address.city`, or `each:FIELD` to index each item of a list. For a
+    /// compound index, run `index add --on` afterwards.
     #[arg(long = "index", value_name = "NAME")]
     pub(crate) indexes: Vec<IndexArg>,
     /// Add a unique index on this field; repeat for several indexes.
@@ -317,7 +322,8 @@ pub(crate) struct Definition {
     /// Keep the indexes of disc-only copies on disk instead of in memory.
     ///
     /// Use this flag if the indexes would not fit into memory. Stored indexes multiply the disk writes.
-    /// `table set --stored-indexes` changes the option later.
+    /// `table set --stored-indexes` changes the option later. The option has no effect on ram and disc
+    /// copies, or on a diskless node.
     #[arg(long, conflicts_with = "local_content")]
     pub(crate) stored_indexes: bool,
     /// Delete each record when the node that wrote it is gone.

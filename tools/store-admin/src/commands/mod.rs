@@ -29,6 +29,7 @@ mod shards_reconcile;
 mod shards_status;
 mod singletons;
 mod status_watch;
+mod stored_indexes;
 mod support;
 mod table;
 mod table_listings;

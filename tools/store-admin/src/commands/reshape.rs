@@ -12,6 +12,7 @@ use tabularaft::schema::{Layout, RecordShape, TableDef};
 
 use super::changed_table::{ChangedTable, Part, shards_text};
 use super::copy_table::warn_of_few_disks;
+use super::stored_indexes::notes_on_settings;
 use crate::args::{ContractArgs, GlobalArgs, OrNone, SetArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
@@ -77,7 +78,10 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
         }
         output::warn(&danger);
     }
+
+    let notes = notes_on_settings(&table.parts, args).await;
     if args.dry_run {
+        notes.iter().for_each(|note| output::note(note));
         return output::print(&format!("{}\n", plans_text(&format!("Changing {name}"), &plans)));
     }
 
@@ -87,6 +91,8 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
         set_part(&table, plan, args).await.map_err(|cause| table.stopped_at(part, cause))?;
     }
     table.finish().await?;
+
+    notes.iter().for_each(|note| output::note(note));
     output::print(&format!("changed {name}\n"))
 }
 

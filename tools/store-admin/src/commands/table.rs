@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use tabularaft::schema::__private::{Mark, Named};
-use tabularaft::schema::{Layout, TableDef, TableName, TableOptions, read_json};
+use tabularaft::schema::{CopyMode, Layout, TableDef, TableName, TableOptions, read_json};
 
 use crate::args::{CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, TableCommand, over_path};
 use crate::failure::{Context, Failure, Outcome};
@@ -13,6 +13,7 @@ use crate::session::connect;
 use crate::sharded;
 
 use super::changed_table::{ChangedTable, REPETITION, warn_at_interrupted_change};
+use super::stored_indexes::{IndexStorage, no_effect_note};
 use super::{reshape, table_listings, transform};
 
 pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
@@ -103,11 +104,26 @@ async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
         (None, None) => return Err(Failure::usage("neither a table nor --from-json is named")),
     };
     let name = def.name.clone();
+    let wanted = IndexStorage {
+        has_option: layout.stores_indexes(),
+        has_disc_only_copy: def.copy == CopyMode::DiscOnly,
+    };
+
     let client = connect(global).await?;
     let (id, new) = client.create_table_with(def, layout).await?;
     sharded::warn_of_namesake(global, &client, &name).await;
+
+    let found = if new { None } else { IndexStorage::read(&client, &name).await };
+    let actual = found.as_ref().unwrap_or(&wanted);
+    if actual.has_option && !actual.has_disc_only_copy {
+        output::note(&no_effect_note(&name));
+    }
+
     match new {
         true => output::print(&format!("created {name} with id {}\n", id.0)),
+        false if actual.has_option && !wanted.has_option => output::print(&format!(
+            "{name} is there already, and keeps its option stored_indexes; the rest of the definition is the same\n"
+        )),
         false => output::print(&format!("{name} is there already with the same definition\n")),
     }
 }

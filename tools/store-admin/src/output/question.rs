@@ -1,4 +1,4 @@
-//! The question before a command deletes data.
+//! The question before a command deletes data, and the remarks beside its output.
 
 use std::io::{self, IsTerminal as _, Write as _};
 
@@ -22,6 +22,12 @@ pub(crate) fn confirm(confirmed: YesFlag, question: &str) -> Outcome {
         "y" | "yes" => Ok(()),
         _ => Err(Failure::new("not confirmed; nothing was changed")),
     }
+}
+
+/// Prints a note to stderr.
+pub(crate) fn note(text: &str) {
+    // Without stderr there is nobody to tell.
+    let _ = writeln!(io::stderr(), "note: {}", escaped(text));
 }
 
 /// Prints a warning to stderr.

@@ -96,6 +96,10 @@ fn wrong_usage_is_named_with_how_it_is_written() {
         WRONG,
         &[
             ("table list --node localhost", &["localhost has no port", "localhost:7100"]),
+            (
+                "table create t --kind set --copy ram --field a:u64 --field b:u64 --key a --index a,b",
+                &["index add TABLE NAME --on a,b"],
+            ),
             ("table list --node 7100", &["localhost:7100"]),
             ("table list --node http://db1:7100/", &["is a URL", "such as db1:7100"]),
             ("cluster join db1", &["db1 has no port"]),
