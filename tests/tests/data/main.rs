@@ -5,6 +5,7 @@ mod backup;
 mod callers;
 mod classic_workloads;
 mod durability;
+mod entry_space;
 mod epochs;
 mod events;
 mod expiry;
