@@ -82,9 +82,9 @@ async fn check(node: &Arc<NodeShared>, table: &TableName, change: TableChange) -
 
 /// Refuses a copy mode for which a member's volume has no room.
 async fn check_room(node: &NodeShared, table: &TableName, change: &TableChange) -> Result<(), AdminError> {
-    let TableChange::Set { copy: Some(mode), .. } = change else { return Ok(()) };
+    let TableChange::Set { copy: Some(mode), options } = change else { return Ok(()) };
     let replica = replica(node)?;
-    Ok(copy_room::check_holders(&replica, table, *mode).await?)
+    Ok(copy_room::check_holders(&replica, table, *mode, options).await?)
 }
 
 fn start_change(

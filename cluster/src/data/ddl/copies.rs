@@ -53,7 +53,7 @@ pub(crate) fn copy_table<'a>(
         refuse_waiting(&replica, table)?;
         let held_before = view.schema().mode_on(table.as_str(), to).is_some();
         drop(view);
-        copy_room::check(&replica, table, mode, std::slice::from_ref(&target)).await?;
+        copy_room::check(&replica, table, mode, &[], std::slice::from_ref(&target)).await?;
         if let Some(from) = from {
             let source = member(&replica, from)?;
             holds(&replica, &source, id).await?;
@@ -125,7 +125,7 @@ pub(crate) fn set_default_copy<'a>(
     Box::pin(async move {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
         refuse_waiting(&replica, table)?;
-        copy_room::check_holders(&replica, table, mode).await?;
+        copy_room::check_holders(&replica, table, mode, &[]).await?;
         node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
         await_holders(&replica, table, mode, |_| true, on_progress).await
     })

@@ -22,7 +22,7 @@ use crate::base::simulation::{self, Mutation};
 use crate::engine::config::downing::OnDown;
 use crate::engine::raft::{Hearing, RaftHandle, last_changes, voters_of};
 use crate::engine::rpc::client::KnownMember;
-use crate::engine::transfer::room::{Room, travelling_bytes};
+use crate::engine::transfer::room::{CopySize, Room, travelling_bytes};
 use crate::engine::transfer::{CopyError, OpenedCopy, blocking};
 use crate::engine::write::{Op, Request, held_copies};
 use crate::transport::fault_log::Report;
@@ -292,7 +292,9 @@ fn take_out_too_large(
         else {
             return true;
         };
-        let Err(no_room) = room.take(&schema, table, *mode, records, bytes) else { return true };
+        let stores_indexes = schema.layout(table).stores_indexes();
+        let size = CopySize { def: &table.def, stores_indexes, mode: *mode, records, bytes };
+        let Err(no_room) = room.take(&table.def.name, size.on_disk()) else { return true };
         let why = format!("a copy does not fit on {}: {no_room}", replica.name);
         reasons.insert(table.def.name.clone(), Waiting { why, absent: Vec::new() });
         false

@@ -14,7 +14,7 @@ use tabularaft_store::{
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
-use super::room::{NoRoom, Room};
+use super::room::{CopySize, NoRoom, Room};
 use super::stride::Stride;
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
@@ -232,7 +232,10 @@ impl OpenedCopy {
         let mut room = Room::of(store);
         for held in staging.tables() {
             if let Some((table, offered)) = staging.schema().table_by_id(held.id).zip(self.offers(held.id)) {
-                room.take(staging.schema(), table, held.mode, offered.records, offered.bytes)?;
+                let stores_indexes = staging.schema().layout(table).stores_indexes();
+                let &OfferedTable { records, bytes, .. } = offered;
+                let size = CopySize { def: &held.def, stores_indexes, mode: held.mode, records, bytes };
+                room.take(&held.def.name, size.on_disk())?;
             }
         }
         Ok(())

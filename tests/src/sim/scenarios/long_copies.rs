@@ -5,6 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use serde::{Deserialize, Serialize};
+use tabularaft::admin::protocol::{AdminRequest, LayoutRequest, TableChange};
+use tabularaft::schema::TableOption;
 use tabularaft::{CopyMode, NodeConfig, NodeName, Record, TableName, simulation};
 use tokio::task::JoinHandle;
 
@@ -224,4 +227,36 @@ fn a_join_whose_tables_do_not_fit_is_refused_before_any_table_is_copied() {
         in_time(&mut world, 1, |node| async move { node.join(&peer).await }).unwrap_err().to_string();
     assert!(refusal.contains("table disc_only_word needs about 6 MB"), "{refusal}");
     assert_eq!(counted("table copied"), copies_before);
+}
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "indexed_size", kind = "set", copy = "ram")]
+struct IndexedSize {
+    #[key]
+    id: u64,
+    #[index]
+    size: u64,
+}
+
+/// The records need about 1.1 MB, and their stored index 1 MB more.
+#[test]
+fn a_change_of_the_mode_counts_the_indexes_that_the_same_change_stores() {
+    let mut world = form_with(1, 1, 1, fast());
+    in_time(&mut world, 0, |node| async move {
+        node.create_table::<IndexedSize>().await.unwrap();
+        let records = (0..20_000).map(|id| IndexedSize { id, size: id });
+        node.table::<IndexedSize>().unwrap().insert_many(records).await.unwrap();
+    });
+    let check = |world: &mut World, options| {
+        world.machine(0).disk.leave_free(Some(1_600_000));
+        in_time(world, 0, move |node| async move {
+            let change = TableChange::Set { options, copy: Some(CopyMode::DiscOnly) };
+            let request = LayoutRequest::Check(IndexedSize::TABLE.parse().unwrap(), change);
+            node.administer(&AdminRequest::Layouts(request)).await.map(drop)
+        })
+    };
+
+    check(&mut world, Vec::new()).unwrap();
+    let refusal = check(&mut world, vec![TableOption::StoredIndexes(true)]).unwrap_err().to_string();
+    assert!(refusal.contains("does not fit on n1@localhost"), "{refusal}");
 }
