@@ -44,10 +44,11 @@ pub(super) enum BuildTarget {
 }
 
 impl Entries {
-    pub(super) fn place(&self) -> Place {
+    /// Whether an index that belongs in this place can keep them.
+    pub(super) fn suit(&self, place: Place) -> bool {
         match self {
-            Self::Memory(_) => Place::Memory,
-            Self::Stored(entries) => entries.place,
+            Self::Memory(_) => place == Place::Memory,
+            Self::Stored(entries) => place == entries.place && !entries.is_distrusted,
         }
     }
 }
@@ -107,8 +108,8 @@ impl Content {
         Ok(unsaved)
     }
 
-    /// Adds what the next checkpoint has to write. At most one tree gets the stamp, since no index is built for the place in
-    /// which it is.
+    /// Adds what the next checkpoint has to write. At most one tree gets the stamp, since no index is built while its entries
+    /// suit its place.
     pub(super) fn freeze(
         &mut self,
         table: TableId,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tabularaft_schema::{IndexDef, IndexError, IndexKeys, Layout, TableDef};
 
+use super::build_progress::BuildProgress;
 use super::content::{Content, Entries};
 use super::place::{Place, Placement};
 use super::view::{IndexView, ViewedEntries};
@@ -24,6 +25,8 @@ pub(super) struct SecondaryIndex {
     pub(super) place: Place,
     /// Whether it was in use before a change of the layout discarded its entries.
     pub(super) is_rebuilt: bool,
+    /// `Some` if its last build on disk was given up, until the volume has this many free bytes.
+    pub(super) awaited_free_bytes: Option<u64>,
 }
 
 impl SecondaryIndex {
@@ -36,6 +39,7 @@ impl SecondaryIndex {
             content,
             place: Place::Memory,
             is_rebuilt: false,
+            awaited_free_bytes: None,
         }
     }
 
@@ -45,7 +49,7 @@ impl SecondaryIndex {
     }
 
     fn is_in_its_place(&self) -> bool {
-        self.content.entries.as_ref().is_some_and(|entries| entries.place() == self.place)
+        self.content.entries.as_ref().is_some_and(|entries| entries.suit(self.place))
     }
 
     /// How its values are found, if it follows changes of the records.
@@ -82,9 +86,15 @@ impl SecondaryIndex {
         Some(checksummed::seal(STAMP_FORMAT, &source))
     }
 
+    fn progress(&self) -> Arc<BuildProgress> {
+        let awaited_free_bytes = self.awaited_free_bytes.filter(|_| self.place != Place::Memory);
+        match &self.content.build {
+            Some(build) => Arc::clone(&build.progress),
+            None => Arc::new(BuildProgress::waiting(awaited_free_bytes)),
+        }
+    }
+
     pub(super) fn view(&self) -> IndexView {
-        let progress =
-            || self.content.build.as_ref().map_or_else(Arc::default, |build| Arc::clone(&build.progress));
         let entries = match &self.content.entries {
             _ if self.keys.is_err() => ViewedEntries::Missing,
             Some(Entries::Memory(entries)) => ViewedEntries::Memory(entries.clone()),
@@ -97,7 +107,7 @@ impl SecondaryIndex {
             is_rebuilt: self.is_rebuilt,
             keys: self.keys.clone(),
             entries,
-            build: (!self.is_in_its_place()).then(progress),
+            build: (!self.is_in_its_place()).then(|| self.progress()),
         }
     }
 }

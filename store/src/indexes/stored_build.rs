@@ -115,6 +115,7 @@ impl StoredBuild {
             records: DiskRecords { pending: self.changes.clone(), ..saved },
             generation: Some(Arc::clone(&self.trees.entries)),
             place: self.place,
+            is_distrusted: false,
         })
     }
 

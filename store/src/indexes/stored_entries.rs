@@ -28,6 +28,8 @@ pub(crate) struct StoredEntries {
     pub(super) generation: Option<Arc<Generation>>,
     /// Never [`Place::Memory`].
     pub(super) place: Place,
+    /// Whether they were found to differ from the records. They then serve only until the index is built again.
+    pub(super) is_distrusted: bool,
 }
 
 pub(super) fn entry_bytes(entry: &[u8]) -> usize {
@@ -36,7 +38,7 @@ pub(super) fn entry_bytes(entry: &[u8]) -> usize {
 
 impl StoredEntries {
     pub(super) fn empty(place: Place) -> Self {
-        Self { records: DiskRecords::empty(), generation: None, place }
+        Self { records: DiskRecords::empty(), generation: None, place, is_distrusted: false }
     }
 
     /// Adds an entry that the index does not have. The old row has told the caller so, which saves a read of the disk.
@@ -72,7 +74,7 @@ impl StoredEntries {
             held: Arc::clone(held),
             changes: self.records.freeze(),
             bytes: self.records.bytes,
-            stamp: stamp.filter(|_| self.place == Place::Disk),
+            stamp: stamp.filter(|_| self.place == Place::Disk && !self.is_distrusted),
         }
     }
 

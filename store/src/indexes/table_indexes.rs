@@ -243,11 +243,18 @@ impl TableIndexes {
         }
     }
 
+    /// The builds on disk that are wanted cannot begin until the volume has this many free bytes.
+    pub(crate) fn await_room(&mut self, free_bytes: u64) {
+        for index in self.all.iter_mut().filter(|index| index.is_wanted()) {
+            index.awaited_free_bytes = Some(free_bytes);
+        }
+    }
+
     /// Takes the stamp from the stored entries of an index, so that the index is built again.
     pub(crate) fn distrust(&mut self, name: &str) {
         let index = self.all.iter_mut().find(|index| index.def.name == name);
         if let Some(Entries::Stored(entries)) = index.and_then(|index| index.content.entries.as_mut()) {
-            entries.place = Place::DiskUnstamped;
+            entries.is_distrusted = true;
         }
     }
 
@@ -305,6 +312,7 @@ impl TableIndexes {
                 records: DiskRecords::of(Arc::clone(tree), tree.len()?, saved.bytes),
                 generation: Some(Arc::new(file.hold_generation(saved.generation))),
                 place: Place::Disk,
+                is_distrusted: false,
             };
             index.content.entries = Some(Entries::Stored(Box::new(entries)));
         }
@@ -324,6 +332,7 @@ fn begin_build(index: &mut SecondaryIndex, ticket: u64, records: u64, target: Bu
         BuildTarget::Stored(build) => Some(build.trees.clone()),
     };
 
+    index.awaited_free_bytes = None;
     index.content.build = Some(Build { ticket, progress: Arc::clone(&progress), target });
     Some(Begun { name: index.def.name.clone(), ticket, keys, progress, trees })
 }

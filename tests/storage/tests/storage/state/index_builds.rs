@@ -161,6 +161,10 @@ impl Site {
         std::iter::repeat_with(|| self.builder.step()).take_while(|step| *step == Step::Worked).count()
     }
 
+    fn awaited_free_bytes(&self) -> Option<u64> {
+        table(&self.store, self.id).indexes().iter().find_map(|index| index.awaited_free_bytes())
+    }
+
     fn is_stored(&self) -> bool {
         table(&self.store, self.id).indexes().iter().all(|index| index.is_stored())
     }
@@ -282,11 +286,27 @@ fn a_build_waits_for_room_on_the_volume_while_the_table_is_read_and_written() {
         assert_eq!([site.builder.step(), site.builder.step()], [Step::Idle; 2]);
         assert!(!site.is_stored());
         assert_eq!(table(&site.store, site.id).index("weight").unwrap().len() as u64, RECORDS);
+        assert!(site.awaited_free_bytes().is_some_and(|bytes| (1 << 20) < bytes && bytes < (4 << 20)));
 
         site.disk.report_free_bytes(4 << 20);
         site.store.free_bytes();
         site.finish_and_check();
+        assert_eq!(site.awaited_free_bytes(), None);
     }
+}
+
+#[cfg(unix)]
+#[test]
+fn a_build_begins_again_after_the_process_had_no_file_descriptor() {
+    let site = Site::new();
+    site.disk.set_out_of_descriptors(true);
+    site.build();
+    assert_eq!(site.builder.step(), Step::Idle);
+    assert!(site.store.poisoned().is_none());
+
+    site.disk.set_out_of_descriptors(false);
+    wait_until("the build begins again", || site.builder.step() == Step::Worked);
+    site.finish_and_check();
 }
 
 #[test]
@@ -307,7 +327,7 @@ fn an_index_that_lacks_an_entry_is_reported_by_its_name() {
     assert_eq!(found, [("weight", RECORDS - 1, RECORDS)]);
 }
 
-fn remove_from_all_trees(file: &std::path::Path, key: &[u8]) {
+pub(super) fn remove_from_all_trees(file: &std::path::Path, key: &[u8]) {
     let database = redb::Database::open(file).unwrap();
     let transaction = database.begin_write().unwrap();
     let names: Vec<_> = transaction.list_tables().unwrap().map(|tree| tree.name().to_owned()).collect();

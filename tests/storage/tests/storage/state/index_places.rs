@@ -13,6 +13,7 @@ use tabularaft_store::os::threads::{OsThreads, Running, Step, Threads, Worker};
 use tabularaft_store::{Effect, IndexBounds, IndexView, MemberChange, Store, StoreOptions, feature_level};
 
 use super::harness::*;
+use super::index_builds::remove_from_all_trees;
 
 /// More than are indexed at once, under the writer's lock.
 const RECORDS: u64 = 1_200;
@@ -311,6 +312,36 @@ fn a_stored_index_is_built_again_on_request_and_not_trusted_meanwhile() {
     assert!(!parts.index().is_ready());
     parts.finish_build();
     parts.check(true);
+}
+
+#[test]
+fn a_stored_index_is_built_again_on_request_while_a_migration_is_pending() {
+    let mut parts = Parts::stored(MIGRATED);
+    parts.transform();
+    parts.sizes.values_mut().for_each(|size| *size *= 2);
+    parts.finish_build();
+
+    parts.store().rebuild_stored_index(parts.id, "size").unwrap();
+    assert!(parts.index().rebuild_progress().is_some());
+    parts.finish_build();
+    parts.check(true);
+}
+
+#[test]
+fn a_lost_entry_is_found_and_comes_back_with_the_rebuild() {
+    let mut parts = Parts::stored("t");
+    parts.node = None;
+    remove_from_all_trees(&parts.dir.path().join("tables.redb"), &parts.expected()[5]);
+    parts.restart();
+
+    let found = table(parts.store(), parts.id).check_stored_indexes().unwrap();
+    assert_eq!(found.len(), 1);
+    parts.store().rebuild_stored_index(parts.id, &found[0].index).unwrap();
+    parts.finish_build();
+
+    parts.restart();
+    parts.check(true);
+    assert_eq!(table(parts.store(), parts.id).check_stored_indexes().unwrap(), []);
 }
 
 #[test]
