@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tabularaft_schema::{Layout, TableId, TableName};
+use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, TableSummary};
 
 use super::counters::Counters;
@@ -132,10 +133,9 @@ fn new_table(
 ) -> NewTable {
     // The table may have outgrown the memory since the backup, so indexes that are stored now stay stored.
     let live = destination.tables.get(&planned.def.name).filter(|_| !task.settings.exact_definition);
-    let layout = match live.is_some_and(|live| live.layout.stores_indexes()) {
-        true => Arc::new(planned.layout.with_stored_indexes(true)),
-        false => Arc::clone(&planned.layout),
-    };
+    let has_option = planned.layout.stores_indexes() || live.is_some_and(|live| live.layout.stores_indexes());
+    let layout =
+        Arc::new(planned.layout.with_stored_indexes(has_option && !refuses_stored_indexes(destination)));
     let saved = FullDefinition { def: planned.def.clone(), layout };
 
     let types = destination.types_of(&saved.def.name);
@@ -149,6 +149,11 @@ fn new_table(
         None => destination.is_origin.then(|| ExpiryRules::without_table(&saved, &declared)),
     };
     NewTable::new(saved, rules, &programs, destination.feature_level())
+}
+
+/// A node of release 0.1.2 answers no survey, and keeps the option without using it.
+fn refuses_stored_indexes(destination: &Destination) -> bool {
+    destination.survey.is_some() && destination.feature_level() < STORED_INDEXES
 }
 
 impl<'a> Restore<'a> {
@@ -382,6 +387,7 @@ impl<'a> Restore<'a> {
         for table in self.new_tables.values() {
             warnings.extend(warnings::of_table(table, destination));
         }
+        warnings.extend(self.lost_stored_indexes());
         for planned in self.merged() {
             warnings.extend(warnings::of_merge(&planned.def.name, destination));
             if settings.dry_run {
@@ -396,6 +402,21 @@ impl<'a> Restore<'a> {
             tables: self.planned.iter().filter_map(|planned| self.restored(planned)).collect(),
         };
         RestoreOutcome { report, warnings }
+    }
+
+    /// A warning for each table that is restored without its option `stored_indexes`.
+    fn lost_stored_indexes(&self) -> impl Iterator<Item = String> {
+        let is_refused = refuses_stored_indexes(&self.destination);
+        let created = self.planned.iter().filter(|planned| self.new_tables.contains_key(&planned.position));
+
+        created.filter(move |planned| is_refused && planned.layout.stores_indexes()).map(|planned| {
+            let table = &planned.def.name;
+            format!(
+                "table {table}: the option stored_indexes needs feature level {STORED_INDEXES}, so the restored table holds \
+                 its indexes in memory; run `store-admin cluster upgrade` before the restore, or afterwards together with \
+                 `store-admin table set {table} --stored-indexes on`"
+            )
+        })
     }
 
     fn restored(&self, planned: &Planned) -> Option<RestoredTable> {
