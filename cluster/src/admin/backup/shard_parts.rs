@@ -35,12 +35,17 @@ pub(super) struct ShardHolding {
 impl ShardHolding {
     /// `None` if the backup does not name the slots of a shard.
     pub(super) fn read(reader: &mut BackupReader<impl Read>) -> Result<Option<Self>, BackupFailure> {
+        // A backup whose slots cannot be read is guarded as one without slots.
+        Ok(Self::encoded(reader)?.and_then(|record| Self::decode(&record).ok()))
+    }
+
+    fn encoded(reader: &mut BackupReader<impl Read>) -> Result<Option<Vec<u8>>, BackupFailure> {
         let Some(position) = reader.tables().iter().position(|table| table.def.name == HOLDING) else {
             return Ok(None);
         };
         while let Some((table, records)) = reader.next_records()? {
             if let Some(saved) = records.first().filter(|_| table == position) {
-                return Ok(Self::decode(&saved.record).ok());
+                return Ok(Some(saved.record.to_vec()));
             }
         }
         Ok(None)
@@ -53,7 +58,15 @@ impl ShardHolding {
 
         let options = BackupOptions { tables: vec![table.name], read: ReadMode::Linearizable };
         let (bytes, _) = take(endpoint, HOLDING.to_owned(), Vec::new(), &options, &mut |_| {}).await?;
-        Self::read(&mut BackupReader::new(HOLDING, bytes.as_slice())?)
+        let record = Self::encoded(&mut BackupReader::new(HOLDING, bytes.as_slice())?)?;
+
+        let unreadable = |error| {
+            AdminError::refused(format!(
+                "the slots of this shard cannot be read from table {HOLDING}, so the restore cannot check that the backup \
+                 covers them: {error}; use the store-admin of the shard's release, or restore beside the table with --into"
+            ))
+        };
+        Ok(record.map(|record| Self::decode(&record)).transpose().map_err(unreadable)?)
     }
 
     fn epoch(&self, slot: usize) -> u64 {
