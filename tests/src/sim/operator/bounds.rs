@@ -32,8 +32,10 @@ impl Bounds {
         let now_ms = stage.world.now_ms();
         self.applied.extend(stage.newest().and_then(applied).map(|at| (now_ms, at)));
         // A node that receives a copy keeps a log for tables that it does not have yet.
-        let record_bytes =
-            stage.world.nodes().map(|(_, node)| node.metrics().record_bytes).max().unwrap_or(0);
+        let machines = stage.world.machines().iter();
+        // The metrics read the clock, which is the simulated one only inside `with_node`.
+        let of_nodes = machines.filter_map(|machine| machine.with_node(|node| node.metrics().record_bytes));
+        let record_bytes = of_nodes.max().unwrap_or(0);
         for machine in stage.world.machines() {
             let broken = machine.with_node(|node| {
                 if node.standing().is_none_or(|standing| standing.cluster != stage.cluster) {
