@@ -1,4 +1,4 @@
-//! Spans of time, lists and ranges in messages.
+//! Spans of time, sizes, lists and ranges in messages.
 
 use std::time::Duration;
 
@@ -9,6 +9,15 @@ pub(crate) fn duration_text(duration: Duration) -> String {
         ms @ ..1_000 => format!("{ms} ms"),
         _ if tenths.is_multiple_of(10) => format!("{} s", tenths / 10),
         _ => format!("{}.{} s", tenths / 10, tenths % 10),
+    }
+}
+
+/// A size in the largest binary unit that it reaches: `45 B`, `1.5 MiB`.
+pub(crate) fn size_text(bytes: u64) -> String {
+    let units = [(1_u64 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
+    match units.into_iter().find(|(unit_bytes, _)| bytes >= *unit_bytes) {
+        Some((unit_bytes, unit)) => format!("{:.1} {unit}", bytes as f64 / unit_bytes as f64),
+        None => format!("{bytes} B"),
     }
 }
 
@@ -39,6 +48,12 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_size_has_the_largest_unit_that_it_reaches() {
+        let texts = [0, 1023, 1024, 443_744, 3 << 19, 5 << 30].map(size_text);
+        assert_eq!(texts, ["0 B", "1023 B", "1.0 KiB", "433.3 KiB", "1.5 MiB", "5.0 GiB"]);
+    }
 
     #[test]
     fn no_more_digits_than_a_person_needs() {

@@ -142,14 +142,18 @@ fn why_not_loaded(replica: &Replica, tables: &[&str]) -> String {
         .collect();
 
     let awaited = copies.iter().flat_map(|copy| indexes::awaited(copy));
-    if let Some(AwaitedIndex { copy, index, percent }) = awaited.max_by_key(|index| index.percent)
+    if let Some(AwaitedIndex { copy, index, percent }) =
+        awaited.max_by_key(|awaited| (awaited.percent, awaited.index.awaited_free_bytes()))
         && copies.iter().all(|copy| copy.is_ready())
     {
+        let progress = match index.awaited_free_bytes() {
+            Some(free_bytes) => indexes::awaiting_space_text(free_bytes),
+            None => format!("{}% of the records are read", percent.unwrap_or(0)),
+        };
         return format!(
-            "secondary index {} of table {} is still being built: {}% of the records are read",
+            "secondary index {} of table {} is still being built: {progress}",
             index.def().name,
-            copy.def().name,
-            percent.unwrap_or(0)
+            copy.def().name
         );
     }
 

@@ -11,6 +11,7 @@ use super::memory_build::MemoryBuild;
 use crate::apply::writer_state::State;
 use crate::error::StoreError;
 use crate::os::threads::{Step, Worker};
+use crate::sort::is_lack_of_descriptors;
 use crate::store_shared::Shared;
 use crate::table::state::TableState;
 
@@ -18,6 +19,8 @@ use crate::table::state::TableState;
 const RECORDS_AT_ONCE: u64 = 1_000;
 /// How often the volume is measured while all builds wait for room.
 const ROOM_POLL: Duration = Duration::from_millis(100);
+/// How many of these polls a build waits after the process had no file descriptor for it.
+const POLLS_BEFORE_RETRY: u32 = 20;
 
 /// Builds all missing indexes: those of small tables at once, the others in a thread.
 pub(crate) fn start_wanted(shared: &Arc<Shared>, state: &mut State) -> Result<(), StoreError> {
@@ -45,8 +48,12 @@ pub(crate) fn start_wanted_of(
         return Ok(());
     }
 
-    let builder =
-        IndexBuilder { shared: Arc::clone(shared), on_disk: None, postponed: PostponedBuilds::default() };
+    let builder = IndexBuilder {
+        shared: Arc::clone(shared),
+        on_disk: None,
+        postponed: PostponedBuilds::default(),
+        polls_to_skip: 0,
+    };
     let running = shared.options.threads.start("tabularaft-index", Box::new(builder));
     shared.refills.lock().push(running.map_err(StoreError::from_io)?);
     Ok(())
@@ -66,13 +73,15 @@ struct IndexBuilder {
     shared: Arc<Shared>,
     on_disk: Option<DiskBuild>,
     postponed: PostponedBuilds,
+    /// No build on disk begins until this is 0.
+    polls_to_skip: u32,
 }
 
 /// What the next step of the [`IndexBuilder`] does.
 enum Work {
     InMemory(Box<MemoryBuild>),
     OnDisk,
-    AwaitingRoom,
+    Waiting,
     Nothing,
 }
 
@@ -81,8 +90,9 @@ impl Worker for IndexBuilder {
         let stepped = match self.next_work() {
             Work::InMemory(build) => build.run(&self.shared).map(|()| Step::Worked),
             Work::OnDisk => self.step_on_disk(),
-            Work::AwaitingRoom => {
+            Work::Waiting => {
                 self.shared.measure_volume();
+                self.polls_to_skip = self.polls_to_skip.saturating_sub(1);
                 Ok(Step::Idle)
             }
             Work::Nothing => Ok(Step::Ended),
@@ -128,7 +138,7 @@ impl IndexBuilder {
             return Work::Nothing;
         }
 
-        if self.on_disk.is_none() {
+        if self.on_disk.is_none() && self.polls_to_skip == 0 {
             let free_bytes = self.shared.volume.get().free_bytes;
             let due = wanting(state)
                 .find(|table| table.indexes.wants_stored_build() && self.postponed.is_due(table, free_bytes))
@@ -137,7 +147,7 @@ impl IndexBuilder {
         }
         match self.on_disk {
             Some(_) => Work::OnDisk,
-            None if wanting(state).next().is_some() => Work::AwaitingRoom,
+            None if wanting(state).next().is_some() => Work::Waiting,
             None => Work::Nothing,
         }
     }
@@ -145,13 +155,20 @@ impl IndexBuilder {
     fn step_on_disk(&mut self) -> Result<Step, StoreError> {
         let Some(mut build) = self.on_disk.take() else { return Ok(Step::Worked) };
 
-        match build.step(&self.shared)? {
-            DiskBuildStep::Continues => self.on_disk = Some(build),
-            DiskBuildStep::Ended => self.postponed.forget(build.table()),
-            DiskBuildStep::LacksRoom { needed_bytes } => {
-                build.give_up(&self.shared, needed_bytes, &mut self.postponed);
+        match build.step(&self.shared) {
+            Ok(DiskBuildStep::Continues) => self.on_disk = Some(build),
+            Ok(DiskBuildStep::Ended) => self.postponed.forget(build.table()),
+            Ok(DiskBuildStep::LacksRoom { needed_bytes }) => {
+                build.postpone(&self.shared, needed_bytes, &mut self.postponed);
                 return Ok(Step::Idle);
             }
+            Err(error) if is_lack_of_descriptors(&error) => {
+                tracing::warn!(%error, "the build of a stored index begins again in a moment");
+                build.give_up(&self.shared, |_| ());
+                self.polls_to_skip = POLLS_BEFORE_RETRY;
+                return Ok(Step::Idle);
+            }
+            Err(error) => return Err(error),
         }
         Ok(Step::Worked)
     }

@@ -5,15 +5,8 @@ use std::sync::Arc;
 
 use tabularaft_schema::{TableDef, TableId};
 
+use crate::sort::RESERVE_BYTES_MIN;
 use crate::table::state::TableState;
-
-/// Below this a node refuses every write to a disc table.
-const RESERVE_BYTES_MIN: u64 = 1 << 20;
-
-/// What a build leaves free for the log and the checkpoints, of a volume that had `free_bytes` when the build began.
-pub(super) fn reserve_bytes(free_bytes: u64, checkpoint_bytes: usize) -> u64 {
-    RESERVE_BYTES_MIN + (free_bytes / 4).min((checkpoint_bytes as u64).saturating_mul(2))
-}
 
 /// The free bytes with which a build that writes `build_bytes` leaves its reserve.
 pub(super) fn room_for(build_bytes: u64, checkpoint_bytes: usize) -> u64 {
@@ -65,6 +58,7 @@ impl PostponedBuilds {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sort::reserve_bytes;
 
     #[test]
     fn the_room_that_a_build_waits_for_is_enough_for_it() {

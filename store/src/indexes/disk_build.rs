@@ -5,15 +5,16 @@ use std::sync::Arc;
 
 use tabularaft_schema::{IndexValues, TableDef, TableId};
 
-use super::build_room::{PostponedBuilds, reserve_bytes, room_for};
+use super::build_progress::{log_progress, records_per_log_line};
+use super::build_room::{PostponedBuilds, room_for};
 use super::build_scan::{BuildScan, ScanSource};
-use super::memory_build::{log_progress, records_per_log_line};
 use super::table_indexes::Begun;
 use crate::apply::writer_state::State;
 use crate::checkpoint::{TablesFile, layout};
 use crate::error::StoreError;
-use crate::sort::{SortBuffer, SortSpace, SortedCursor, Sorter, is_lack_of_room};
+use crate::sort::{SortBuffer, SortSpace, SortedCursor, Sorter, is_lack_of_room, reserve_bytes};
 use crate::store_shared::Shared;
+use crate::table::state::TableState;
 
 /// How many indexes share a scan. Each holds a run in memory.
 const INDEXES_PER_SCAN_MAX: usize = 4;
@@ -115,24 +116,33 @@ impl DiskBuild {
         }
     }
 
-    /// Frees what the build has taken of the volume. Its indexes are wanted again.
-    pub(super) fn give_up(self, shared: &Shared, estimated_bytes: u64, postponed: &mut PostponedBuilds) {
+    /// Gives the build up until the volume has room for it.
+    pub(super) fn postpone(self, shared: &Shared, estimated_bytes: u64, postponed: &mut PostponedBuilds) {
+        self.give_up(shared, |table| {
+            let needed_bytes = postponed.postpone(table, estimated_bytes);
+            table.indexes.await_room(needed_bytes);
+
+            tracing::warn!(
+                table = %table.def.name,
+                needed_bytes,
+                free_bytes = shared.volume.get().free_bytes,
+                "the build of a stored index waits until its volume has more free space"
+            );
+        });
+    }
+
+    /// Frees what the build has taken of the volume. Its indexes are wanted again when `then` gets the table.
+    pub(super) fn give_up(self, shared: &Shared, then: impl FnOnce(&mut TableState)) {
         let mut state = shared.lock();
         let was_staged = state.is_staged();
         let Some(table) = state.tables.get_mut(&self.table) else { return };
 
         self.indexes.iter().for_each(|index| table.indexes.give_up(index.begun.ticket));
+        then(table);
         table.view = None;
-        let needed_bytes = postponed.postpone(table, estimated_bytes);
+
         state.note_changed(self.table);
         state.publish_own(shared, was_staged);
-
-        tracing::warn!(
-            table = %self.def.name,
-            needed_bytes,
-            free_bytes = shared.volume.get().free_bytes,
-            "the build of a stored index waits until its volume has more free space"
-        );
     }
 
     /// Forgets the indexes that were cancelled, and lets the scan go on in the present records.
@@ -235,8 +245,8 @@ impl DiskBuild {
     fn log_progress(&self) {
         for index in &self.indexes {
             log_progress(
-                &self.def,
-                &index.begun,
+                &self.def.name,
+                &index.begun.name,
                 self.scan.records.min(self.records_total),
                 self.records_total,
             );

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tabularaft_schema::{IndexValues, TableDef, TableId, Upgrade};
 
+use super::build_progress::{log_progress, records_per_log_line};
 use super::entries::values_of;
 use super::entry_set::{EntrySet, is_packed};
 use super::shared_keys::SharedKeys;
@@ -20,8 +21,6 @@ use crate::table::view::Records;
 
 /// How many records are read between two checks whether the store is being closed.
 const RECORDS_PER_LOOK: u64 = 1_024;
-/// The log shows the progress after each tenth of the records, but not more often than after this many.
-const RECORDS_PER_LOG_LINE_MIN: u64 = 50_000;
 /// At most this many changes are applied under the writer's lock; if there are more, they are applied without it
 /// first.
 const CHANGES_AT_ONCE: usize = 256;
@@ -127,22 +126,8 @@ impl MemoryBuild {
     }
 
     fn log_progress(&self, records: u64) {
-        log_progress(&self.def, &self.begun, records, self.records.len());
+        log_progress(&self.def.name, &self.begun.name, records, self.records.len());
     }
-}
-
-pub(super) fn records_per_log_line(records_total: u64) -> u64 {
-    (records_total / 10).max(RECORDS_PER_LOG_LINE_MIN)
-}
-
-pub(super) fn log_progress(def: &TableDef, begun: &Begun, records: u64, records_total: u64) {
-    tracing::info!(
-        table = %def.name,
-        index = begun.name,
-        records,
-        records_total,
-        "a secondary index is being built"
-    );
 }
 
 /// Entries in the order of the records.

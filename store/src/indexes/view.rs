@@ -123,6 +123,13 @@ impl IndexView {
         self.progress().filter(|_| self.is_ready())
     }
 
+    /// `Some` while its build on disk waits until the volume has this many free bytes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn awaited_free_bytes(&self) -> Option<u64> {
+        self.build.as_ref()?.awaited_free_bytes
+    }
+
     /// How many entries it has; a record has one for each of its values.
     #[must_use]
     pub fn len(&self) -> usize {

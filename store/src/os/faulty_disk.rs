@@ -30,6 +30,7 @@ struct State {
     write_delay: Duration,
     sync_delay: Duration,
     is_full: bool,
+    lacks_descriptors: bool,
     keeps_cache: bool,
     free_bytes: Option<u64>,
     lookups_until_failure: u64,
@@ -92,6 +93,11 @@ impl FaultyDisk {
     /// Of the steps from now that need space, the `number`-th finds none, once.
     pub fn lack_space_at_write(&self, number: u64) {
         self.state().writes_until_full = number;
+    }
+
+    /// Switches "too many open files" on or off, for every file that is opened.
+    pub fn set_out_of_descriptors(&self, is_on: bool) {
+        self.state().lacks_descriptors = is_on;
     }
 
     /// From now on the page cache cannot be dropped, as on macOS and Windows.
@@ -257,6 +263,10 @@ impl Drop for HeldSyncs {
 
 impl FileSystem for FaultyDisk {
     fn open(&self, path: &Path, opening: Opening) -> io::Result<Arc<dyn DiskFile>> {
+        const EMFILE: i32 = 24;
+        if self.state().lacks_descriptors {
+            return Err(io::Error::from_raw_os_error(EMFILE));
+        }
         if opening == Opening::Emptied || (opening == Opening::Kept && !path.try_exists()?) {
             self.before_growth()?;
         }

@@ -5,6 +5,7 @@
 
 mod buffer;
 mod cursor;
+mod reserve;
 mod run;
 mod run_file;
 mod sorter;
@@ -14,6 +15,7 @@ mod tests;
 
 pub(crate) use buffer::SortBuffer;
 pub use cursor::{Sorted, SortedCursor};
-pub(crate) use run_file::{is_lack_of_room, remove_leftovers};
+pub(crate) use reserve::{RESERVE_BYTES_MIN, reserve_bytes};
+pub(crate) use run_file::{is_lack_of_descriptors, is_lack_of_room, remove_leftovers};
 pub use sorter::Sorter;
 pub use space::SortSpace;

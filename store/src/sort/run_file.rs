@@ -5,12 +5,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use super::reserve::reserve_bytes;
 use crate::error::StoreError;
 use crate::os::files::{DiskFile, FileSystem, Opening};
 
 // Persistent: add, never change or reuse.
 const NAME_BEGINNING: &str = "sort-";
 const NAME_ENDING: &str = ".tmp";
+
+/// What the errors of a sort say was being done.
+const SORTING: &str = "sorting index entries in";
 
 /// Counts for the whole process, since a sort may outlive its store and meet a sort of the next store.
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);
@@ -22,6 +26,8 @@ pub(super) struct RunFile {
     files: Arc<dyn FileSystem>,
     dir: PathBuf,
     end: AtomicU64,
+    /// What the runs leave free on the volume.
+    reserve_bytes: u64,
 }
 
 /// Where a block is in the file. The checksum stays in memory, so a lost or misdirected write shows too.
@@ -32,20 +38,31 @@ pub(super) struct Extent {
 }
 
 impl RunFile {
-    pub(super) fn create(dir: &Path, files: &Arc<dyn FileSystem>) -> Result<Self, StoreError> {
+    pub(super) fn create(
+        dir: &Path,
+        files: &Arc<dyn FileSystem>,
+        checkpoint_bytes: usize,
+    ) -> Result<Self, StoreError> {
+        let reserve_bytes = reserve_bytes(files.free_bytes(dir).unwrap_or(u64::MAX), checkpoint_bytes);
         let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
         let path = dir.join(format!("{NAME_BEGINNING}{number}{NAME_ENDING}"));
 
         let file = files.open(&path, Opening::Emptied).map_err(|error| failed(dir, error))?;
         files.remove_file(&path).map_err(|error| failed(dir, error))?;
 
-        Ok(Self { file, files: Arc::clone(files), dir: dir.to_owned(), end: AtomicU64::new(0) })
+        Ok(Self {
+            file,
+            files: Arc::clone(files),
+            dir: dir.to_owned(),
+            end: AtomicU64::new(0),
+            reserve_bytes,
+        })
     }
 
-    /// Refuses a run that would take over a quarter of the free space: the log and the checkpoints need the rest.
+    /// Refuses a run that would take of the reserve.
     pub(super) fn check_room_for(&self, run_bytes: usize) -> Result<(), StoreError> {
         let free_bytes = self.files.free_bytes(&self.dir).unwrap_or(u64::MAX);
-        if run_bytes as u64 <= free_bytes / 4 {
+        if run_bytes as u64 + self.reserve_bytes <= free_bytes {
             return Ok(());
         }
 
@@ -75,13 +92,22 @@ impl RunFile {
 
 /// Never [`StoreError::DiskFull`] or [`StoreError::Damaged`]: their ways out are those for a store that has failed.
 fn failed(dir: &Path, source: io::Error) -> StoreError {
-    StoreError::Io { doing: "sorting index entries in", file: dir.to_owned(), source }
+    StoreError::Io { doing: SORTING, file: dir.to_owned(), source }
 }
 
 /// Whether a sort has failed only because its volume is too full.
 pub(crate) fn is_lack_of_room(error: &StoreError) -> bool {
-    let StoreError::Io { source, .. } = error else { return false };
+    let StoreError::Io { doing: SORTING, source, .. } = error else { return false };
     matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Whether a sort has failed only because the process, or the system, has too many open files.
+pub(crate) fn is_lack_of_descriptors(error: &StoreError) -> bool {
+    const ENFILE: i32 = 23;
+    const EMFILE: i32 = 24;
+
+    let StoreError::Io { doing: SORTING, source, .. } = error else { return false };
+    cfg!(unix) && matches!(source.raw_os_error(), Some(ENFILE | EMFILE))
 }
 
 /// Removes the files of sorts whose names a crash has left in the data directory.
@@ -109,7 +135,7 @@ mod tests {
     fn a_block_that_has_changed_on_disk_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
         let files: Arc<dyn FileSystem> = Arc::new(OsFiles);
-        let file = RunFile::create(dir.path(), &files).unwrap();
+        let file = RunFile::create(dir.path(), &files, 0).unwrap();
         let first = file.append(b"first").unwrap();
         let second = file.append(b"second").unwrap();
         file.file.write_all_at(b"x", 7).unwrap();

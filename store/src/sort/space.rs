@@ -39,7 +39,10 @@ impl SortSpace {
             store.upgrade().filter(|shared| !shared.control.is_stopped()).ok_or(StoreError::Closed)?;
 
         match (present, &shared.options.dir) {
-            (None, Some(dir)) => Ok(Some(Arc::new(RunFile::create(dir, &shared.options.files)?))),
+            (None, Some(dir)) => {
+                let file = RunFile::create(dir, &shared.options.files, shared.options.checkpoint_bytes)?;
+                Ok(Some(Arc::new(file)))
+            }
             _ => Ok(present.cloned()),
         }
     }

@@ -108,6 +108,22 @@ fn a_full_volume_fails_the_sort_and_not_the_store() {
 }
 
 #[test]
+fn a_sort_leaves_a_reserve_of_the_volume() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = FaultyDisk::new();
+    let store = open(dir.path(), &disk);
+    let mut sorter = store.sort_space().sorter();
+
+    disk.report_free_bytes(10 << 20);
+    push_many(&mut sorter).unwrap();
+
+    // Far more than the next run, but less than 1 MiB and two checkpoints.
+    disk.report_free_bytes((1 << 20) + (100 << 10));
+    let pushed = (0..4).try_for_each(|_| push_many(&mut sorter));
+    assert!(is_lack_of_room(&pushed.unwrap_err()));
+}
+
+#[test]
 fn no_run_is_written_into_the_directory_of_a_closed_store() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path(), &FaultyDisk::new());

@@ -9,7 +9,9 @@ use super::response::{no_table, replica, start_operation};
 use crate::admin::AdminError;
 use crate::admin::protocol::document::IndexSummary;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
+use crate::base::text::size_text;
 use crate::data::indexes::{self, IndexInfo};
+use crate::node::health::indexes::awaiting_space_text;
 use crate::node::shared::NodeShared;
 
 pub(crate) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> AdminResult {
@@ -35,18 +37,16 @@ fn place(index: &IndexView) -> Option<String> {
     let place = if index.is_stored() { "on disk" } else { "in memory" };
     match index.rebuild_progress() {
         Some((records, records_total)) => {
-            Some(format!("{place}, being rebuilt: {records} of {records_total} records"))
+            Some(format!("{place}, being rebuilt: {}", progress_text(index, records, records_total)))
         }
         None => index.is_stored().then(|| format!("{place}, {}", size_text(index.stored_bytes()))),
     }
 }
 
-/// A size in the largest binary unit that it reaches: `45 B`, `1.5 MiB`.
-fn size_text(bytes: u64) -> String {
-    let units = [(1_u64 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
-    match units.into_iter().find(|(unit_bytes, _)| bytes >= *unit_bytes) {
-        Some((unit_bytes, unit)) => format!("{:.1} {unit}", bytes as f64 / unit_bytes as f64),
-        None => format!("{bytes} B"),
+fn progress_text(index: &IndexView, records: u64, records_total: u64) -> String {
+    match index.awaited_free_bytes() {
+        Some(free_bytes) => awaiting_space_text(free_bytes),
+        None => format!("{records} of {records_total} records"),
     }
 }
 
@@ -55,21 +55,10 @@ fn summary(info: IndexInfo, index: &IndexView) -> IndexSummary {
         IndexState::Ready => ("ready", place(index)),
         IndexState::Unavailable { why } => ("unavailable", Some(why.to_string())),
         IndexState::Building { records, records_total } => {
-            ("building", Some(format!("{records} of {records_total} records")))
+            ("building", Some(progress_text(index, records, records_total)))
         }
         _ => ("building", None),
     };
     let IndexInfo { def, active, entries, bytes, .. } = info;
     IndexSummary { def, active, state: state.to_owned(), detail, entries, bytes }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_size_has_the_largest_unit_that_it_reaches() {
-        let texts = [0, 1023, 1024, 443_744, 3 << 19, 5 << 30].map(size_text);
-        assert_eq!(texts, ["0 B", "1023 B", "1.0 KiB", "433.3 KiB", "1.5 MiB", "5.0 GiB"]);
-    }
 }

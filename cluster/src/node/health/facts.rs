@@ -37,6 +37,7 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
         unloaded_tables: view.tables().filter(|copy| !copy.is_ready()).count(),
         unbuilt_indexes: awaited.len(),
         index_percent: awaited.iter().find_map(|index| index.percent),
+        index_free_bytes: awaited.iter().find_map(|awaited| awaited.index.awaited_free_bytes()),
         hearing,
         minority_leader: if let Hearing::Minority(id) = hearing {
             replica.name_of(id)

@@ -2,6 +2,8 @@
 
 use tabularaft_store::{IndexState, IndexView, TableView};
 
+use crate::base::text::size_text;
+
 /// An active index that cannot be read until this node has built it.
 pub(crate) struct AwaitedIndex<'a> {
     pub(crate) copy: &'a TableView,
@@ -21,4 +23,13 @@ pub(crate) fn awaited(copy: &TableView) -> impl Iterator<Item = AwaitedIndex<'_>
         let IndexState::Building { records, records_total } = index.state() else { return None };
         Some(AwaitedIndex { copy, index, percent: (100 * records).checked_div(records_total) })
     })
+}
+
+/// Why the build of a stored index does not begin, and both ways out.
+pub(crate) fn awaiting_space_text(free_bytes: u64) -> String {
+    format!(
+        "the build waits until the data directory's volume has {} free; free some space, or switch the option off with \
+         `store-admin table set TABLE --stored-indexes off`",
+        size_text(free_bytes)
+    )
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::indexes::awaiting_space_text;
 use crate::engine::raft::{Hearing, Stage, Stall};
 
 /// What a node knows about itself.
@@ -26,6 +27,8 @@ pub(super) struct ReplicaFacts {
     pub(super) unbuilt_indexes: usize,
     /// How far the build of one of those indexes is.
     pub(super) index_percent: Option<u64>,
+    /// The free space on the volume for which one of those builds waits.
+    pub(super) index_free_bytes: Option<u64>,
     pub(super) hearing: Hearing,
     /// The name of the leader that it hears, if no majority answers that one.
     pub(super) minority_leader: String,
@@ -118,11 +121,12 @@ fn process(facts: &Facts) -> Option<String> {
 
 fn tables(replica: &ReplicaFacts) -> Option<String> {
     let progress = replica.index_percent.map(|percent| format!(", the current build is at {percent}%"));
+    let lack_of_space = replica.index_free_bytes.map(|bytes| format!(", and {}", awaiting_space_text(bytes)));
     match (replica.unloaded_tables, replica.unbuilt_indexes) {
         (0, 0) => None,
         (0, count) => Some(format!(
             "secondary indexes that are still being built: {count}{}",
-            progress.unwrap_or_default()
+            progress.or(lack_of_space).unwrap_or_default()
         )),
         (count, _) => Some(format!("tables that are still being loaded: {count}")),
     }

@@ -5,6 +5,7 @@ mod commands;
 mod declarations;
 mod deployed_indexes;
 mod in_doubt;
+mod index_build_space;
 mod index_option;
 mod lent;
 mod losses;
