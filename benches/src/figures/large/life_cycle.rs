@@ -1,6 +1,8 @@
 //! The time, the peak memory and the disk space of each step in the life of a large table, with the default settings.
 //! `peak_memory` is the most that any node has had resident.
 
+use std::time::Duration;
+
 use compare_lines::Line;
 use tempfile::TempDir;
 
@@ -10,6 +12,8 @@ use crate::cluster::end_writes;
 use crate::{Failure, report};
 
 const MEMORY_BYTES_MAX: f64 = 768.0 * MIB;
+/// Shortly after its start a learner gives up each copy that is not in its list, also one that was just asked for.
+const LEARNER_SETTLES_IN: Duration = Duration::from_secs(3);
 /// Callers that overwrite records during the copy.
 const WRITERS: usize = 16;
 /// They choose among the first records. Writes all over the table would make each checkpoint copy the whole file.
@@ -62,6 +66,7 @@ async fn restart(node: &mut MeasuredNode, records: u64) -> Result<f64, Failure> 
 async fn copy_under_writes(large: &Large, source: &mut MeasuredNode) -> Result<f64, Failure> {
     let records = large.records();
     let mut target = MeasuredNode::start(&large.dir, 2, &["--learner-of", &source.process.address]).await?;
+    tokio::time::sleep(LEARNER_SETTLES_IN).await;
 
     let writers =
         Line::new("begin-writes").with("table", "order").with("callers", WRITERS).with("warm-up", 0);
