@@ -38,7 +38,10 @@ fn live(script: &Script, dir: &Path, disk: Arc<dyn FileSystem>) -> Result<(), St
     settle(&store)?;
     script.check(&store)?;
     script.play(&store)?;
-    store.close()
+    store.close()?;
+
+    // A sweep, and the closing of the database, use the disk after the last checkpoint.
+    store.poisoned().map_or(Ok(()), |cause| Err(StoreError::Poisoned { cause }))
 }
 
 impl Fault {
