@@ -1,9 +1,11 @@
 //! `ctl cluster`, `ctl store`, `store-admin`, and `ctl` on brokers that do not serve.
 
+use std::time::Instant;
+
 use tabularaft_tests::binary;
 
 use super::shell::{command, ctl, fits, run};
-use crate::harness::{Broker, Cluster, QoS, retained};
+use crate::harness::{Broker, Cluster, PATIENCE, QoS, retained};
 
 /// EM-1, EM-2, EM-3, EM-4, EM-5, EM-6, EM-7, EM-8, EM-9
 #[tokio::test]
@@ -26,12 +28,25 @@ async fn the_cluster_commands_print_what_the_manual_shows() {
                     .await;
             }
             (line, expected) => {
-                let ran = ctl(&cluster[0], line.strip_prefix("broker ctl ").unwrap()).await;
-                let (code, output) =
-                    (expected.last().unwrap().starts_with("error: ").into(), ran.stdout + &ran.stderr);
-                assert!(ran.code == Some(code) && fits(expected, &output), "$ {line}\n{output}");
+                expect_output(&cluster[0], line.strip_prefix("broker ctl ").unwrap(), expected).await;
             }
         }
+    }
+}
+
+/// A status is asked for until it fits, since it passes through other states: right after a kill, a node is
+/// `unreachable` until its connection is known to be closed. Every other command runs once.
+async fn expect_output(broker: &Broker, line: &str, expected: &[&str]) {
+    let is_status = line.split(' ').any(|word| word == "status");
+    let code = expected.last().unwrap().starts_with("error: ").into();
+    let began = Instant::now();
+    loop {
+        let ran = ctl(broker, line).await;
+        let output = ran.stdout + &ran.stderr;
+        if ran.code == Some(code) && fits(expected, &output) {
+            return;
+        }
+        assert!(is_status && began.elapsed() < PATIENCE, "$ broker ctl {line}\n{output}");
     }
 }
 
