@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::{Bound, Range};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard};
@@ -15,6 +16,10 @@ use crate::error::StoreError;
 use crate::os::activity::note_step;
 use crate::os::files::DiskFile;
 
+/// A sync of the log queues behind a sync of this file on the same disk, and every write waits for the log. So a large
+/// transaction is synced in parts of this size.
+const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
+
 /// One open file as redb sees it.
 #[derive(Debug)]
 pub(super) struct Backend {
@@ -25,6 +30,7 @@ pub(super) struct Backend {
     watch: Weak<Watch>,
     /// `None`: pages are trusted, because the whole file is checked when it is opened.
     verification: Option<(Verifier, SuspectMarker)>,
+    unsynced_bytes: AtomicU64,
 }
 
 /// What has happened to the file while it was opened.
@@ -47,8 +53,14 @@ impl Backend {
         watch: &Arc<Watch>,
         verification: Option<(Verifier, SuspectMarker)>,
     ) -> Self {
-        let watch = Arc::downgrade(watch);
-        Self { file, path: path.to_owned(), failure: Arc::clone(failure), watch, verification }
+        Self {
+            file,
+            path: path.to_owned(),
+            failure: Arc::clone(failure),
+            watch: Arc::downgrade(watch),
+            verification,
+            unsynced_bytes: AtomicU64::new(0),
+        }
     }
 
     /// Fails the store. redb gets an error in place of the page, so it can neither serve nor copy the page.
@@ -125,6 +137,7 @@ impl StorageBackend for Backend {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        self.unsynced_bytes.store(0, Ordering::Relaxed);
         self.noted(self.file.sync_data())
     }
 
@@ -132,7 +145,13 @@ impl StorageBackend for Backend {
         if let Some((verifier, _)) = &self.verification {
             verifier.note_write(offset, data);
         }
-        self.noted(self.file.write_all_at(data, offset))
+        self.noted(self.file.write_all_at(data, offset))?;
+
+        let bytes = data.len() as u64;
+        if self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= UNSYNCED_BYTES_MAX {
+            self.sync_data()?;
+        }
+        Ok(())
     }
 
     /// redb first asks to lock the whole file, which is all that a single writer needs.
