@@ -254,7 +254,8 @@ async fn loaded(
             != Some(mode)
         {
             return Err(TableError::Copy(format!(
-                "another command has changed the copy on {} meanwhile; see `store-admin table info`",
+                "another command has changed the copy on {} meanwhile, or that node has just started and applied its \
+                 hold-only list; see `store-admin table info`, and repeat the command",
                 target.name
             )));
         }
