@@ -98,7 +98,7 @@ fn a_watch_prints_each_change_of_a_member_in_order() {
 fn a_drained_node_does_not_lead_and_two_of_three_are_not_safe_to_stop() {
     // With these settings a busy machine causes no election.
     let nodes = start_cluster(3, "election_ms = 5000");
-    assert_says(&nodes[0].done("cluster status"), &["voters 3, 1 more may fail"]);
+    assert_says(&nodes[0].await_text("cluster status", "1 more may fail"), &["voters 3, 1 more may fail"]);
     assert_says(&nodes[2].done("cluster transfer-leader n1@fleet"), &["n1@fleet leads"]);
     nodes[0].done("node drain");
     assert_says(&nodes[0].done("cluster members"), &["n0@fleet up,draining"]);

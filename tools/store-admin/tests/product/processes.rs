@@ -92,7 +92,8 @@ fn a_package_database_loaded_on_one_node_dumps_the_same_on_all_even_after_a_kill
     let mut nodes = three_nodes();
     create_tables(&nodes[1]);
     for node in &nodes {
-        let listed = node.done(&["table", "list"]);
+        // The command returns when its own node has the table. The others follow.
+        let listed = node.await_text("table list", "section");
         assert!(listed.contains("package") && listed.contains("section"), "{listed}");
     }
     let (packages, sections) = write_ndjson(nodes[0].dir());
@@ -162,8 +163,10 @@ fn a_node_with_records_joins_only_with_a_choice_for_them() {
     let exported = |file| joiner.data_dir.join("exports").join(file);
     nodes[0].done(&["table", "create", "--from-json", exported("own.table.json").to_str().unwrap()]);
     let exported = exported("own.ndjson");
+    joiner.until_done("table info own");
     joiner.done(&["load", "own", exported.to_str().unwrap()]);
-    let dump = nodes[2].done(&["dump", "own"]);
+    nodes[2].until_done("table info own");
+    let dump = nodes[2].done(&["dump", "own", "--read", "linearizable"]);
     assert_eq!(dump, "{\"id\":1,\"text\":\"one\"}\n{\"id\":2,\"text\":\"two\"}\n");
 
     joiner.done(&["cluster", "leave"]);
@@ -193,6 +196,7 @@ fn a_record_that_does_not_fit_is_refused_with_the_field_and_nothing_is_written()
     let nodes = three_nodes();
     create_tables(&nodes[0]);
     let node = &nodes[1];
+    node.until_done("table info package");
     for (record, named) in [
         (r#"{"name":"x","size":1}"#, "version"),
         (r#"{"name":"x","version":"1","size":1,"more":2}"#, "more"),

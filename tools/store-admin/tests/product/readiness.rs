@@ -30,11 +30,14 @@ fn a_follower_that_its_leader_cannot_reach_is_not_ready_and_does_not_know_its_la
     let follower = (0..3).find(|number| leader != name(*number)).unwrap();
     nodes[follower].kill();
     nodes[follower].restart(&["--advertise", NOWHERE]);
-    let status = status_when(&nodes[follower], |status| why(status).contains("does not reach this node"));
+    // A node that takes a second to answer is `unreachable` in that status.
+    let status = status_when(&nodes[follower], |status| {
+        why(status).contains("does not reach this node")
+            && (0..3).all(|number| row(status, number)["state"] == "running")
+    });
     assert_eq!(status["ready"], false);
     assert!(why(&status).contains(NOWHERE), "it names the address at which it cannot be reached: {status:#}");
     for number in 0..3 {
-        assert_eq!(row(&status, number)["state"], "running", "{status:#}");
         assert_eq!(row(&status, number)["lag"], Value::Null, "{status:#}");
     }
     let refused = nodes[follower].refused(&["cluster", "status", "--require-ready"]);
@@ -50,11 +53,12 @@ fn a_follower_without_a_majority_is_not_ready_and_its_status_is_an_answer_all_th
     nodes[0].done(&["cluster", "status", "--require-ready"]);
     nodes[1].kill();
     nodes[2].kill();
-    let status = status_when(&nodes[0], |status| status["ready"] == false);
+    // A killed node is `unreachable` until a connection to it is refused.
+    let status =
+        status_when(&nodes[0], |status| status["ready"] == false && row(status, 1)["state"] == "stopped");
     assert!(why(&status).starts_with("no leader"), "{status:#}");
     assert_eq!(status["leader"], Value::Null);
     assert_eq!(row(&status, 0)["lag"], Value::Null);
-    assert_eq!(row(&status, 1)["state"], "stopped");
     let refused = nodes[0].refused(&["cluster", "status", "--require-ready"]);
     assert!(refused.contains("waiting for n2@127.0.0.1, n3@127.0.0.1"), "{refused}");
     // A line is printed for the supervisor of the process, even before there is a leader.

@@ -102,6 +102,14 @@ async fn client_of(node: &NodeProcess) -> AdminClient {
     AdminClient::connect(&node.address, None, PATIENCE).await.unwrap()
 }
 
+/// The request returns when its own node has the table, so this waits for the others.
+async fn create_table_on_all(nodes: &[NodeProcess]) {
+    client_of(&nodes[0]).await.create_table(DiscWord::table_def()).await.unwrap();
+    for node in &nodes[1..] {
+        node.until_done("table info disc_word");
+    }
+}
+
 fn leader_among(nodes: &[NodeProcess]) -> usize {
     let leader = leader_of(nodes);
     nodes.iter().position(|node| node.name == leader.name).unwrap()
@@ -152,7 +160,7 @@ async fn wait_for_more(written: &AtomicU64, more: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watcher_that_is_killed_and_resumed_sees_every_change_once_also_when_the_leader_is_killed() {
     let mut nodes = join_cluster(3);
-    client_of(&nodes[0]).await.create_table(DiscWord::table_def()).await.unwrap();
+    create_table_on_all(&nodes).await;
     let from = first_word(&client_of(&nodes[0]).await).await;
     let leader = leader_among(&nodes);
     let (a, b) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -218,6 +226,8 @@ async fn a_watch_ends_with_its_table_and_says_when_changes_are_gone() {
     for key in ["j", "k1", "k2"] {
         node.done(&["put", "disc_word", &format!(r#"{{"key":"{key}","word":"w"}}"#)]);
     }
+    // A watch that begins after the drop finds no table.
+    eventually("both watchers print", PATIENCE, || one.count() > 0 && all.count() > 0).await;
     node.done(&["table", "drop", "disc_word"]);
     let changes = |watcher: Watcher| {
         let (lines, status, stderr) = watcher.ended();
@@ -254,7 +264,7 @@ async fn write_numbers(client: &AdminClient, numbers: std::ops::Range<u64>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_whose_node_dies_continues_at_another_with_nothing_lost_and_nothing_twice() {
     let mut nodes = join_cluster(3);
-    client_of(&nodes[0]).await.create_table(DiscWord::table_def()).await.unwrap();
+    create_table_on_all(&nodes).await;
     let leader = leader_among(&nodes);
     let (watched, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let client = client_of(&nodes[other]).await;
