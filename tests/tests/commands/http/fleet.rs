@@ -49,6 +49,10 @@ impl Fleet {
         wait_for_blocking("all three vote", PATIENCE, || {
             fleet.https[0].get("/api/v1/status").ok()["may_fail"] == 1
         });
+        // A node looks a token up in its own copy, and `token create` waits only briefly for a slow node.
+        for node in &fleet.nodes {
+            fleet.admin(&format!("scan note --read linearizable --node {}", node.address));
+        }
         fleet
     }
 

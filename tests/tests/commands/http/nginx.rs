@@ -61,6 +61,10 @@ impl Proxied {
             "table create user --kind ordered-set --copy disc --field id:u64 --field name:string --key id",
         );
         let token = nodes[0].done("token create shop --role write").trim().to_owned();
+        // A node looks a token up in its own copy, and `token create` waits only briefly for a slow node.
+        for node in &nodes {
+            node.until_done("scan user --read linearizable");
+        }
 
         let folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
             .map(|it| format!("{it}_temp_path {it};"))
