@@ -55,6 +55,8 @@ async fn healthy_scrapes() -> Vec<String> {
             scrape.contains("round_trip_seconds{")
                 && scrape.contains("sealed_slots{")
                 && series(scrape)["tabularaft_ready"] == 1.0
+                // A voter that has just joined counts only once a probe has found it fit.
+                && series(scrape).get("tabularaft_failures_tolerated") == Some(&1.0)
         };
         let scrape =
             || Some(http.get("/metrics").body).filter(is_complete).ok_or("no probe was answered".to_owned());
