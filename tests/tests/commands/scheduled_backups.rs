@@ -1,7 +1,7 @@
 //! Backups that a cluster takes by itself.
 
 use serde_json::Value;
-use tabularaft_processes::{NodeProcess, PATIENCE, create_table, wait_for_blocking};
+use tabularaft_processes::{NodeProcess, PATIENCE, create_table, poll, wait_for_blocking};
 
 #[test]
 fn a_new_cluster_leaves_the_backups_that_restore_it_and_a_failure_is_in_the_status() {
@@ -70,12 +70,14 @@ fn the_backup_of_a_ram_table_outlasts_a_restart_and_the_status_names_it() {
 
     let status = node.await_text("cluster status", "table cart has become empty");
     let advice = status.split('`').find_map(|text| text.strip_prefix("store-admin ")).unwrap();
-    let dry_run = node.admin("restore b --replace --dry-run");
     let choice = advice.split_once("--cluster").unwrap().1;
-    assert!(
-        String::from_utf8_lossy(&dry_run.stderr).contains(&format!("restore b --cluster{choice}")),
-        "{dry_run:?}"
-    );
+    // The schedule may delete a marker between the command's listing and its reading of that marker.
+    poll("a restore names the same backup", || {
+        let dry_run = node.admin("restore b --replace --dry-run");
+        let names_it =
+            String::from_utf8_lossy(&dry_run.stderr).contains(&format!("restore b --cluster{choice}"));
+        if names_it { Ok(()) } else { Err(format!("{dry_run:?}")) }
+    });
     node.done(advice);
     assert_eq!(node.done("scan cart").lines().count(), 2);
     node.await_json("cluster status", |status: &Value| {
