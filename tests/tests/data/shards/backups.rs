@@ -169,9 +169,12 @@ async fn the_schedule_keeps_the_last_whole_backup_while_a_shard_is_lost_and_says
     status_says("backup of all shards has failed").await;
     let last_whole = only_backup_after(&of_shards, 0).await;
     only_backup_after(&own, last_whole.created_unix_ms).await;
-    let metrics = site.home.metrics();
-    assert!(metrics.backup_failing);
-    assert_eq!(metrics.last_backup_unix_ms, Some(last_whole.created_unix_ms));
+    // The home records its own backup only after it has pruned the older ones.
+    eventually("the metrics show the last whole backup", PATIENCE, || {
+        site.home.metrics().last_backup_unix_ms == Some(last_whole.created_unix_ms)
+    })
+    .await;
+    assert!(site.home.metrics().backup_failing);
 
     // A backup without the lost slots would replace the only backup that has them.
     site.give_up(&["b"]).await;
