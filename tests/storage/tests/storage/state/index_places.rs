@@ -29,7 +29,16 @@ register_migration!("stored_and_migrated", 1 => 2, doubled);
 
 /// Threads of which the index builder works only while the gate is open. Closing waits for the end of a step.
 #[derive(Debug, Clone, Default)]
-struct BuildGate(Arc<Mutex<bool>>);
+struct BuildGate(Arc<Mutex<GateState>>);
+
+#[derive(Debug, Clone, Copy, Default)]
+enum GateState {
+    #[default]
+    Closed,
+    Open,
+    /// The builder ends without another step.
+    Killed,
+}
 
 struct GatedWorker(BuildGate, Box<dyn Worker>);
 
@@ -44,11 +53,12 @@ impl Threads for BuildGate {
 
 impl Worker for GatedWorker {
     fn step(&mut self, waits: bool) -> Step {
-        let is_open = self.0.0.lock().unwrap();
-        if *is_open {
-            return self.1.step(waits);
+        let gate = self.0.0.lock().unwrap();
+        match *gate {
+            GateState::Open => return self.1.step(waits),
+            GateState::Killed => return Step::Ended,
+            GateState::Closed => drop(gate),
         }
-        drop(is_open);
         std::thread::sleep(Duration::from_millis(1));
         Step::Idle
     }
@@ -68,14 +78,14 @@ impl GatedStore {
     }
 
     fn allow_builds(&self, is_allowed: bool) {
-        *self.gate.0.lock().unwrap() = is_allowed;
+        *self.gate.0.lock().unwrap() = if is_allowed { GateState::Open } else { GateState::Closed };
     }
 }
 
 impl Drop for GatedStore {
     fn drop(&mut self) {
-        // The builder has to notice that the store stops.
-        self.allow_builds(true);
+        // The store waits for its builder, which an open gate would let finish a build before the store stops.
+        *self.gate.0.lock().unwrap() = GateState::Killed;
     }
 }
 
