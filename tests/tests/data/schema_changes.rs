@@ -287,3 +287,15 @@ async fn a_copy_is_not_called_complete_while_it_is_still_put_into_another_mode()
     cluster[0].disk().delay_syncs(Duration::ZERO);
     assert!(complete <= 1, "it was complete {complete} times before it was");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_table_that_an_operator_has_created_is_known_to_each_member() {
+    let cluster = TestCluster::builder(3).diskless().start().await;
+    let leader = cluster.wait_leader().await;
+    let late = (leader + 1) % 3;
+    cluster.links().delay(cluster[leader].name(), cluster[late].name(), Duration::from_millis(50));
+
+    let client = AdminClient::connect(&cluster[leader].address(), None, PATIENCE).await.unwrap();
+    client.create_table(RamWord::table_def()).await.unwrap();
+    assert!(cluster[late].node().table::<RamWord>().is_ok());
+}

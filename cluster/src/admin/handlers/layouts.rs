@@ -164,5 +164,5 @@ pub(crate) async fn create(
         }
         Err(too_low) => return Err(AdminError::refused(too_low)),
     };
-    table_changes::created(node, &name, new)
+    table_changes::created(node, &name, new).await
 }

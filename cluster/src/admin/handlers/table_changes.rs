@@ -10,6 +10,7 @@ use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
 use crate::base::progress::OnProgress;
 use crate::data::ddl::copies::{self, Copied};
+use crate::data::ddl::spread::await_members;
 use crate::data::ddl::{settings, transform};
 use crate::engine::error::TableError;
 use crate::engine::write::Op;
@@ -26,7 +27,7 @@ pub(super) async fn set_options(
 
 pub(crate) async fn create(node: &NodeShared, def: TableDef) -> AdminResult {
     let name = def.name.clone();
-    created(node, &name, node.create(def).await?)
+    created(node, &name, node.create(def).await?).await
 }
 
 pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> AdminResult {
@@ -34,14 +35,22 @@ pub(super) async fn create_reserved(node: &NodeShared, def: TableDef) -> AdminRe
     if name.check_not_reserved().is_ok() {
         return Err(AdminError::invalid(format!("{name} is not a name reserved for system tables")));
     }
-    created(node, &name, node.create_reserved(def).await?)
+    created(node, &name, node.create_reserved(def).await?).await
 }
 
-pub(crate) fn created(node: &NodeShared, name: &TableName, new: bool) -> AdminResult {
-    let id = replica(node)?.store.view().schema().table(name.as_str()).map(|table| table.id);
+pub(crate) async fn created(node: &NodeShared, name: &TableName, new: bool) -> AdminResult {
+    let view = replica(node)?.store.view();
+    let id = view.schema().table(name.as_str()).map(|table| table.id);
     let id = id.ok_or_else(|| {
         AdminError::not_found(format!("table {name} was dropped immediately after it was created"))
     })?;
+    let applied = view.applied_index();
+    drop(view);
+
+    // So that a script can use the new table at once, through any node.
+    if new {
+        await_members(node, applied).await;
+    }
     Ok(AdminReply::TableCreated { id, new })
 }
 
