@@ -92,7 +92,7 @@ fn a_package_database_loaded_on_one_node_dumps_the_same_on_all_even_after_a_kill
     let mut nodes = three_nodes();
     create_tables(&nodes[1]);
     for node in &nodes {
-        // The command returns when its own node has the table. The others follow.
+        // The command waits only briefly for a slow node.
         let listed = node.await_text("table list", "section");
         assert!(listed.contains("package") && listed.contains("section"), "{listed}");
     }

@@ -16,7 +16,7 @@ fn name(i: usize) -> String {
 fn three_nodes() -> Vec<NodeProcess> {
     let nodes = join_cluster(3);
     nodes[0].done("table create note --kind set --copy disc --field id:u64 --field text:string --key id");
-    // The command returns when its own node has the table. The others follow.
+    // The command waits only briefly for a slow node.
     for node in &nodes[1..] {
         node.until_done("table info note");
     }

@@ -102,7 +102,7 @@ async fn client_of(node: &NodeProcess) -> AdminClient {
     AdminClient::connect(&node.address, None, PATIENCE).await.unwrap()
 }
 
-/// The request returns when its own node has the table, so this waits for the others.
+/// The request waits only briefly for a slow node.
 async fn create_table_on_all(nodes: &[NodeProcess]) {
     client_of(&nodes[0]).await.create_table(DiscWord::table_def()).await.unwrap();
     for node in &nodes[1..] {
