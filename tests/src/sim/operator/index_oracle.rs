@@ -41,7 +41,7 @@ impl IndexOracle {
                     Ok(None) => {}
                     Ok(Some(fault)) => return Err(format!("{place}: {fault}")),
                     // The read has met a fault of the disk, and the node knows.
-                    Err(_) if node.standing().is_some_and(|now| now.disk_failed) => break,
+                    Err(_) if reports_failed_disk(stage, host) => break,
                     Err(error) => return Err(format!("{place}: {error}")),
                 }
                 let stored = copy.indexes().iter().filter(|index| index.is_stored());
@@ -50,6 +50,12 @@ impl IndexOracle {
         }
         Ok(stored_entries)
     }
+}
+
+/// Asks the metrics, since a node that its cluster has removed still has its tables, but no state of Raft.
+fn reports_failed_disk(stage: &FleetState, host: Host) -> bool {
+    let machine = stage.world.machines().get(host);
+    machine.and_then(|machine| machine.with_node(|node| node.metrics().disk_failed)) == Some(true)
 }
 
 fn is_operated(copy: &TableView) -> bool {
