@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{TableDef, TableName, TableOption, TableOptions};
+use tabularaft_schema::{IndexDef, IndexOn, TableDef, TableName, TableOption, TableOptions};
+use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{ContentDigest, TableSummary};
 
 use super::destination::layout_of;
@@ -10,21 +11,29 @@ use super::endpoint::{Endpoint, OnProgress, unexpected};
 use super::error::BackupFailure;
 use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
-use crate::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, Outcome, RestoreRequest, TableRef};
+use crate::admin::protocol::{
+    AdminReply, AdminRequest, LayoutRequest, OperationStatus, Outcome, RestoreRequest, TableRef,
+};
 use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
 use crate::engine::system::restoring_name::hidden_name;
 
 /// A node reads a table of this size within the timeout of one request.
 const DIGEST_AT_ONCE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
-/// Creates the hidden table for this definition, and replaces one that an interrupted restore left behind.
-pub(super) async fn create(endpoint: Endpoint<'_>, table: &FullDefinition) -> Result<TableRef, AdminError> {
+/// Creates the hidden table for this definition, and replaces one that an interrupted restore left behind. The table is
+/// complete only after [`add_later_indexes`].
+pub(super) async fn create(
+    endpoint: Endpoint<'_>,
+    table: &FullDefinition,
+    feature_level: u8,
+) -> Result<TableRef, AdminError> {
     let FullDefinition { def, layout } = table;
     let name = hidden_name(&def.name);
     remove(endpoint, &name).await?;
 
+    let indexes = split_indexes(table, feature_level).0.to_vec();
     let hidden = FullDefinition {
-        def: TableDef { name: name.clone(), options: while_loading(&def.options), ..def.clone() },
+        def: TableDef { name: name.clone(), options: while_loading(&def.options), indexes, ..def.clone() },
         layout: Arc::clone(layout),
     };
     match create_table(endpoint, &hidden, |def| AdminRequest::TableCreateReserved { def }).await? {
@@ -35,6 +44,39 @@ pub(super) async fn create(endpoint: Endpoint<'_>, table: &FullDefinition) -> Re
         ))),
         other => Err(unexpected(&other)),
     }
+}
+
+/// The indexes that a table has while it is filled, and those that are added afterwards.
+///
+/// A build writes each page of a stored index once, while a load would rewrite most pages at each checkpoint. An index over a
+/// function cannot be added while a member lacks the function, and the indexes must keep their order.
+fn split_indexes(table: &FullDefinition, feature_level: u8) -> (&[IndexDef], &[IndexDef]) {
+    let indexes = &table.def.indexes;
+    if !table.layout.stores_indexes() || feature_level < STORED_INDEXES {
+        return (indexes, &[]);
+    }
+
+    let last_function = indexes.iter().rposition(|index| matches!(index.on, IndexOn::Function(_)));
+    indexes.split_at(last_function.map_or(0, |position| position + 1))
+}
+
+/// Builds the indexes that [`create`] has left out.
+pub(super) async fn add_later_indexes(
+    endpoint: Endpoint<'_>,
+    hidden: &TableRef,
+    table: &FullDefinition,
+    feature_level: u8,
+    on_progress: OnProgress<'_>,
+) -> Result<(), AdminError> {
+    for index in split_indexes(table, feature_level).1 {
+        let request = AdminRequest::IndexAdd { table: hidden.name.clone(), index: index.clone() };
+        endpoint
+            .operate(request, &mut |status| {
+                on_progress(&OperationStatus::running("indexing", status.progress))
+            })
+            .await?;
+    }
+    Ok(())
 }
 
 /// Drops a hidden table if it is there.

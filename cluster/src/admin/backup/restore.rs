@@ -218,6 +218,7 @@ impl<'a> Restore<'a> {
 
     /// Finds the tables into which records are merged, and creates the hidden tables.
     async fn create(&mut self) -> Result<(), AdminError> {
+        let level = self.destination.feature_level();
         for Planned { position, def, how, .. } in &self.planned {
             let target = match (how, self.destination.tables.get(&def.name), self.new_tables.get(position)) {
                 (How::Merge { to, .. }, Some(live), _) => LoadTarget {
@@ -225,7 +226,7 @@ impl<'a> Restore<'a> {
                     stored_version: live.def.shape.version,
                 },
                 (_, _, Some(table)) if how.loads() => LoadTarget {
-                    table: hidden_table::create(self.task.endpoint, &table.loaded).await?,
+                    table: hidden_table::create(self.task.endpoint, &table.loaded, level).await?,
                     stored_version: def.shape.version,
                 },
                 _ => continue,
@@ -283,11 +284,15 @@ impl<'a> Restore<'a> {
         Ok(())
     }
 
-    /// After the swap, a migration would also change the records that clients write in the new form.
+    /// Completes the indexes, and has the tables migrated. After the swap, a migration would also change the records that
+    /// clients write in the new form.
     async fn prepare(&mut self, on_progress: OnProgress<'_>) -> Result<(), AdminError> {
         let RestoreTask { endpoint, settings } = self.task;
+        let level = self.destination.feature_level();
         for (position, table) in &mut self.new_tables {
             let Some(target) = self.targets.get(position) else { continue };
+            hidden_table::add_later_indexes(endpoint, &target.table, &table.loaded, level, on_progress)
+                .await?;
             hidden_table::prepare(endpoint, &target.table, table, settings.exact_definition, on_progress)
                 .await?;
         }

@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use tabularaft::admin::AdminClient;
 use tabularaft::schema::TableOption;
-use tabularaft::{Node, NodeBuilder};
+use tabularaft::{Node, NodeBuilder, Record as _, RestoreOptions};
 use tabularaft_tests::{PATIENCE, eventually};
 
 use crate::records::support::{Admin, node, node_at_level_3, record, says, warnings};
@@ -191,4 +192,39 @@ async fn the_option_is_refused_below_level_4_and_for_local_content() {
     let name = "private".parse().unwrap();
     let refusal = node.set_table_option(&name, TableOption::StoredIndexes(true)).await.unwrap_err();
     says(refusal, &["exclude each other"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_builds_stored_indexes_after_the_records_and_before_the_table_has_its_name() {
+    record!(Badge(table = "badge", copy = "disc-only", stored_indexes) {
+        #[key] id: u32, #[index] team: u32, #[index(unique)] code: u32
+    });
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("all.backup");
+    let source = node().await;
+    source.create_table::<Badge>().await.unwrap();
+    let badges = (0..100).map(|id| Badge { id, team: id % 10, code: 1_000 - id });
+    source.table::<Badge>().unwrap().insert_many(badges).await.unwrap();
+    Admin::of(&source).line(&format!("backup {}", file.display()));
+
+    let target = on_disk("n2@localhost", dir.path()).start().await.unwrap();
+    let client = AdminClient::connect(&Admin::of(&target).0, None, PATIENCE).await.unwrap();
+    let mut indexes_when_loaded = None;
+    let options = RestoreOptions::default();
+    let restored = client.restore(&file, &options, |status| {
+        if status.phase == "comparing" {
+            let view = target.store_view().unwrap();
+            indexes_when_loaded =
+                view.schema().table("tabularaft_restoring.badge").map(|it| it.def.indexes.len());
+        }
+    });
+    restored.await.unwrap();
+    assert_eq!(indexes_when_loaded, Some(0));
+
+    let view = target.store_view().unwrap();
+    assert_eq!(view.schema().table("badge").unwrap().def.indexes, Badge::table_def().indexes);
+    let badges = target.table::<Badge>().unwrap();
+    assert_eq!(badges.index("team").unwrap().get(3_u32).unwrap().len(), 10);
+    says(badges.insert(&Badge { id: 100, team: 0, code: 1_000 }).await.unwrap_err().to_string(), &["code"]);
+    says(Admin::of(&target).line("index list badge"), &["on disk"]);
 }
