@@ -56,12 +56,12 @@ pub use error::StoreError;
 pub use history::{
     Change, ChangedMember, History, HistoryEntry, HistoryError, HistoryPage, HistoryScope, NewRow, TableEvent,
 };
+#[doc(hidden)]
+pub use indexes::IndexMismatch;
 pub use indexes::{
     DuplicateFinder, Duplicates, IndexBounds, IndexEntries, IndexEntry, IndexReadError, IndexScan,
     IndexState, IndexView, ScannedEntry,
 };
-#[doc(hidden)]
-pub use indexes::IndexMismatch;
 pub use options::StoreOptions;
 pub use os::atomic_file::SmallFileError;
 pub use os::checksummed::SealError;
