@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::TableName;
+use tabularaft_schema::{Table, TableDef, TableName};
 
 use super::error::BackupError;
 use super::item::{BackupHeader, BackupSummary, BackupTable};
@@ -123,8 +123,15 @@ fn chosen(view: &View, only: &[TableName]) -> Result<Vec<BackupTable>, BackupErr
     });
     let tables = wanted.map(|table| BackupTable {
         id: table.id,
-        def: Arc::clone(&table.def),
+        def: Arc::new(restorable_def(table)),
         has_records: !table.def.options.local_content,
     });
     Ok(tables.collect())
+}
+
+/// Leaves out each unique index that is still being built. The records may have duplicates, which no restore could load.
+fn restorable_def(table: &Table) -> TableDef {
+    let mut def = TableDef::clone(&table.def);
+    def.indexes.retain(|index| !(index.unique && table.building.contains(&index.name)));
+    def
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, TableName, Value};
+use tabularaft_schema::{CopyMode, IndexDef, SchemaChange, TableDef, TableId, TableKind, TableName, Value};
 use tabularaft_store::{
     BackupError, BackupReader, BackupSource, Batch, Effect, Position, Store, StoreOptions, bag_storage_key,
 };
@@ -118,19 +118,39 @@ fn tables_are_chosen_by_name_and_an_unknown_one_is_refused_with_those_there_are(
 }
 
 #[test]
+fn a_unique_index_is_in_a_backup_only_once_it_is_active() {
+    let mut log = filled();
+    let table = TableName::new("set").unwrap();
+    let saved_indexes = |log: &Log| {
+        let mut source =
+            BackupSource::new(log.store.view(), &header(), std::slice::from_ref(&table)).unwrap();
+        let bytes = all_bytes(&mut source, 64);
+        BackupReader::new("test", bytes.as_slice()).unwrap().tables()[0].def.indexes.clone()
+    };
+
+    let indexes = [IndexDef::on_field("id"), IndexDef::on_field("text").unique()];
+    for index in indexes.clone() {
+        log.apply(vec![Effect::Schema(SchemaChange::AddIndex { table: table.clone(), index })]);
+    }
+    assert_eq!(saved_indexes(&log), indexes[..1]);
+
+    log.apply(vec![Effect::Schema(SchemaChange::ActivateIndex {
+        table: table.clone(),
+        index: "text".into(),
+    })]);
+    assert_eq!(saved_indexes(&log), indexes);
+}
+
+#[test]
 fn a_table_that_this_node_does_not_hold_or_has_not_loaded_cannot_be_backed_up_here() {
     let mut log = Log::new();
     log.create(def("t", TableKind::Set));
     let (table, node) = (TableName::new("t").unwrap(), "me@here".parse().unwrap());
-    let gone = tabularaft_schema::SchemaChange::DeleteCopy { table: table.clone(), node };
+    let gone = SchemaChange::DeleteCopy { table: table.clone(), node };
     log.apply(vec![Effect::Schema(gone)]);
     let refused = BackupSource::new(log.store.view(), &header(), &[]).err().unwrap();
     assert!(matches!(refused, BackupError::Store(_)), "{refused}");
-    let back = tabularaft_schema::SchemaChange::SetCopy {
-        table,
-        node: "me@here".parse().unwrap(),
-        mode: CopyMode::Ram,
-    };
+    let back = SchemaChange::SetCopy { table, node: "me@here".parse().unwrap(), mode: CopyMode::Ram };
     log.apply(vec![Effect::Schema(back)]);
     let refused = BackupSource::new(log.store.view(), &header(), &[]).err().unwrap();
     assert!(refused.to_string().contains("table t"), "{refused}");
