@@ -49,7 +49,8 @@ pub(super) async fn create(
 /// The indexes that a table has while it is filled, and those that are added afterwards.
 ///
 /// A build writes each page of a stored index once, while a load would rewrite most pages at each checkpoint. An index over a
-/// function cannot be added while a member lacks the function, and the indexes must keep their order.
+/// function cannot be added while a member lacks the function, so it exists from the start, and with it the indexes that are
+/// listed before it. The index of an expiry field comes with the layout, and adding it later changes nothing.
 fn split_indexes(table: &FullDefinition, feature_level: u8) -> (&[IndexDef], &[IndexDef]) {
     let indexes = &table.def.indexes;
     if !table.layout.stores_indexes() || feature_level < STORED_INDEXES {
@@ -69,6 +70,15 @@ pub(super) async fn add_later_indexes(
     on_progress: OnProgress<'_>,
 ) -> Result<(), AdminError> {
     for index in split_indexes(table, feature_level).1 {
+        // An index is added by the table's name, which another restore may have taken during the former build.
+        let reply = endpoint.ask(AdminRequest::TableInfo { table: hidden.name.clone() }).await?;
+        if !matches!(reply, AdminReply::Table(info) if info.id == hidden.id) {
+            let name = &table.def.name;
+            return Err(AdminError::refused(format!(
+                "another restore is loading table {name}; wait for its end"
+            )));
+        }
+
         let request = AdminRequest::IndexAdd { table: hidden.name.clone(), index: index.clone() };
         endpoint
             .operate(request, &mut |status| {
