@@ -16,6 +16,7 @@ use crate::error::StoreError;
 use crate::indexes;
 use crate::maps::STAGED_KEYS;
 use crate::os::activity::note_step;
+use crate::replicated::cluster_state::ClusterState;
 use crate::replicated::member_change::MemberChange;
 use crate::store_shared::Shared;
 use crate::table::key_deletion::on_records;
@@ -71,18 +72,11 @@ impl<'a> Applier<'a> {
             return Ok(Applied::Skipped);
         }
         let batch = Batch::decode(payload).map_err(|source| StoreError::Batch { position, source })?;
-        let Batch { term, decided, effects, based_on } = batch;
         self.advance(position, payload.len());
-        if term != position.term {
-            return Ok(Applied::Fenced { decided_in: term, log_term: position.term });
+        if let Err(dropped) = self.state.cluster.admit(&batch, position) {
+            return Ok(dropped);
         }
-        if let Some(Link { number, after }) = based_on {
-            let last = self.state.cluster.last_batch(term);
-            if after != last {
-                return Ok(Applied::StaleBase { after, last });
-            }
-            self.state.cluster.last_batch = (term, number);
-        }
+        let Batch { decided, effects, .. } = batch;
         for decided in &decided {
             self.state.cluster.record(decided, position.log_index());
         }
@@ -265,6 +259,23 @@ impl<'a> Applier<'a> {
         }
         if let Some(token) = barrier {
             self.state.take_barrier(token);
+        }
+        Ok(())
+    }
+}
+
+impl ClusterState {
+    /// Takes the batch as the last one of its term, or tells why the batch is dropped.
+    pub(crate) fn admit(&mut self, batch: &Batch, position: Position) -> Result<(), Applied> {
+        if batch.term != position.term {
+            return Err(Applied::Fenced { decided_in: batch.term, log_term: position.term });
+        }
+        if let Some(Link { number, after }) = batch.based_on {
+            let last = self.last_batch(batch.term);
+            if after != last {
+                return Err(Applied::StaleBase { after, last });
+            }
+            self.last_batch = (batch.term, number);
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use tabularaft_schema::{Schema, SchemaError, TableId};
 use super::builder::{LoadedRecords, LoadedTable};
 use crate::apply::applier::Applier;
 use crate::checkpoint::GenerationWriter;
-use crate::entry::batch::{Batch, Link};
+use crate::entry::batch::Batch;
 use crate::entry::effect::Effect;
 use crate::entry::position::{LogIndex, Position};
 use crate::error::StoreError;
@@ -60,7 +60,7 @@ impl CatchUp {
 
         let Some(payload) = payload else { return Ok(()) };
         let batch = Batch::decode(payload).map_err(|source| StoreError::Batch { position, source })?;
-        if !self.accepts(&batch, position) {
+        if self.cluster.admit(&batch, position).is_err() {
             return Ok(());
         }
         for effect in batch.effects {
@@ -122,19 +122,6 @@ impl CatchUp {
         let at = self.applied_index().max(unchanged_upto);
         writer.install_table(self.table, at)?;
         Ok(at)
-    }
-
-    /// False for a batch of another term, or on top of a batch that was dropped.
-    fn accepts(&mut self, batch: &Batch, position: Position) -> bool {
-        if batch.term != position.term {
-            return false;
-        }
-        let Some(Link { number, after }) = batch.based_on else { return true };
-        let follows = after == self.cluster.last_batch(batch.term);
-        if follows {
-            self.cluster.last_batch = (batch.term, number);
-        }
-        follows
     }
 
     /// A change that is invalid has no effect.
