@@ -9,12 +9,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> Result<(), Failure> {
     let figure = Figure::parse();
-    let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    if matches!(figure, Figure::WriteCost { .. }) {
-        // The count must not depend on the machine.
-        runtime.worker_threads(2);
-    }
-    runtime.enable_all().build()?.block_on(async {
+    tokio::runtime::Runtime::new()?.block_on(async {
         tokio::select! {
             // Dropping a figure ends its processes and deletes their data.
             taken = figure.take() => taken,

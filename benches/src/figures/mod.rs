@@ -13,7 +13,6 @@ pub mod overload;
 mod schema_changes;
 mod shards;
 mod transactions;
-mod write_cost;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -75,13 +74,6 @@ pub enum Figure {
     },
     /// A disc-only table that is much larger than the memory of its node
     Large(large::Large),
-    /// The writes that `cargo xtask cost` counts
-    WriteCost {
-        /// How many write at once
-        callers: u64,
-        /// The writes of all callers
-        writes: u64,
-    },
     /// A node process, which the measuring process starts
     #[command(hide = true)]
     Node(bench_node::NodeArgs),
@@ -104,7 +96,6 @@ impl Figure {
             Self::Expiry => expiry::take().await,
             Self::Growth { part } => growth::take(part.as_deref()).await,
             Self::Large(large) => large::take(&large).await,
-            Self::WriteCost { callers, writes } => write_cost::take(callers, writes).await,
             Self::Node(node) => bench_node::run(node).await,
         }
     }

@@ -36,7 +36,8 @@ usage: cargo xtask COMMAND
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   systems the crates compile for macOS and Windows; needs the standard library of both targets
   unlocked a user's crate compiles without our lock file
-  cost    instructions and task polls per write, alone and in batches; needs valgrind
+  cost    [--against VERSION]: instructions, allocations and allocated bytes per write, transaction and client's put,
+          also compared with a release; needs valgrind
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
@@ -65,7 +66,7 @@ fn main() -> ExitCode {
         ["upgrade", words @ ..] => releases::upgrade(words),
         ["systems"] => systems::run(),
         ["unlocked"] => unlocked::run(),
-        ["cost"] => cost::run(),
+        ["cost", words @ ..] => cost::run(words),
         ["fix"] => fix::run(),
         ["flips", rest @ ..] => flips::run(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),

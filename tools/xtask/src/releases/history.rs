@@ -1,7 +1,7 @@
 //! The source of a release, taken from git history into `target/releases/`, and its programs.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::build::Build;
@@ -27,10 +27,15 @@ pub(super) fn folder(release: &Release) -> PathBuf {
 
 /// The root of the release's files.
 pub(super) fn source(release: &Release) -> Result<PathBuf, String> {
-    let (source, unfinished) = (folder(release).join("source"), folder(release).join("unfinished"));
+    check_out(release, &folder(release))
+}
+
+/// Puts the release's files below this folder, unless they are there already, and returns their root.
+pub(crate) fn check_out(release: &Release, folder: &Path) -> Result<PathBuf, String> {
+    let (source, unfinished) = (folder.join("source"), folder.join("unfinished"));
     if !source.is_dir() {
         fs::create_dir_all(&unfinished).map_err(|error| format!("{}: {error}", unfinished.display()))?;
-        let archive = folder(release).join("source.tar");
+        let archive = folder.join("source.tar");
         step::git(&step::root(), &["archive", "--output", &archive.to_string_lossy(), &release.commit])
             .map_err(|why| format!("{why}; a shallow clone needs `git fetch --unshallow`"))?;
         step::run(

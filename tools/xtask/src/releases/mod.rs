@@ -11,4 +11,5 @@ mod trials;
 
 pub(crate) use build::published_crates;
 pub(crate) use compat::run as compat;
+pub(crate) use history::check_out;
 pub(crate) use trials::upgrade;
