@@ -240,7 +240,7 @@ impl Store {
     /// The bytes are no snapshot that this build reads.
     pub fn begin_install(&self, snapshot: &[u8]) -> Result<Staging, StoreError> {
         let node = self.shared.lock().node.clone();
-        Staging::new(snapshot, node, self.shared.file.clone())
+        Staging::new(snapshot, node, self.shared.file.clone(), Arc::clone(&self.shared.options.threads))
     }
 
     /// Replaces the whole store, except for tables with local content, by what was staged. The caller must not hold
@@ -279,7 +279,7 @@ impl Store {
     /// order, since that costs a tenth of the order in which a set arrives. In mode `disc-only` they are written as
     /// they arrive, in transactions of some megabytes.
     pub fn table_builder(&self, id: TableId, def: Arc<TableDef>, mode: CopyMode) -> TableBuilder {
-        TableBuilder::new(id, def, mode, self.shared.file.as_ref())
+        TableBuilder::new(id, def, mode, self.shared.file.as_ref(), &self.shared.options.threads)
     }
 
     /// Begins to build a stored index again. Its present entries serve reads until then, but not after a restart. The caller

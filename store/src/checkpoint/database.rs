@@ -133,6 +133,11 @@ impl TablesFile {
         Ok(())
     }
 
+    /// Speeds up the commit that follows, if it has many neighbouring pages. They are in memory twice until then.
+    pub(super) fn gather_writes(&self) {
+        self.file.gather_writes();
+    }
+
     /// Whether nothing will be committed any more. A long transaction must stop then: its pages would fill the memory.
     pub(super) fn has_failed(&self) -> bool {
         self.failure.get().is_some()

@@ -18,6 +18,7 @@ use parking_lot::RwLock;
 use redb::StorageBackend as _;
 
 use super::failure::StoreFailure;
+use super::gathered_writes::GatheredWrites;
 use super::trial::Trial;
 use crate::error::StoreError;
 use crate::os::files::DiskFile;
@@ -29,6 +30,8 @@ pub(super) struct DetachableFile {
     path: PathBuf,
     failure: Arc<StoreFailure>,
     written_bytes: AtomicU64,
+    /// Its lock is taken before that of `state`.
+    gathered: GatheredWrites,
 }
 
 #[derive(Debug)]
@@ -42,8 +45,13 @@ enum Attachment {
 
 impl DetachableFile {
     pub(super) fn new(path: &Path, file: Arc<dyn DiskFile>, failure: &Arc<StoreFailure>) -> Self {
-        let state = RwLock::new(Attachment::Opening(file));
-        Self { state, path: path.to_owned(), failure: Arc::clone(failure), written_bytes: AtomicU64::new(0) }
+        Self {
+            state: RwLock::new(Attachment::Opening(file)),
+            path: path.to_owned(),
+            failure: Arc::clone(failure),
+            written_bytes: AtomicU64::new(0),
+            gathered: GatheredWrites::default(),
+        }
     }
 
     /// How many bytes were written since the file was opened.
@@ -59,9 +67,27 @@ impl DetachableFile {
         }
     }
 
+    /// Holds writes back until the next sync, so that neighbours are written together.
+    pub(super) fn gather_writes(&self) {
+        self.gathered.begin();
+    }
+
     /// Releases the file and its lock, although views may still hold the database.
     pub(super) fn close(&self) {
         *self.state.write() = Attachment::Closed;
+    }
+
+    fn write_now(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        self.change(|file| file.write_all_at(bytes, offset), |trial| trial.write(offset, bytes))
+    }
+
+    fn write_gathered(&self) -> io::Result<()> {
+        self.gathered.release(|run, offset| self.write_now(run, offset))
+    }
+
+    /// Makes sure that the file has all earlier writes to these bytes.
+    fn settle(&self, offset: u64, bytes: usize) -> io::Result<()> {
+        if self.gathered.overlaps(offset, bytes) { self.write_gathered() } else { Ok(()) }
     }
 
     fn change(
@@ -110,6 +136,7 @@ impl DiskFile for DetachableFile {
     }
 
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
+        self.settle(offset, bytes.len())?;
         match &*self.state.read() {
             Attachment::Opening(file) | Attachment::Open(file) => file.read_exact_at(bytes, offset),
             Attachment::Failed(trial) => trial.read(offset, bytes),
@@ -119,14 +146,17 @@ impl DiskFile for DetachableFile {
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.written_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-        self.change(|file| file.write_all_at(bytes, offset), |trial| trial.write(offset, bytes))
+        self.settle(offset, bytes.len())?;
+        if self.gathered.hold(offset, bytes) { Ok(()) } else { self.write_now(bytes, offset) }
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {
+        self.write_gathered()?;
         self.change(|file| file.set_len(bytes), |trial| trial.set_len(bytes))
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        self.write_gathered()?;
         self.change(|file| file.sync_data(), |_| Ok(()))
     }
 
@@ -140,5 +170,44 @@ impl DiskFile for DetachableFile {
 
     fn try_lock(&self) -> io::Result<bool> {
         self.attached()?.try_lock()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::os::files::{FileSystem as _, Opening, OsFiles};
+
+    const FILE_BYTES: usize = 64;
+
+    proptest! {
+        #[test]
+        fn gathering_changes_neither_what_is_read_nor_what_is_synced(
+            steps in proptest::collection::vec((0..8, 0..FILE_BYTES - 4, 1..5usize), 0..60),
+        ) {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("file");
+            let file = DetachableFile::new(&path, OsFiles.open(&path, Opening::Emptied).unwrap(), &Arc::default());
+            file.set_len(FILE_BYTES as u64).unwrap();
+            file.note_opened();
+
+            let mut expected = vec![0; FILE_BYTES];
+            for (number, (action, offset, bytes)) in (1..).zip(steps) {
+                let part = &mut expected[offset..offset + bytes];
+                if action == 0 {
+                    let mut read = vec![0; bytes];
+                    file.read_exact_at(&mut read, offset as u64).unwrap();
+                    prop_assert_eq!(&read[..], &*part);
+                } else {
+                    part.fill(number);
+                    file.gather_writes();
+                    file.write_all_at(part, offset as u64).unwrap();
+                }
+            }
+            file.sync_data().unwrap();
+            prop_assert_eq!(std::fs::read(&path).unwrap(), expected);
+        }
     }
 }

@@ -65,6 +65,7 @@ impl GenerationWriter {
         let changed = tree.and_then(|mut tree| change(&mut tree));
         changed.map_err(|error| self.file.failed("writing", error))?;
 
+        self.file.gather_writes();
         self.file.commit_in_background(transaction)
     }
 }

@@ -12,6 +12,7 @@ mod detachable;
 mod disk_table;
 mod entry_fill;
 mod failure;
+mod gathered_writes;
 mod generation_writer;
 mod header;
 mod integrity;

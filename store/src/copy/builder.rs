@@ -5,11 +5,12 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, TableName};
 
 use super::chunk::WireChunk;
-use super::disk_writer::DiskWriter;
+use super::disk_writer::{DiskWriter, write_table};
 use super::error::ChunkError;
 use crate::checkpoint::{Generation, TablesFile};
 use crate::error::StoreError;
 use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
+use crate::os::threads::Threads;
 use crate::table::digest::TableDigest;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_records::DiskRecords;
@@ -21,6 +22,7 @@ pub struct TableBuilder {
     def: Arc<TableDef>,
     mode: CopyMode,
     file: Option<Arc<TablesFile>>,
+    threads: Arc<dyn Threads>,
     target: Target,
     progress: Received,
     digest: TableDigest,
@@ -83,6 +85,7 @@ impl TableBuilder {
         def: Arc<TableDef>,
         mode: CopyMode,
         file: Option<&Arc<TablesFile>>,
+        threads: &Arc<dyn Threads>,
     ) -> Self {
         let target = match (mode, file) {
             (CopyMode::DiscOnly, Some(file)) => Target::Disk(DiskWriter::new(file, id)),
@@ -90,7 +93,7 @@ impl TableBuilder {
             _ => Target::Ordered(OrderedBuilder::new()),
         };
         let (progress, digest) = (Received::default(), TableDigest::default());
-        Self { id, def, mode, file: file.cloned(), target, progress, digest }
+        Self { id, def, mode, file: file.cloned(), threads: Arc::clone(threads), target, progress, digest }
     }
 
     /// The table this builds a copy of.
@@ -164,10 +167,10 @@ impl TableBuilder {
                 (LoadedRecords::Disk(records), Some(generation))
             }
             Target::Ordered(builder) => {
-                saved(MemoryTable::Ordered(builder.finish()), self.mode, self.id, self.file)?
+                saved(MemoryTable::Ordered(builder.finish()), self.mode, self.id, self.file, &*self.threads)?
             }
             Target::Hashed(builder) => {
-                saved(MemoryTable::Hashed(builder.finish()), self.mode, self.id, self.file)?
+                saved(MemoryTable::Hashed(builder.finish()), self.mode, self.id, self.file, &*self.threads)?
             }
         };
         let (digest, bytes) = (self.digest, self.progress.bytes);
@@ -209,13 +212,12 @@ fn saved(
     mode: CopyMode,
     id: TableId,
     file: Option<Arc<TablesFile>>,
+    threads: &dyn Threads,
 ) -> Result<(LoadedRecords, Option<Generation>), StoreError> {
     let Some(file) = file.filter(|_| mode.is_on_disk()) else {
         return Ok((LoadedRecords::Memory { records, changed: DirtyKeys::whole() }, None));
     };
-    let mut writer = DiskWriter::new(&file, id);
-    writer.push_all(&records)?;
-    let (generation, _) = writer.finish()?;
+    let generation = write_table(&file, id, &records, threads)?;
     Ok((LoadedRecords::Memory { records, changed: DirtyKeys::default() }, Some(generation)))
 }
 

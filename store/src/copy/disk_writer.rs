@@ -6,7 +6,8 @@ use tabularaft_schema::TableId;
 
 use crate::checkpoint::{DiskTable, Generation, GenerationWriter, TablesFile};
 use crate::error::StoreError;
-use crate::maps::{MemoryTable, OrderedMap};
+use crate::maps::{MemoryTable, OrderedBuilder, OrderedMap};
+use crate::os::threads::{self, Threads};
 use crate::table::row::RowRef;
 
 /// How much is gathered before it is written in one transaction, in key order: large enough that the sync at its end
@@ -32,22 +33,6 @@ impl DiskWriter {
         if self.gathered_bytes >= TRANSACTION_BYTES { self.flush() } else { Ok(()) }
     }
 
-    /// Takes all records of a table in memory; in key order, which costs a tenth of any other.
-    pub(super) fn push_all(&mut self, records: &MemoryTable) -> Result<(), StoreError> {
-        records.sorted(|sorted| {
-            let mut sorted = sorted.peekable();
-            while sorted.peek().is_some() {
-                let mut bytes = 0;
-                self.writer.write(std::iter::from_fn(|| {
-                    let (key, row) = sorted.next_if(|_| bytes < TRANSACTION_BYTES)?;
-                    bytes += key.len() + row.encoded_bytes();
-                    Some((key, row))
-                }))?;
-            }
-            Ok(())
-        })
-    }
-
     /// Writes what is left, and returns the records as they are on disk.
     pub(super) fn finish(mut self) -> Result<(Generation, Arc<DiskTable>), StoreError> {
         self.flush()?;
@@ -59,4 +44,46 @@ impl DiskWriter {
         self.gathered_bytes = 0;
         self.writer.write(gathered.iter())
     }
+}
+
+/// Writes a table in memory into a new generation; in key order, which costs a tenth of any other.
+///
+/// Fetching the scattered records of a set waits for the memory, and a transaction waits for the disk. So a second thread
+/// writes one batch while this one collects the next.
+pub(super) fn write_table(
+    file: &Arc<TablesFile>,
+    table: TableId,
+    records: &MemoryTable,
+    threads: &dyn Threads,
+) -> Result<Generation, StoreError> {
+    records.sorted(|sorted| {
+        let mut sorted = sorted.peekable();
+        let mut writer = GenerationWriter::new(file, table);
+        let mut batch = next_batch(&mut sorted);
+        while sorted.peek().is_some() {
+            let write = move || writer.write(batch.iter()).map(|()| writer);
+            let (next, written) =
+                threads::both(threads, "tabularaft-copy", || next_batch(&mut sorted), write)?;
+            writer = written?;
+            batch = next;
+        }
+        writer.write(batch.iter())?;
+
+        let (generation, _) = writer.finish()?;
+        Ok(generation)
+    })
+}
+
+/// The records of one transaction.
+fn next_batch<'r>(sorted: &mut impl Iterator<Item = (&'r [u8], RowRef<'r>)>) -> OrderedMap {
+    let mut batch = OrderedBuilder::new();
+    let mut bytes = 0;
+    for (key, row) in sorted {
+        batch.push(key, row).expect("the records are sorted, and each key comes once");
+        bytes += key.len() + row.encoded_bytes();
+        if bytes >= TRANSACTION_BYTES {
+            break;
+        }
+    }
+    batch.finish()
 }

@@ -11,6 +11,7 @@ use crate::checkpoint::TablesFile;
 use crate::copy::{LoadedTable, TableBuilder};
 use crate::entry::position::Position;
 use crate::error::StoreError;
+use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 
 /// The snapshot of another node's view, and the copies of its tables that have arrived. Nothing of it is visible, and
@@ -21,6 +22,7 @@ pub struct Staging {
     pub(crate) loaded: BTreeMap<TableId, LoadedTable>,
     held: BTreeMap<TableId, HeldTable>,
     file: Option<Arc<TablesFile>>,
+    threads: Arc<dyn Threads>,
 }
 
 /// A table that this node holds according to the snapshot.
@@ -39,6 +41,7 @@ impl Staging {
         bytes: &[u8],
         node: NodeName,
         file: Option<Arc<TablesFile>>,
+        threads: Arc<dyn Threads>,
     ) -> Result<Self, StoreError> {
         let cluster = ClusterState::unseal(bytes).map_err(|source| StoreError::Snapshot { source })?;
         let tables = cluster.schema.tables().filter(|table| !table.def.options.local_content);
@@ -46,7 +49,7 @@ impl Staging {
             let mode = table.mode_on(&node)?;
             Some((table.id, HeldTable { id: table.id, def: Arc::clone(&table.def), mode }))
         });
-        Ok(Self { held: held.collect(), cluster, node, loaded: BTreeMap::new(), file })
+        Ok(Self { held: held.collect(), cluster, node, loaded: BTreeMap::new(), file, threads })
     }
 
     /// The position of the snapshot.
@@ -73,7 +76,7 @@ impl Staging {
     /// This node does not hold the table.
     pub fn builder(&self, table: TableId) -> Result<TableBuilder, StoreError> {
         let held = self.held.get(&table).ok_or(StoreError::NotHeld { table })?;
-        Ok(TableBuilder::new(held.id, Arc::clone(&held.def), held.mode, self.file.as_ref()))
+        Ok(TableBuilder::new(held.id, Arc::clone(&held.def), held.mode, self.file.as_ref(), &self.threads))
     }
 
     /// Adds a table that was copied from the view of which the snapshot was taken. Tables that are not added are

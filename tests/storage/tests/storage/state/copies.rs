@@ -1,6 +1,9 @@
+use std::sync::Arc;
+
 use proptest::prelude::*;
 use tabularaft_schema::{CopyMode, TableKind};
-use tabularaft_store::{ChunkError, StoreError, TableDigest};
+use tabularaft_store::os::faulty_disk::FaultyDisk;
+use tabularaft_store::{ChunkError, Store, StoreError, StoreOptions, TableDigest};
 
 use super::harness::*;
 
@@ -98,6 +101,64 @@ fn an_unfinished_copy_leaves_nothing_on_disk() {
     drop(builder);
     wait_until("the copy is swept", || !receiver.is_sweeping());
     assert_eq!(tables_on_disk(), 0);
+}
+
+/// A store with a disc set of 5,000 pages, which a copy writes in three transactions.
+fn source_of_a_large_set() -> Arc<Store> {
+    let mut log = Log::new();
+    let id = log.create("t", TableKind::Set, CopyMode::Disc);
+    let puts = (0..20_000).map(|n| log.put_effect(id, &format!("k{n:05}"), &"x".repeat(950))).collect();
+    log.append(puts);
+
+    let source = diskless();
+    log.feed(&source);
+    source
+}
+
+fn copy_store(source: &Store, receiver: &Store) -> Result<(), StoreError> {
+    let view = source.view();
+    let mut staging = receiver.begin_install(&view.snapshot_meta())?;
+    for held in view.tables() {
+        let mut builder = staging.builder(held.id())?;
+        copy_into(&mut builder, held, 1 << 20);
+        staging.add(builder.finish(held.digest()?)?)?;
+    }
+    receiver.install(staging)
+}
+
+#[test]
+fn a_copy_of_a_disc_table_takes_few_writes_and_syncs() {
+    let source = source_of_a_large_set();
+    let dir = tempfile::tempdir().unwrap();
+    let disk = FaultyDisk::new();
+    let files = Arc::new(disk.clone());
+    let receiver = Store::open(StoreOptions { files, ..options().with_dir(dir.path()) }).unwrap();
+
+    let steps_before = disk.steps();
+    let syncs_before = disk.syncs();
+    copy_store(&source, &receiver).unwrap();
+    let steps = disk.steps() - steps_before;
+    let syncs = disk.syncs() - syncs_before;
+    assert!(steps < 600 && syncs < 30, "{steps} steps, of which {syncs} are syncs");
+
+    receiver.close().unwrap();
+    assert_eq!(digests(&on_disk(dir.path())), digests(&source));
+}
+
+#[test]
+fn a_failed_write_in_any_transaction_fails_the_copy_of_a_disc_table() {
+    let source = source_of_a_large_set();
+    for write in [80, 220, 310] {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = FaultyDisk::new();
+        let files = Arc::new(disk.clone());
+        let receiver = Store::open(StoreOptions { files, ..options().with_dir(dir.path()) }).unwrap();
+
+        disk.fail_write_number(write);
+        copy_store(&source, &receiver).unwrap_err();
+        let _ = receiver.close();
+        assert_eq!(digests(&on_disk(dir.path())), [], "write {write}");
+    }
 }
 
 proptest! {
