@@ -57,6 +57,14 @@ impl IndexDef {
     pub fn unique(self) -> Self {
         Self { unique: true, ..self }
     }
+
+    /// Whether the index's entries may be kept on disk. A function may be another one after a restart, so its values
+    /// are never stored.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn can_be_stored(&self) -> bool {
+        !matches!(self.on, IndexOn::Function(_))
+    }
 }
 
 impl IndexOn {

@@ -2,7 +2,6 @@
 
 use tabularaft_schema::IndexValues;
 
-use super::place::can_be_stored;
 use super::stored_entries::ENTRY_OVERHEAD_BYTES;
 use crate::table::view::TableView;
 
@@ -20,7 +19,7 @@ impl TableView {
         let mut entries = 0;
         let mut value_bytes = 0;
         let mut values = IndexValues::default();
-        for index in self.indexes.iter().filter(|index| can_be_stored(index.def())) {
+        for index in self.indexes.iter().filter(|index| index.def().can_be_stored()) {
             entries += (index.len() as u64).div_ceil(self.len().max(1));
             if let Some(record) = value {
                 self.index_values(index, record, &mut values);

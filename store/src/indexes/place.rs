@@ -1,6 +1,6 @@
 //! Where the entries of an index belong.
 
-use tabularaft_schema::{IndexDef, IndexOn};
+use tabularaft_schema::IndexDef;
 
 /// Where the entries of an index are, or should be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -25,15 +25,10 @@ pub(crate) struct Placement {
 
 impl Placement {
     pub(super) fn place_of(self, index: &IndexDef) -> Place {
-        match (self.is_stored && can_be_stored(index), self.runs_migrations) {
+        match (self.is_stored && index.can_be_stored(), self.runs_migrations) {
             (false, _) => Place::Memory,
             (true, false) => Place::Disk,
             (true, true) => Place::DiskUnstamped,
         }
     }
-}
-
-/// A function may be another one after a restart, so its values are never stored.
-pub(super) fn can_be_stored(index: &IndexDef) -> bool {
-    !matches!(index.on, IndexOn::Function(_))
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{IndexDef, IndexOn, TableDef, TableName, TableOption, TableOptions};
+use tabularaft_schema::{IndexDef, TableDef, TableName, TableOption, TableOptions};
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{ContentDigest, TableSummary};
 
@@ -57,7 +57,7 @@ fn split_indexes(table: &FullDefinition, feature_level: u8) -> (&[IndexDef], &[I
         return (indexes, &[]);
     }
 
-    let last_function = indexes.iter().rposition(|index| matches!(index.on, IndexOn::Function(_)));
+    let last_function = indexes.iter().rposition(|index| !index.can_be_stored());
     indexes.split_at(last_function.map_or(0, |position| position + 1))
 }
 

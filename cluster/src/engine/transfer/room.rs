@@ -1,6 +1,6 @@
 //! Whether copies of tables fit on a volume.
 
-use tabularaft_schema::{CopyMode, IndexOn, TableDef, TableName};
+use tabularaft_schema::{CopyMode, TableDef, TableName};
 use tabularaft_store::Store;
 
 /// What a record takes besides its key and value, in a chunk or in the database file.
@@ -77,7 +77,7 @@ impl CopySize<'_> {
         if self.mode != CopyMode::DiscOnly || !self.stores_indexes {
             return 0;
         }
-        self.def.indexes.iter().filter(|index| !matches!(index.on, IndexOn::Function(..))).count() as u64
+        self.def.indexes.iter().filter(|index| index.can_be_stored()).count() as u64
     }
 }
 

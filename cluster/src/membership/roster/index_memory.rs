@@ -1,6 +1,6 @@
 //! Suggests the option `stored_indexes` for the disc-only copies whose indexes take much memory.
 
-use tabularaft_schema::{CopyMode, IndexOn};
+use tabularaft_schema::CopyMode;
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{TableView, View};
 
@@ -30,7 +30,7 @@ fn storable_bytes(copy: &TableView) -> usize {
     {
         return 0;
     }
-    let over_fields = copy.indexes().iter().filter(|index| !matches!(index.def().on, IndexOn::Function(_)));
+    let over_fields = copy.indexes().iter().filter(|index| index.def().can_be_stored());
     over_fields.map(|index| index.bytes()).sum()
 }
 
