@@ -54,7 +54,8 @@ pub(super) async fn check(
 
     let stores_indexes = schema.layout(table).stores_indexes();
     let present = CopySize { def: &table.def, stores_indexes, mode, records, bytes };
-    let wanted = CopySize { stores_indexes: switched_to(options).unwrap_or(stores_indexes), ..present };
+    let wanted =
+        CopySize { stores_indexes: stored_indexes_set_by(options).unwrap_or(stores_indexes), ..present };
 
     let volumes = join_all(members.iter().map(|member| volume_of(replica, member, table.id))).await;
     for (member, volume) in members.iter().zip(volumes) {
@@ -68,7 +69,7 @@ pub(super) async fn check(
 }
 
 /// Whether the options switch stored indexes on or off.
-fn switched_to(options: &[TableOption]) -> Option<bool> {
+pub(super) fn stored_indexes_set_by(options: &[TableOption]) -> Option<bool> {
     options.iter().rev().find_map(|option| match option {
         TableOption::StoredIndexes(is_on) => Some(*is_on),
         _ => None,

@@ -9,6 +9,7 @@ use tabularaft_store::{Effect, LogIndex};
 
 use super::checked::CheckedChange;
 use super::copies::refuse_waiting;
+use super::copy_room::stored_indexes_set_by;
 use super::declare::{catch_up, refused, view_of};
 use super::plan::{Basis, Plan, Planner, Setback};
 use crate::base::runtime;
@@ -92,8 +93,8 @@ impl Settings {
 
     /// The change of the one option that the layout has, and not the definition.
     fn stored_indexes(&self, basis: &Basis) -> Option<TableOption> {
-        let last = self.options.iter().rfind(|option| matches!(option, TableOption::StoredIndexes(_)));
-        last.copied().filter(|option| *option != TableOption::StoredIndexes(basis.layout.stores_indexes()))
+        let is_on = stored_indexes_set_by(&self.options)?;
+        (is_on != basis.layout.stores_indexes()).then_some(TableOption::StoredIndexes(is_on))
     }
 
     /// The new mode also replaces those of single nodes, which the definition does not show.
