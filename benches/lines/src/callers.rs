@@ -12,7 +12,7 @@ use crate::figures::Figures;
 use crate::line::Line;
 
 /// Calls that end in this time are not counted.
-const WARM_UP: Duration = Duration::from_millis(200);
+pub(crate) const WARM_UP: Duration = Duration::from_millis(200);
 /// Latencies are kept to 1 %, up to a minute.
 const DIGITS: u8 = 2;
 const LONGEST_NANOS: u64 = 60_000_000_000;
@@ -35,7 +35,12 @@ struct Seen {
     restarts: u64,
 }
 
-/// Runs as many callers as the command names, for as long as it says.
+/// An empty histogram of nanoseconds.
+pub(crate) fn latencies() -> Result<Histogram<u64>, Failure> {
+    Ok(Histogram::new_with_bounds(1, LONGEST_NANOS, DIGITS)?)
+}
+
+/// Runs as many callers as the command names, for as long as it says. Its `warm-up-ms` may lengthen the warm-up.
 ///
 /// # Errors
 ///
@@ -45,13 +50,14 @@ pub async fn run<C: Caller>(
     make: impl Fn(usize) -> Result<C, Failure>,
 ) -> Result<Figures, Failure> {
     let length = Duration::from_secs_f64(command.number("seconds")?);
-    let count_from = Instant::now() + WARM_UP;
+    let warm_up = Duration::from_millis(command.number_or("warm-up-ms", 0)?).max(WARM_UP);
+    let count_from = Instant::now() + warm_up;
     let until = count_from + length;
     let mut tasks = JoinSet::new();
     for number in 0..command.number("callers")? {
         tasks.spawn(call_until(make(number)?, count_from, until));
     }
-    let mut all = Histogram::<u64>::new_with_bounds(1, LONGEST_NANOS, DIGITS)?;
+    let mut all = latencies()?;
     let mut restarts = 0;
     while let Some(ended) = tasks.join_next().await {
         let seen = ended??;
@@ -67,7 +73,7 @@ pub async fn run<C: Caller>(
 }
 
 async fn call_until<C: Caller>(mut caller: C, count_from: Instant, until: Instant) -> Result<Seen, Failure> {
-    let mut nanos = Histogram::new_with_bounds(1, LONGEST_NANOS, DIGITS)?;
+    let mut nanos = latencies()?;
     loop {
         let began = Instant::now();
         if began >= until {
@@ -112,7 +118,7 @@ where
 pub fn tail(command: &Line, mut call: impl FnMut(usize) -> Result<(), Failure>) -> Result<Figures, Failure> {
     let count_from = Instant::now() + WARM_UP;
     let until = count_from + Duration::from_secs_f64(command.number("seconds")?);
-    let mut nanos = Histogram::<u64>::new_with_bounds(1, LONGEST_NANOS, DIGITS)?;
+    let mut nanos = latencies()?;
     for (turn, began) in std::iter::repeat_with(Instant::now).take_while(|began| *began < until).enumerate() {
         call(turn)?;
         if began >= count_from {

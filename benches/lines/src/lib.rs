@@ -1,10 +1,11 @@
 //! What the driver and the node programs of the comparison have in common: the lines they speak, and callers in a
-//! closed loop.
+//! closed or an open loop.
 
 pub mod callers;
 pub mod content;
 pub mod figures;
 pub mod line;
+pub mod open_loop;
 pub mod process;
 pub mod served;
 

@@ -10,6 +10,7 @@ use compare_lines::Line;
 use compare_lines::callers::{self, Caller};
 use compare_lines::content::BAG_RECORDS;
 use compare_lines::content::{key, value};
+use compare_lines::open_loop;
 
 pub(super) async fn run(node: &Node, command: &Line) -> Result<Line, Failure> {
     let records = command.number("records")?;
@@ -17,6 +18,13 @@ pub(super) async fn run(node: &Node, command: &Line) -> Result<Line, Failure> {
         "write" | "read-beside-writer" => {
             let table = node.table::<Item>()?.with_durability(durability(command)?);
             callers::run(command, |_| Ok(Writer { table: table.clone(), records, stamp: 0 })).await
+        }
+        "write-at-rate" => {
+            let table = node.table::<Item>()?.with_durability(durability(command)?);
+            open_loop::run(command, |number| {
+                Ok(Writer { table: table.clone(), records, stamp: number as u64 })
+            })
+            .await
         }
         "rmw" if command.text("form")? == "for-update" => {
             callers::run(command, |_| Ok(Transactor { node: node.clone(), records })).await

@@ -119,9 +119,14 @@ impl Served for TabularaftNode {
             "orders" => orders::serve(&self.node, command).await?,
             // A change of the copy mode returns after a checkpoint, even if the mode stays the same.
             "checkpoint" => self.node.set_copy_mode(&"item".parse()?, CopyMode::Disc).await?,
+            "checkpoints" => {
+                return Ok(Line::new("checkpoints").with("counts", self.node.metrics().checkpoints));
+            }
             "check" => return classics::check(&self.node, command),
             "tpcb" | "telecom" => return classics::run(&self.node, command).await,
-            "write" | "rmw" | "bag-insert" => return callers::run(&self.node, command).await,
+            "write" | "write-at-rate" | "rmw" | "bag-insert" => {
+                return callers::run(&self.node, command).await;
+            }
             "read-beside-writer" => return reads::beside_writer(&self.node, command).await,
             "read" | "read-many" | "range" | "bag-read" | "index-read" => {
                 return reads::run(&self.node, command);

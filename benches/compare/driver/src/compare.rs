@@ -1,10 +1,12 @@
 //! Runs scenes: all contenders in turns, several rounds, so that a disturbance of the machine falls on all of them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::peers::{Cluster, Peer};
+use crate::checkpoints;
+use crate::figures::{Outcome, all_figures};
+use crate::peers::{Cluster, Peer, Setup, Store};
 use crate::workload::{CallersOn, Contender, Group, Scene, Table, Workload};
 use compare_lines::Failure;
 use compare_lines::Figures;
@@ -22,14 +24,34 @@ pub struct Settings {
     pub peers: Vec<Peer>,
     /// Where the nodes keep their data.
     pub dir: PathBuf,
+    /// Another build of Tabularaft's node.
+    pub against: Option<PathBuf>,
+}
+
+impl Settings {
+    /// The program of `--against`, if the store runs on it.
+    pub fn other_build(&self, store: Store) -> Option<&Path> {
+        self.against.as_deref().filter(|_| store.is_other_build)
+    }
 }
 
 /// What came of one scene.
 pub struct SceneResult {
-    /// Its heading.
-    pub title: &'static str,
+    /// What it is about, without the copy mode.
+    pub subject: &'static str,
+    /// `ram` or `disc`.
+    pub copy: &'static str,
+    /// The part of the comparison.
+    pub group: Group,
     /// One for each workload, in order.
     pub workloads: Vec<WorkloadResult>,
+}
+
+impl SceneResult {
+    /// The result of this scene.
+    pub fn new(scene: &Scene, workloads: Vec<WorkloadResult>) -> Self {
+        Self { subject: scene.subject, copy: scene.copy, group: scene.group, workloads }
+    }
 }
 
 /// What came of one workload.
@@ -40,9 +62,6 @@ pub struct WorkloadResult {
     pub outcomes: Vec<(Contender, Outcome)>,
 }
 
-/// One contender's figures round by round, or why there are none.
-pub type Outcome = Result<Vec<Figures>, String>;
-
 /// Drivers of one run have numbers of their own, this far apart from those of the next run, and so of nodes.
 const DRIVERS_MAX: usize = 3_000;
 const NODES_MAX: usize = 3;
@@ -51,15 +70,15 @@ const SETTLE: Duration = Duration::from_millis(1500);
 
 /// Runs a scene. A contender that fails is left out of the workload, and its failure reported.
 pub async fn run(scene: Scene, settings: &Settings) -> SceneResult {
-    step(scene.title);
+    step(scene.title());
     let mut clusters = BTreeMap::new();
     let mut failed = BTreeMap::new();
-    for peer in peers_of(&scene, settings) {
-        match prepare(peer, &scene, settings).await {
-            Ok(cluster) => drop(clusters.insert(peer, cluster)),
+    for store in stores_of(&scene, settings) {
+        match prepare(store, &scene, settings).await {
+            Ok(cluster) => drop(clusters.insert(store, cluster)),
             Err(error) => {
-                step(format!("{peer} failed: {error}"));
-                failed.insert(peer, error.to_string());
+                step(format!("{store} failed: {error}"));
+                failed.insert(store, error.to_string());
             }
         }
     }
@@ -67,18 +86,18 @@ pub async fn run(scene: Scene, settings: &Settings) -> SceneResult {
     let mut results: Vec<_> = scene.workloads.iter().map(|all| empty(all, settings, &failed)).collect();
     for round in 0..settings.rounds {
         for result in &mut results {
-            run_round(result, round, &mut clusters, scene.callers_on, settings).await;
+            run_round(result, round, &mut clusters, &scene, settings).await;
         }
     }
     if matches!(scene.group, Group::Tpcb | Group::Telecom) {
-        for (peer, cluster) in &mut clusters {
+        for (store, cluster) in &mut clusters {
             if let Err(error) = check(cluster, &scene.tables).await {
-                step(format!("{peer} failed: {error}"));
-                spoil(&mut results, *peer, &error.to_string());
+                step(format!("{store} failed: {error}"));
+                spoil(&mut results, *store, &error.to_string());
             }
         }
     }
-    SceneResult { title: scene.title, workloads: results }
+    SceneResult::new(&scene, results)
 }
 
 /// Sums and bits must be right on every node, and the same on all.
@@ -97,31 +116,37 @@ async fn check(cluster: &mut Cluster, tables: &[Table]) -> Result<(), Failure> {
 }
 
 /// Figures of a peer whose tables are not right afterwards count for nothing.
-fn spoil(results: &mut [WorkloadResult], peer: Peer, why: &str) {
+fn spoil(results: &mut [WorkloadResult], store: Store, why: &str) {
     for (contender, outcome) in results.iter_mut().flat_map(|result| &mut result.outcomes) {
-        if contender.peer == peer {
+        if contender.store() == store {
             *outcome = Err(why.to_owned());
         }
     }
 }
 
-fn peers_of(scene: &Scene, settings: &Settings) -> Vec<Peer> {
-    let takes_part = |peer: &Peer| scene.tables.iter().any(|table| table.peers.contains(peer));
-    settings.peers.iter().copied().filter(takes_part).collect()
+fn stores_of(scene: &Scene, settings: &Settings) -> BTreeSet<Store> {
+    let contenders = scene.workloads.iter().flat_map(|workload| &workload.contenders);
+    contenders.map(Contender::store).filter(|store| settings.peers.contains(&store.peer)).collect()
 }
 
-async fn prepare(peer: Peer, scene: &Scene, settings: &Settings) -> Result<Cluster, Failure> {
-    let mut cluster = Cluster::form(peer, &settings.dir, scene.nodes, scene.synced).await?;
-    for table in scene.tables.iter().filter(|table| table.peers.contains(&peer)) {
-        fill(&mut cluster, table).await?;
+async fn prepare(store: Store, scene: &Scene, settings: &Settings) -> Result<Cluster, Failure> {
+    let setup = Setup {
+        nodes: scene.nodes,
+        synced: scene.copy == "disc",
+        checkpoints_often: scene.group == Group::Checkpoints,
+        other_build: settings.other_build(store),
+    };
+    let mut cluster = Cluster::form(store.peer, &settings.dir, setup).await?;
+    for table in scene.tables.iter().filter(|table| table.peers.contains(&store.peer)) {
+        fill(&mut cluster, table, scene.copy).await?;
     }
     Ok(cluster)
 }
 
-async fn fill(cluster: &mut Cluster, table: &Table) -> Result<(), Failure> {
+async fn fill(cluster: &mut Cluster, table: &Table, copy: &str) -> Result<(), Failure> {
     let command = |verb| {
         let command =
-            Line::new(verb).with("table", table.name).with("copy", table.copy).with("records", table.records);
+            Line::new(verb).with("table", table.name).with("copy", copy).with("records", table.records);
         table.fields.iter().fold(command, |command, (name, value)| command.with(name, value))
     };
     let leader = cluster.leader(table.name).await?;
@@ -134,9 +159,9 @@ async fn fill(cluster: &mut Cluster, table: &Table) -> Result<(), Failure> {
     Ok(())
 }
 
-fn empty(workload: &Workload, settings: &Settings, failed: &BTreeMap<Peer, String>) -> WorkloadResult {
+fn empty(workload: &Workload, settings: &Settings, failed: &BTreeMap<Store, String>) -> WorkloadResult {
     let takes_part = |contender: &&Contender| settings.peers.contains(&contender.peer);
-    let outcome = |contender: &Contender| match failed.get(&contender.peer) {
+    let outcome = |contender: &Contender| match failed.get(&contender.store()) {
         Some(why) => (*contender, Err(why.clone())),
         None => (*contender, Ok(Vec::new())),
     };
@@ -148,27 +173,32 @@ fn empty(workload: &Workload, settings: &Settings, failed: &BTreeMap<Peer, Strin
 async fn run_round(
     result: &mut WorkloadResult,
     round: usize,
-    clusters: &mut BTreeMap<Peer, Cluster>,
-    callers_on: CallersOn,
+    clusters: &mut BTreeMap<Store, Cluster>,
+    scene: &Scene,
     settings: &Settings,
 ) {
     let count = result.outcomes.len();
     for turn in 0..count {
         let Some((contender, outcome)) = result.outcomes.get_mut((round + turn) % count) else { continue };
-        let (Ok(figures), Some(cluster)) = (outcome.as_mut(), clusters.get_mut(&contender.peer)) else {
+        let (Ok(figures), Some(cluster)) = (outcome.as_mut(), clusters.get_mut(&contender.store())) else {
             continue;
         };
         let first = (round * count + turn) * DRIVERS_MAX;
-        let command = result.workload.command_of(contender, settings.seconds, first);
-        match run_one(cluster, callers_on, &command, result.workload.records_per_call).await {
+        let taken = if scene.group == Group::Checkpoints {
+            let seconds = settings.seconds.max(checkpoints::SECONDS_MIN);
+            run_with_checkpoints(cluster, &result.workload.command_of(contender, seconds, first)).await
+        } else {
+            let command = result.workload.command_of(contender, settings.seconds, first);
+            run_one(cluster, scene.callers_on, &command, result.workload.records_per_call).await
+        };
+        match taken {
             Ok(run) => {
-                let title = &result.workload.title;
+                let Workload { title, measure, .. } = &result.workload;
                 step(format!(
-                    "{title}: {}: {:.0}/s, p50 {:.0} µs, p99 {:.0} µs, {:.0} restarts",
-                    format_args!("{} ({})", contender.label(), contender.promise.text()),
-                    run.per_second,
-                    run.p50_micros,
-                    run.p99_micros,
+                    "{title}: {} ({}): {}, {:.0} restarts",
+                    contender.label(),
+                    contender.promise.text(),
+                    all_figures(&[run], *measure),
                     run.restarts
                 ));
                 figures.push(run);
@@ -179,6 +209,12 @@ async fn run_round(
             }
         }
     }
+}
+
+async fn run_with_checkpoints(cluster: &mut Cluster, command: &Line) -> Result<Figures, Failure> {
+    let (figures, made) = checkpoints::run(cluster, command).await?;
+    step(format!("{:.0} writes a second, and {made:?} checkpoints on the nodes", figures.per_second));
+    Ok(figures)
 }
 
 async fn run_one(

@@ -3,6 +3,7 @@
 //!
 //! ```console
 //! $ benches/compare/run                                  # everything
+//! $ benches/compare/run --results benches/RESULTS.md     # the same, and its summary into that page
 //! $ benches/compare/run --only writes --peers mnesia     # some of it, to standard output
 //! ```
 //!
@@ -12,14 +13,17 @@
 //! ```text
 //! plan -> compare -> process == lines over pipes ==> a node of any peer, with its callers
 //!            |
-//!            +-> report
+//!            +-> report, summary
 //! ```
 
+mod checkpoints;
 mod compare;
+mod figures;
 mod load;
 mod peers;
 mod plan;
 mod report;
+mod summary;
 mod workload;
 
 use std::path::PathBuf;
@@ -33,32 +37,46 @@ use crate::peers::Peer;
 use crate::plan::Sizes;
 use crate::workload::Group;
 
-/// Compares Tabularaft with its peers.
+const LEGEND: &str =
+    "Ratios are in parentheses. A ratio that stands alone refers to the peer's figure above it.";
+const OTHER_BUILD_LEGEND: &str = " Ratios in brackets compare with the build of `--against`.";
+
+/// Compares Tabularaft with Mnesia, etcd and hiqlite.
+///
+/// Progress goes to standard error. At the end, standard output gets every figure, with its promise, its percentiles and
+/// the spread of the rounds. The exit code is 1 if a contender failed.
 #[derive(Parser)]
+#[command(bin_name = "benches/compare/run")]
 struct Args {
     /// Takes these parts only; may be given several times.
     #[arg(long, value_enum)]
     only: Vec<Group>,
-    /// Takes only the workloads whose `SCENE: WORKLOAD` contains this text; may be given several times.
+    /// Takes only the workloads whose `SCENE: WORKLOAD` contains this text; may be given several times. For example,
+    /// "three nodes, ram: write, 64".
     #[arg(long)]
     matching: Vec<String>,
     /// Against these peers only; Tabularaft always takes part.
     #[arg(long, value_enum, value_delimiter = ',')]
     peers: Vec<Peer>,
-    /// How long one run lasts.
+    /// Pairs each of Tabularaft's contenders with another build of `tabularaft-node`, such as that of a release. The part
+    /// `checkpoints` leaves that build out.
+    #[arg(long, value_name = "PROGRAM")]
+    against: Option<PathBuf>,
+    /// How long one run lasts; in the part `checkpoints`, at least 5 seconds.
     #[arg(long, default_value_t = 1.0)]
     seconds: f64,
     /// How many rounds; ratios are medians of them.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Records of the tables that are read.
+    /// Records of the tables that are read or copied. The tables that are written to have a tenth as many.
     #[arg(long, default_value_t = 1_000_000)]
     records: u64,
     /// Where the nodes keep their data; it should be on a real disk. Default: the directory for temporary files.
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// Puts the tables between the marks of this file.
-    #[arg(long)]
+    /// Writes a summary of this run into the file, in the place of all that is between its lines
+    /// `<!-- compare: begin -->` and `<!-- compare: end -->`.
+    #[arg(long, value_name = "FILE")]
     results: Option<PathBuf>,
 }
 
@@ -70,6 +88,7 @@ impl Args {
             seconds: self.seconds.max(0.05),
             peers: Peer::value_variants().iter().copied().filter(wanted).collect(),
             dir: self.dir.clone().unwrap_or_else(std::env::temp_dir),
+            against: self.against.clone(),
         }
     }
 
@@ -101,27 +120,57 @@ async fn main() -> ExitCode {
 }
 
 async fn measure(args: &Args) -> Result<(), Failure> {
-    let settings = args.settings();
-    let mut results = Vec::new();
-    for mut scene in plan::scenes(args.sizes()) {
-        scene
-            .workloads
-            .retain(|workload| args.takes(scene.group, &format!("{}: {}", scene.title, workload.title)));
-        if !scene.workloads.is_empty() {
-            results.push(compare::run(scene, &settings).await);
-        }
-    }
-    if args.takes(Group::Load, load::TITLE) {
-        results.push(load::run(args.sizes().read, &settings).await);
-    }
-    let versions = futures::future::join_all(settings.peers.iter().map(|peer| peer.version())).await;
-    let rounds = format!("{} rounds of {} s", settings.rounds, settings.seconds);
-    let page = format!("{}; {rounds}.\n\n{}", versions.join(", "), report::page(&results));
-    print!("{page}");
+    // Before the run, which is long.
     if let Some(file) = &args.results {
-        report::paste(&page, file)?;
+        report::around_marks(file)?;
+    }
+    if let Some(program) = args.against.as_ref().filter(|program| !program.is_file()) {
+        return Err(format!("--against: {} is no file", program.display()).into());
+    }
+
+    let settings = args.settings();
+    let results = run_scenes(args, &settings).await;
+    if results.is_empty() {
+        return Err("no workload matches --only and --matching".into());
+    }
+
+    let method = method(&settings).await;
+    print!("{method}\n\n{}", report::page(&results));
+    if let Some(file) = &args.results {
+        let legend = if args.against.is_some() { OTHER_BUILD_LEGEND } else { "" };
+        report::paste(&format!("{method}\n{LEGEND}{legend}\n\n{}", summary::page(&results)), file)?;
     }
     failures(&results)
+}
+
+async fn run_scenes(args: &Args, settings: &Settings) -> Vec<SceneResult> {
+    let mut results = Vec::new();
+    for mut scene in plan::scenes(args.sizes()) {
+        let title = scene.title();
+        scene.workloads.retain(|workload| args.takes(scene.group, &format!("{title}: {}", workload.title)));
+        if args.against.is_some() {
+            scene.add_other_build();
+        }
+        if !scene.workloads.is_empty() {
+            results.push(compare::run(scene, settings).await);
+        }
+    }
+    for copy in ["ram", "disc"] {
+        if args.takes(Group::Load, &format!("{}, {copy}", load::TITLE)) {
+            results.push(load::run(copy, args.sizes().read, settings).await);
+        }
+    }
+    results
+}
+
+/// The rounds and the peers' versions.
+async fn method(settings: &Settings) -> String {
+    let peers =
+        [Peer::Mnesia, Peer::Etcd, Peer::Hiqlite].into_iter().filter(|peer| settings.peers.contains(peer));
+    let versions = futures::future::join_all(peers.map(Peer::version)).await;
+    let beside =
+        if versions.is_empty() { String::new() } else { format!(", beside {}", versions.join(", ")) };
+    format!("Medians of {} rounds of {} s{beside}.", settings.rounds, settings.seconds)
 }
 
 /// What failed is in the page too; the exit code must report it.

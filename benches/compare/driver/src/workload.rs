@@ -1,25 +1,44 @@
 //! What is measured, in words that all peers understand.
 
-use crate::peers::Peer;
+use crate::peers::{Peer, Store};
 use compare_lines::Line;
 
 /// Some workloads on the same nodes and tables.
 #[derive(Debug, Clone)]
 pub struct Scene {
-    /// The heading of its table.
-    pub title: &'static str,
+    /// What it is about, without the copy mode.
+    pub subject: &'static str,
+    /// `ram` or `disc`: how the peers keep their tables and their log, as far as they can be set so.
+    pub copy: &'static str,
     /// Which word of `--only` chooses it.
     pub group: Group,
     /// How many nodes each peer has.
     pub nodes: usize,
-    /// Whether peers that can be set so sync their log before they answer.
-    pub synced: bool,
     /// Tables that are created and filled first.
     pub tables: Vec<Table>,
     /// Which nodes have callers.
     pub callers_on: CallersOn,
     /// What is then run, in turns.
     pub workloads: Vec<Workload>,
+}
+
+impl Scene {
+    /// The heading of its table.
+    pub fn title(&self) -> String {
+        format!("{}, {}", self.subject, self.copy)
+    }
+
+    /// Gives each of Tabularaft's contenders a twin on the other build, which need not have the commands for checkpoints.
+    pub fn add_other_build(&mut self) {
+        if self.group == Group::Checkpoints {
+            return;
+        }
+        for workload in &mut self.workloads {
+            let ours = workload.contenders.iter().filter(|contender| contender.peer.is_ours());
+            let twins: Vec<_> = ours.map(|own| own.on_other_build()).collect();
+            workload.contenders.extend(twins);
+        }
+    }
 }
 
 /// What a part of the comparison is about.
@@ -29,6 +48,8 @@ pub enum Group {
     Reads,
     /// Single writes, and read-modify-write, on three nodes.
     Writes,
+    /// The p99.9 of synced writes at a fixed rate, while checkpoints run.
+    Checkpoints,
     /// Callers in a process of their own.
     Clients,
     /// The bank.
@@ -53,8 +74,6 @@ pub enum CallersOn {
 pub struct Table {
     /// Its name.
     pub name: &'static str,
-    /// `ram` or `disc`, for peers that tell these apart.
-    pub copy: &'static str,
     /// How many records it is filled with.
     pub records: u64,
     /// Further fields of the commands that are about it.
@@ -83,8 +102,11 @@ impl Workload {
     pub fn command_of(&self, contender: &Contender, seconds: f64, first: usize) -> Line {
         let command = self.command.clone().with("seconds", seconds).with("first", first);
         let command = command.with("table", contender.table);
-        let command =
-            command.with("syncs", matches!(contender.promise, Promise::Synced | Promise::SyncedHere));
+        let mut command = command.with("syncs", contender.promise.is_synced());
+        if !contender.peer.is_ours() {
+            // A peer may need a millisecond for each caller until it has answered all of them once.
+            command = command.with("warm-up-ms", self.command.text("callers").unwrap_or("0"));
+        }
         if contender.form.is_empty() { command } else { command.with("form", contender.form) }
     }
 }
@@ -128,6 +150,11 @@ pub enum Promise {
 }
 
 impl Promise {
+    /// Whether the call has waited for a disk.
+    pub fn is_synced(self) -> bool {
+        matches!(self, Self::Synced | Self::SyncedHere)
+    }
+
     /// How it is called in the tables.
     pub fn text(self) -> &'static str {
         match self {
@@ -145,7 +172,7 @@ impl Promise {
 }
 
 /// A peer, and how it goes about the workload.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Contender {
     /// The peer.
     pub peer: Peer,
@@ -157,12 +184,16 @@ pub struct Contender {
     pub promise: Promise,
     /// What to know about the figure, in a few words.
     pub remark: &'static str,
+    /// Whether it runs on the program of `--against`.
+    pub is_other_build: bool,
+    /// Whether the summary leaves it out.
+    pub is_detail: bool,
 }
 
 impl Contender {
     /// This peer on this table.
     pub const fn new(peer: Peer, table: &'static str, promise: Promise) -> Self {
-        Self { peer, table, form: "", promise, remark: "" }
+        Self { peer, table, form: "", promise, remark: "", is_other_build: false, is_detail: false }
     }
 
     /// In this way.
@@ -175,8 +206,34 @@ impl Contender {
         Self { remark, ..self }
     }
 
+    /// Left out of the summary, if so.
+    pub const fn detail_if(self, is_detail: bool) -> Self {
+        Self { is_detail, ..self }
+    }
+
+    /// The same on the program of `--against`.
+    pub const fn on_other_build(self) -> Self {
+        Self { is_other_build: true, ..self }
+    }
+
+    /// The store whose cluster it runs on.
+    pub fn store(&self) -> Store {
+        Store { peer: self.peer, is_other_build: self.is_other_build }
+    }
+
+    /// Whether it is Tabularaft as this tree builds it.
+    pub fn is_this_build(&self) -> bool {
+        self.peer.is_ours() && !self.is_other_build
+    }
+
+    /// Whether the summary has a row for it.
+    pub fn has_summary_row(&self) -> bool {
+        self.is_this_build() && !self.is_detail
+    }
+
     /// How it is called in the tables.
     pub fn label(&self) -> String {
-        if self.remark.is_empty() { self.peer.to_string() } else { format!("{}: {}", self.peer, self.remark) }
+        let store = self.store();
+        if self.remark.is_empty() { store.to_string() } else { format!("{store}: {}", self.remark) }
     }
 }

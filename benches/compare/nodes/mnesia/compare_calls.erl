@@ -12,10 +12,13 @@
 
 run("write", Command) ->
     Records = records(Command),
-    compare_loop:timed(Command, fun(_) -> 0 end, fun(Stamp) ->
-        N = random(Records),
-        {atomic, ok} = transaction(fun() -> mnesia:write(item, {item, key(N), value(N, Stamp)}, write) end),
-        Stamp + 1
+    Figures = compare_loop:timed(Command, fun(_) -> 0 end, fun(Stamp) -> write(Records, Stamp), Stamp + 1 end),
+    compare_checkpoints:finish_dumps(),
+    Figures;
+run("write-at-rate", Command) ->
+    Records = records(Command),
+    compare_checkpoints:during(Command, fun() ->
+        compare_loop:at_rate(Command, fun(Stamp) -> write(Records, Stamp) end)
     end);
 run("rmw", Command) ->
     Records = records(Command),
@@ -71,6 +74,10 @@ run("index-read", Command) ->
     compare_loop:counted(Command, fun(_) -> ok end, fun(_, _) ->
         10 = length(mnesia:dirty_index_read(indexed_item, random(Groups), group))
     end).
+
+write(Records, Stamp) ->
+    N = random(Records),
+    {atomic, ok} = transaction(fun() -> mnesia:write(item, {item, key(N), value(N, Stamp)}, write) end).
 
 read_many(_, _, 0) -> [];
 read_many(Keys, First, Left) ->

@@ -61,6 +61,8 @@ serve("wait", #{"table" := Table} = Command) ->
     ok = mnesia:wait_for_tables([list_to_atom(Table)], 120000),
     true = mnesia:table_info(list_to_atom(Table), size) >= number("records", Command),
     done;
+serve("checkpoints", Command) ->
+    io_lib:format("checkpoints counts=~w", [compare_checkpoints:count(Command)]);
 serve("resume", _) ->
     ok = mnesia:start(),
     done;

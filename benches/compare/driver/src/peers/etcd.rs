@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use etcd_client::Client;
 use tokio::process::{Child, Command};
 
-use super::free_ports;
+use super::{Setup, free_ports};
 use compare_lines::Failure;
 use compare_lines::process::Process;
 
@@ -18,9 +18,9 @@ const PATIENCE: Duration = Duration::from_secs(30);
 /// # Errors
 ///
 /// When etcd is missing or does not become healthy.
-pub async fn form(dir: &Path, nodes: usize, servers: &mut Vec<Child>) -> Result<Vec<Process>, Failure> {
-    let ports = free_ports(2 * nodes)?;
-    let (clients, peers) = ports.split_at(nodes);
+pub async fn form(dir: &Path, setup: Setup<'_>, servers: &mut Vec<Child>) -> Result<Vec<Process>, Failure> {
+    let ports = free_ports(2 * setup.nodes)?;
+    let (clients, peers) = ports.split_at(setup.nodes);
     let url = |port: &u16| format!("http://127.0.0.1:{port}");
     let members: Vec<_> =
         peers.iter().enumerate().map(|(number, port)| format!("etcd{number}={}", url(port))).collect();
@@ -33,6 +33,7 @@ pub async fn form(dir: &Path, nodes: usize, servers: &mut Vec<Child>) -> Result<
             .args(["--listen-client-urls", &url(client), "--advertise-client-urls", &url(client)])
             .args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &url(peer)])
             .args(["--initial-cluster", &members.join(","), "--logger=zap", "--log-level=error"])
+            .args(setup.checkpoints_often.then_some("--snapshot-count=1000"))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(Stdio::null())

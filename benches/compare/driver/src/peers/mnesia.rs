@@ -14,7 +14,8 @@ const EMULATOR: &str = "+sbwt none +sbwtdcpu none +sbwtdio none";
 const MODULES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../nodes/mnesia");
 /// Where the compiled modules are, in the cluster's directory.
 const COMPILED: &str = "modules";
-/// A port mapper of our own, so that one which runs already is not disturbed. Ended by the script `run`.
+/// A port mapper of our own, so that one which runs already is not disturbed. The script `run` names it in
+/// `ERL_EPMD_PORT`, and ends it.
 const PORT_MAPPER: &str = "14370";
 
 /// An Erlang expression that prints the versions of Mnesia and OTP.
@@ -62,7 +63,7 @@ pub async fn start(dir: &Path, number: usize) -> Result<Process, Failure> {
     let data = dir.join(format!("mnesia{number}"));
     let mut program = Command::new("erl");
     program
-        .env("ERL_EPMD_PORT", PORT_MAPPER)
+        .env("ERL_EPMD_PORT", std::env::var_os("ERL_EPMD_PORT").unwrap_or_else(|| PORT_MAPPER.into()))
         .env("ERL_EPMD_ADDRESS", "127.0.0.1")
         .env("ERL_CRASH_DUMP_SECONDS", "0")
         .args(["-noshell", "-name", &node, "-setcookie", "compare", "-pa"])

@@ -79,6 +79,34 @@ impl Display for Peer {
     }
 }
 
+/// A peer in one build.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Store {
+    /// The peer.
+    pub peer: Peer,
+    /// Whether its nodes are the program of `--against`.
+    pub is_other_build: bool,
+}
+
+impl Display for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.peer, if self.is_other_build { " (other build)" } else { "" })
+    }
+}
+
+/// How a cluster is set up.
+#[derive(Debug, Clone, Copy)]
+pub struct Setup<'a> {
+    /// How many nodes it has.
+    pub nodes: usize,
+    /// Whether a peer that can be set so syncs its log before it answers.
+    pub synced: bool,
+    /// Whether every node checkpoints after about 1,000 writes, as Mnesia does by default.
+    pub checkpoints_often: bool,
+    /// The program of Tabularaft's nodes, if not this tree's.
+    pub other_build: Option<&'a Path>,
+}
+
 /// Running nodes of one peer. Dropping it kills its processes and deletes their data.
 pub struct Cluster {
     /// Processes with callers in them; for a store that is embedded, its nodes.
@@ -90,27 +118,27 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts as many nodes, on loopback, each a process of its own. `synced` asks a peer that can be set so to sync
-    /// its log before it answers.
+    /// Starts as many nodes, on loopback, each a process of its own.
     ///
     /// # Errors
     ///
     /// When a node does not start, or the cluster does not form.
-    pub async fn form(peer: Peer, dir: &Path, nodes: usize, synced: bool) -> Result<Self, Failure> {
+    pub async fn form(peer: Peer, dir: &Path, setup: Setup<'_>) -> Result<Self, Failure> {
         let data = TempDir::with_prefix_in("tabularaft-compare-", dir)?;
+        let Setup { nodes, synced, .. } = setup;
         let mut servers = Vec::new();
         let mut members = Vec::new();
         let nodes = match peer {
-            Peer::Tabularaft => tabularaft::form(data.path(), nodes, None).await?,
-            Peer::Diskless => tabularaft::form(data.path(), nodes, Some("--diskless")).await?,
-            Peer::Inline => tabularaft::form(data.path(), nodes, Some("--inline")).await?,
+            Peer::Tabularaft => tabularaft::form(data.path(), setup, None).await?,
+            Peer::Diskless => tabularaft::form(data.path(), setup, Some("--diskless")).await?,
+            Peer::Inline => tabularaft::form(data.path(), setup, Some("--inline")).await?,
             Peer::Client => {
-                members = tabularaft::form(data.path(), nodes, None).await?;
+                members = tabularaft::form(data.path(), setup, None).await?;
                 let seed = &members.first().ok_or("a cluster without nodes")?.address;
-                vec![tabularaft::start(data.path(), 0, Some(&format!("--client-of={seed}"))).await?]
+                vec![tabularaft::start(data.path(), 0, setup, Some(&format!("--client-of={seed}"))).await?]
             }
             Peer::Mnesia => mnesia::form(data.path(), nodes).await?,
-            Peer::Etcd => etcd::form(data.path(), nodes, &mut servers).await?,
+            Peer::Etcd => etcd::form(data.path(), setup, &mut servers).await?,
             Peer::Hiqlite => hiqlite::form(data.path(), nodes, synced.then_some("--synced")).await?,
             Peer::HiqliteInMemory => hiqlite::form(data.path(), nodes, Some("--log-in-memory")).await?,
         };

@@ -15,36 +15,11 @@ const SUBSCRIBERS: u64 = 25_000;
 
 /// The four configurations of TPC-B.
 pub(super) fn tpcb(copy: &'static str) -> Vec<Scene> {
-    let title = |ram, disc| if copy == "ram" { ram } else { disc };
     vec![
-        bank(title("TPC-B, one node, ram: 1 driver", "TPC-B, one node, disc: 1 driver"), copy, 1, 1, FEW),
-        bank(
-            title("TPC-B, one node, ram: 10 drivers", "TPC-B, one node, disc: 10 drivers"),
-            copy,
-            1,
-            10,
-            TEN,
-        ),
-        bank(
-            title(
-                "TPC-B, three nodes, ram: conflict (1 branch, 30 drivers)",
-                "TPC-B, three nodes, disc: conflict (1 branch, 30 drivers)",
-            ),
-            copy,
-            3,
-            10,
-            CONFLICT,
-        ),
-        bank(
-            title(
-                "TPC-B, three nodes, ram: distributed (3000 branches, 30 drivers)",
-                "TPC-B, three nodes, disc: distributed (3000 branches, 30 drivers)",
-            ),
-            copy,
-            3,
-            10,
-            DISTRIBUTED,
-        ),
+        bank("1 caller", copy, 1, 1, FEW),
+        bank("10 callers", copy, 1, 10, TEN),
+        bank("30 callers, 3,000 branches", copy, 3, 10, DISTRIBUTED),
+        bank("30 callers, 1 branch", copy, 3, 10, CONFLICT),
     ]
 }
 
@@ -57,17 +32,18 @@ fn bank(
 ) -> Scene {
     let queued = ours("tpcb", copy).into_iter().map(|own| own.form("for-update").remark("get_for_update"));
     let others = ours("tpcb", copy).into_iter().take(1).flat_map(|own| {
-        [own.form("add").remark("add at the leader"), own.form("rmw").remark("get, tried again on conflict")]
+        let own = own.detail_if(fields != CONFLICT);
+        [own.form("add").remark("`add` at the leader"), own.form("rmw").remark("plain reads and retries")]
     });
-    let all = fields.iter().fold(workload("transactions", "tpcb", 0, drivers), |all, (name, value)| {
-        all.with_field(name, *value)
-    });
+    let all = fields
+        .iter()
+        .fold(workload(title, "tpcb", 0, drivers), |all, (name, value)| all.with_field(name, *value));
     Scene {
-        title,
+        subject: if nodes == 1 { "TPC-B, one node" } else { "TPC-B, three nodes" },
+        copy,
         group: Group::Tpcb,
         nodes,
-        synced: copy == "disc",
-        tables: vec![Table { name: "tpcb", copy, records: 0, fields, peers: peers(copy, nodes) }],
+        tables: vec![Table { name: "tpcb", records: 0, fields, peers: peers(copy, nodes) }],
         callers_on: CallersOn::EveryNode,
         workloads: vec![
             all.against(queued)
@@ -80,27 +56,24 @@ fn bank(
 
 /// The register on one node and on three.
 pub(super) fn telecom(copy: &'static str) -> Vec<Scene> {
-    let title = |ram, disc| if copy == "ram" { ram } else { disc };
-    vec![
-        register(title("Telecom T1 to T5, one node, ram", "Telecom T1 to T5, one node, disc"), copy, 1),
-        register(title("Telecom T1 to T5, three nodes, ram", "Telecom T1 to T5, three nodes, disc"), copy, 3),
-    ]
+    vec![register("Telecom, one node", copy, 1), register("Telecom, three nodes", copy, 3)]
 }
 
-fn register(title: &'static str, copy: &'static str, nodes: usize) -> Scene {
+fn register(subject: &'static str, copy: &'static str, nodes: usize) -> Scene {
+    let each = if nodes == 1 { "" } else { " each" };
     let generators = |callers| {
-        workload(format!("transactions, {callers} generators per node"), "telecom", SUBSCRIBERS, callers)
+        workload(format!("{callers} callers{each}"), "telecom", SUBSCRIBERS, callers)
             .against(ours("telecom", copy))
             .against(inline("telecom", copy, nodes))
             .against(theirs("telecom", copy))
     };
     let records = SUBSCRIBERS;
     Scene {
-        title,
+        subject,
+        copy,
         group: Group::Telecom,
         nodes,
-        synced: copy == "disc",
-        tables: vec![Table { name: "telecom", copy, records, fields: &[], peers: peers(copy, nodes) }],
+        tables: vec![Table { name: "telecom", records, fields: &[], peers: peers(copy, nodes) }],
         callers_on: CallersOn::EveryNode,
         workloads: vec![generators(2), generators(16)],
     }
@@ -111,6 +84,6 @@ fn peers(copy: &str, nodes: usize) -> &'static [Peer] {
 }
 
 fn inline(table: &'static str, copy: &str, nodes: usize) -> Option<Contender> {
-    let contender = Contender::new(Inline, table, Promise::Written).remark("worker_threads(0)");
+    let contender = Contender::new(Inline, table, Promise::Written).remark("`worker_threads(0)`");
     peers(copy, nodes).contains(&Inline).then_some(contender)
 }

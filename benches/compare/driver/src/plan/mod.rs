@@ -1,5 +1,7 @@
 //! The comparison: every scene with its workloads and contenders.
 
+use crate::checkpoints::RATE;
+use crate::figures::count;
 use crate::peers::Peer;
 use crate::peers::Peer::{Diskless, Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
 use compare_lines::Line;
@@ -21,10 +23,13 @@ pub struct Sizes {
 /// Keys of the read-modify-write workload.
 const HOT_KEYS: u64 = 100;
 const CALLERS: [usize; 3] = [1, 16, 64];
+/// So many callers write too, but only beside Mnesia and etcd, and with the default durability.
+const MANY_CALLERS: usize = 1_024;
 
 /// Everything, in the order in which it is run.
 pub fn scenes(sizes: Sizes) -> Vec<Scene> {
-    let mut all = vec![reads(sizes), ram_writes(sizes), disc_writes(sizes), clients(sizes)];
+    let mut all =
+        vec![reads(sizes), ram_writes(sizes), disc_writes(sizes), checkpoints(sizes), clients(sizes)];
     for copy in ["ram", "disc"] {
         all.extend(classics::tpcb(copy));
         all.extend(classics::telecom(copy));
@@ -33,12 +38,12 @@ pub fn scenes(sizes: Sizes) -> Vec<Scene> {
 }
 
 fn reads(sizes: Sizes) -> Scene {
-    let table = |name, records, peers| Table { name, copy: "ram", records, fields: &[], peers };
+    let table = |name, records, peers| Table { name, records, fields: &[], peers };
     Scene {
-        title: "Reads and a bag, one node, ram",
+        subject: "Reads and a bag, one node",
         group: Group::Reads,
         nodes: 1,
-        synced: false,
+        copy: "ram",
         callers_on: CallersOn::Leader,
         tables: vec![
             table("item", sizes.read, &[Tabularaft, Mnesia, Hiqlite]),
@@ -54,54 +59,45 @@ fn reads(sizes: Sizes) -> Scene {
 }
 
 fn single_reads(sizes: Sizes) -> Vec<Workload> {
-    let (own, mnesia) = (reader("item"), dirty("item").remark("dirty_read"));
-    let hiqlite = Contender::new(Hiqlite, "item", Promise::Dirty).remark("cache get");
-    let floor =
-        Contender::new(Tabularaft, "item", Promise::Dirty).form("std").remark("the floor, a HashMap of std");
+    let (own, mnesia) = (reader("item"), dirty("item").remark("`dirty_read`"));
+    let hiqlite = Contender::new(Hiqlite, "item", Promise::Dirty).remark("cache");
+    let floor = Contender::new(Tabularaft, "item", Promise::Dirty)
+        .form("std")
+        .remark("a `HashMap` of std, as the floor");
     vec![
-        workload("one record, 1 thread", "read", sizes.read, 1).against([
-            own,
-            borrowed("item"),
-            floor,
-            mnesia,
-            hiqlite,
-        ]),
+        workload(format!("one of {} records, 1 thread", count(sizes.read as f64)), "read", sizes.read, 1)
+            .against([own, borrowed("item"), floor, mnesia, hiqlite]),
         workload("one record, 2 threads", "read", sizes.read, 2).against([own, mnesia, hiqlite]),
         workload("one record, 16 callers", "read", sizes.written, 16)
             .against([own, Contender::new(Etcd, "item", Promise::View).remark("serializable get")]),
-        workload("one record beside a writer", "read-beside-writer", sizes.read, 1)
+        workload("p99.9 of a read beside a writer", "read-beside-writer", sizes.read, 1)
             .by(Measure::Tail)
             .against([own, mnesia]),
-        workload(format!("{MANY_KEYS} keys at once, records"), "read-many", sizes.read, 1)
+        workload(format!("`get_many` of {MANY_KEYS}"), "read-many", sizes.read, 1)
             .of_records(MANY_KEYS as u64)
-            .against([own.remark("get_many"), mnesia]),
+            .against([own, mnesia]),
     ]
 }
 
 fn reads_of_several(sizes: Sizes) -> Vec<Workload> {
     let (ordered, indexed, bag) = ("ordered_item", "indexed_item", "bag_item");
     vec![
-        workload("ordered range of 1000, records", "range", sizes.read, 1).of_records(RANGE_RECORDS).against(
-            [
-                reader(ordered),
-                borrowed(ordered),
-                dirty(ordered).remark("dirty_next, dirty_read"),
-                dirty("prefix_item").form("prefix").remark("dirty_select of a prefix"),
-            ],
+        workload("range of 1,000", "range", sizes.read, 1).of_records(RANGE_RECORDS).against([
+            reader(ordered),
+            borrowed(ordered),
+            dirty(ordered).remark("`dirty_next`"),
+            dirty("prefix_item").form("prefix").remark("`dirty_select`"),
+        ]),
+        workload("range of 1,000, 16 callers", "range", sizes.written, 16).of_records(RANGE_RECORDS).against(
+            [reader(ordered), Contender::new(Etcd, ordered, Promise::View).remark("serializable get")],
         ),
-        workload("ordered range of 1000, records, 16 callers", "range", sizes.written, 16)
-            .of_records(RANGE_RECORDS)
-            .against([
-                reader(ordered),
-                Contender::new(Etcd, ordered, Promise::View).remark("serializable get"),
-            ]),
         workload("index: 10 records of a value", "index-read", sizes.written, 1)
             .of_records(GROUP_RECORDS)
-            .against([reader(indexed), dirty(indexed).remark("dirty_index_read")]),
+            .against([reader(indexed), dirty(indexed).remark("`dirty_index_read`")]),
         workload("bag: 10 records of a key", "bag-read", sizes.written, 1).of_records(BAG_RECORDS).against([
             reader(bag),
             borrowed(bag),
-            dirty(bag).remark("dirty_read"),
+            dirty(bag).remark("`dirty_read`"),
         ]),
         workload("bag: insert, 16 callers", "bag-insert", sizes.written, 16)
             .against(ours(bag, "ram"))
@@ -147,13 +143,17 @@ fn ram_writes(sizes: Sizes) -> Scene {
     let writes = CALLERS.map(|callers| write(sizes, "ram", callers).against([diskless]).against(hiqlite));
     let peers = &[Tabularaft, Diskless, Mnesia, Hiqlite, HiqliteInMemory];
     Scene {
-        title: "Writes, three nodes, ram",
+        subject: "Writes, three nodes",
         group: Group::Writes,
         nodes: 3,
-        synced: false,
+        copy: "ram",
         callers_on: CallersOn::Leader,
-        tables: vec![Table { name: "item", copy: "ram", records: sizes.written, fields: &[], peers }],
-        workloads: writes.into_iter().chain(CALLERS.map(|callers| modify("ram", callers))).collect(),
+        tables: vec![Table { name: "item", records: sizes.written, fields: &[], peers }],
+        workloads: writes
+            .into_iter()
+            .chain([write(sizes, "ram", MANY_CALLERS)])
+            .chain(CALLERS.map(|callers| modify("ram", callers)))
+            .collect(),
     }
 }
 
@@ -166,12 +166,14 @@ fn disc_writes(sizes: Sizes) -> Scene {
     ];
     let updates = [synced(Etcd, "item", "compare and swap"), synced(Hiqlite, "sql_item", "SQL update")];
     let writes = CALLERS.map(|callers| write(sizes, "disc", callers).against(puts));
-    let table = |name, records, peers| Table { name, copy: "disc", records, fields: &[], peers };
+    let mut many = write(sizes, "disc", MANY_CALLERS).against([synced(Etcd, "item", "put")]);
+    many.contenders.retain(|contender| contender.promise.is_synced());
+    let table = |name, records, peers| Table { name, records, fields: &[], peers };
     Scene {
-        title: "Writes, three nodes, disc",
+        subject: "Writes, three nodes",
         group: Group::Writes,
         nodes: 3,
-        synced: true,
+        copy: "disc",
         callers_on: CallersOn::Leader,
         tables: vec![
             table("item", sizes.written, &[Tabularaft, Mnesia, Etcd]),
@@ -179,8 +181,30 @@ fn disc_writes(sizes: Sizes) -> Scene {
         ],
         workloads: writes
             .into_iter()
+            .chain([many])
             .chain(CALLERS.map(|callers| modify("disc", callers).against(updates)))
             .collect(),
+    }
+}
+
+fn checkpoints(sizes: Sizes) -> Scene {
+    let mnesia = Contender::new(Mnesia, "item", Promise::SyncedHere);
+    let title = format!("p99.9 at {RATE} writes a second, {} records", count(sizes.written as f64));
+    let writes = workload(title, "write-at-rate", sizes.written, 0).with_field("rate", RATE.into());
+    let peers = &[Tabularaft, Mnesia, Etcd];
+    Scene {
+        subject: "Writes while checkpoints run, three nodes",
+        group: Group::Checkpoints,
+        nodes: 3,
+        copy: "disc",
+        callers_on: CallersOn::Leader,
+        tables: vec![Table { name: "item", records: sizes.written, fields: &[], peers }],
+        workloads: vec![writes.by(Measure::Tail).against([
+            Contender::new(Tabularaft, "item", Promise::Synced),
+            mnesia.remark("dumps"),
+            mnesia.form("rewrite").remark("with rewrites"),
+            Contender::new(Etcd, "item", Promise::Synced),
+        ])],
     }
 }
 
@@ -191,13 +215,13 @@ fn clients(sizes: Sizes) -> Scene {
             .against(peers.map(|peer| Contender::new(peer, "item", promise)))
     };
     Scene {
-        title: "A client, three nodes, disc",
+        subject: "A client, three nodes",
         group: Group::Clients,
         nodes: 3,
-        synced: true,
+        copy: "disc",
         callers_on: CallersOn::Leader,
-        tables: vec![Table { name: "item", copy: "disc", records: sizes.written, fields: &[], peers }],
-        workloads: vec![of("get", "read", Promise::View), of("put", "write", Promise::Synced)],
+        tables: vec![Table { name: "item", records: sizes.written, fields: &[], peers }],
+        workloads: vec![of("get", "read", Promise::View), of("synced put", "write", Promise::Synced)],
     }
 }
 
@@ -211,11 +235,11 @@ fn write(sizes: Sizes, copy: &str, callers: usize) -> Workload {
 fn modify(copy: &str, callers: usize) -> Workload {
     let forms = |own: Contender| {
         [
-            own.form("for-update").remark("transaction, get_for_update"),
-            own.form("swap").remark("compare and swap"),
+            own.form("for-update").remark("transaction, get_for_update").detail_if(callers == 16),
+            own.form("swap").remark("compare and swap").detail_if(true),
         ]
     };
-    of_callers(&format!("read-modify-write, {HOT_KEYS} keys"), "rmw", HOT_KEYS, callers)
+    of_callers("update", "rmw", HOT_KEYS, callers)
         .against(ours("item", copy).into_iter().take(1).flat_map(forms))
         .against(theirs("item", copy).into_iter().take(1))
 }
@@ -224,6 +248,7 @@ fn modify(copy: &str, callers: usize) -> Workload {
 fn of_callers(title: &str, verb: &str, records: u64, callers: usize) -> Workload {
     match callers {
         1 => workload(format!("{title}, 1 caller"), verb, records, 1).by(Measure::Latency),
+        MANY_CALLERS => workload(format!("{title}, 1,024 callers"), verb, records, callers),
         _ => workload(format!("{title}, {callers} callers"), verb, records, callers),
     }
 }

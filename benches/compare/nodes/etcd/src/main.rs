@@ -1,5 +1,7 @@
 //! Callers of etcd, which take their commands from standard input.
 
+mod snapshots;
+
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -13,6 +15,7 @@ use compare_lines::Line;
 use compare_lines::callers::{self, Caller};
 use compare_lines::content::RANGE_RECORDS;
 use compare_lines::content::{key, ordered_key, value};
+use compare_lines::open_loop;
 use compare_lines::served::{self, Served, done, unknown};
 
 /// Connections, over which callers are spread.
@@ -45,11 +48,12 @@ async fn run(args: NodeArgs) -> Result<(), Failure> {
     for _ in 0..CONNECTIONS {
         connections.push(Client::connect([&args.endpoint], None).await?.kv_client());
     }
-    served::serve(EtcdClient { connections }, &args.endpoint).await
+    served::serve(EtcdClient { connections, endpoint: args.endpoint.clone() }, &args.endpoint).await
 }
 
 struct EtcdClient {
     connections: Vec<KvClient>,
+    endpoint: String,
 }
 
 impl EtcdClient {
@@ -84,6 +88,7 @@ impl Served for EtcdClient {
         let figures = match command.verb.as_str() {
             "status" => return Ok(Line::new("status").with("leader", true)),
             "create" | "wait" | "stop" => return Ok(done(began)),
+            "checkpoints" => return snapshots::count(&self.endpoint).await,
             "fill" => {
                 self.fill(command).await?;
                 return Ok(done(began));
@@ -91,6 +96,12 @@ impl Served for EtcdClient {
             "write" => {
                 callers::run(command, |number| {
                     Ok(Writer { connection: connection(number)?, records, stamp: 0 })
+                })
+                .await?
+            }
+            "write-at-rate" => {
+                open_loop::run(command, |number| {
+                    Ok(Writer { connection: connection(number)?, records, stamp: number as u64 })
                 })
                 .await?
             }
