@@ -50,6 +50,8 @@ pub use data_dir::incarnation::Incarnation;
 pub use data_dir::{DataDir, DataDirError, Retired};
 pub use entry::batch::{Batch, BatchError, Link, batch_needs_sync};
 pub use entry::effect::Effect;
+#[doc(hidden)]
+pub use entry::op_results::OpResults;
 pub use entry::position::{LogIndex, Position};
 pub use entry::request::{Decided, OpResult, RequestId, Seen};
 pub use error::StoreError;

@@ -1,6 +1,5 @@
 //! A view: all tables and what belongs to them at one log index.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
@@ -131,31 +130,49 @@ impl View {
     }
 }
 
-const TABLES_PER_CHUNK: u64 = 32;
+const TABLES_PER_CHUNK: usize = 32;
+
+type Chunk = [Option<Arc<TableView>>; TABLES_PER_CHUNK];
 
 /// Table views by id, in chunks, so that publishing one changed table among thousands copies little.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct TableViews {
-    chunks: BTreeMap<u64, Arc<BTreeMap<TableId, Arc<TableView>>>>,
+    /// Sorted by the numbers of the chunks.
+    chunks: Vec<(u64, Arc<Chunk>)>,
 }
 
 impl TableViews {
     fn get(&self, id: TableId) -> Option<&Arc<TableView>> {
-        self.chunks.get(&(id.0 / TABLES_PER_CHUNK))?.get(&id)
+        let (number, place) = chunk_and_place(id);
+        let (_, chunk) = self.chunks.get(self.find(number).ok()?)?;
+        chunk.get(place)?.as_ref()
     }
 
     fn iter(&self) -> impl Iterator<Item = &Arc<TableView>> {
-        self.chunks.values().flat_map(|chunk| chunk.values())
+        self.chunks.iter().flat_map(|(_, chunk)| chunk.iter().flatten())
     }
 
-    pub(crate) fn insert(&mut self, table: Arc<TableView>) {
-        let chunk = self.chunks.entry(table.id.0 / TABLES_PER_CHUNK).or_default();
-        Arc::make_mut(chunk).insert(table.id, table);
-    }
+    /// `None` removes the table's view.
+    pub(crate) fn set(&mut self, id: TableId, view: Option<Arc<TableView>>) {
+        let (number, place) = chunk_and_place(id);
+        let found = self.find(number).unwrap_or_else(|free| {
+            self.chunks.insert(free, (number, Arc::default()));
+            free
+        });
+        let (_, chunk) = self.chunks.get_mut(found).expect("the chunk was found or inserted");
+        *Arc::make_mut(chunk).get_mut(place).expect("the remainder is below the length") = view;
 
-    pub(crate) fn remove(&mut self, id: TableId) {
-        if let Some(chunk) = self.chunks.get_mut(&(id.0 / TABLES_PER_CHUNK)) {
-            Arc::make_mut(chunk).remove(&id);
+        if chunk.iter().all(Option::is_none) {
+            self.chunks.remove(found);
         }
     }
+
+    fn find(&self, number: u64) -> Result<usize, usize> {
+        self.chunks.binary_search_by_key(&number, |(number, _)| *number)
+    }
+}
+
+fn chunk_and_place(id: TableId) -> (u64, usize) {
+    let size = TABLES_PER_CHUNK as u64;
+    (id.0 / size, (id.0 % size) as usize)
 }

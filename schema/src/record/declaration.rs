@@ -126,7 +126,7 @@ impl Declaration {
     #[inline]
     pub(crate) fn encode<R: Record>(&self, record: &R) -> Result<Vec<u8>, RecordError> {
         let mut bytes = match self.is_postcard {
-            true => postcard::to_extend(record, Vec::with_capacity(USUAL_RECORD_BYTES))
+            true => postcard::to_io(record, Vec::with_capacity(USUAL_RECORD_BYTES))
                 .map_err(|error| RecordError::Encode { table: R::TABLE, problem: error.to_string() })?,
             false => write_record(record, &self.layout.root).map_err(RecordError::at_top)?,
         };

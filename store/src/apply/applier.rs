@@ -220,6 +220,7 @@ impl<'a> Applier<'a> {
     }
 
     fn apply_effects(&mut self, position: Position, effects: Vec<Effect>) -> Result<(), StoreError> {
+        self.state.recorder.reserve(effects.len());
         let mut barrier = None;
         let mut effects = effects.into_iter();
         for number in 0.. {

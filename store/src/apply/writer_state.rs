@@ -222,15 +222,12 @@ impl State {
                 self.ahead.insert(id);
             }
         }
-        for id in std::mem::take(&mut self.changed) {
+        while let Some(id) = self.changed.pop_first() {
             let table = self.tables.get_mut(&id);
             self.system_changes += u64::from(
                 table.as_ref().is_none_or(|table| table.def.name.starts_with(TableName::RESERVED_PREFIX)),
             );
-            match table {
-                Some(table) => self.views.insert(table.view(applied)),
-                None => self.views.remove(id),
-            }
+            self.views.set(id, table.map(|table| table.view(applied)));
         }
         Arc::new(View {
             cluster: self.cluster.clone(),

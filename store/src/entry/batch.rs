@@ -87,7 +87,7 @@ impl Batch {
         let encodes = "the wire form has only types that postcard encodes";
         let level = self.effects.iter().map(Effect::feature_level).max().unwrap_or(feature_level::FIRST);
         bytes.extend_from_slice(&[level, flags]);
-        postcard::to_extend(&wire, bytes).expect(encodes).into()
+        postcard::to_io(&wire, bytes).expect(encodes).into()
     }
 
     /// Reads a batch. Keys and values are slices of `payload`, which stays alive as long as any of them.

@@ -2,5 +2,6 @@
 
 pub(crate) mod batch;
 pub(crate) mod effect;
+pub(crate) mod op_results;
 pub(crate) mod position;
 pub(crate) mod request;

@@ -57,6 +57,14 @@ impl Recorder {
         self.on
     }
 
+    /// The entry that is being applied has this many effects. Its changes stay in the history, so their list is not left
+    /// larger than they need.
+    pub(crate) fn reserve(&mut self, effects: usize) {
+        if self.on {
+            self.entry.reserve_exact(effects.min(self.bytes_max / size_of::<Change>()));
+        }
+    }
+
     /// A record has changed, or all records of a table.
     pub(crate) fn record(
         &mut self,
@@ -180,11 +188,16 @@ impl Recorder {
             }
             *next > position.index
         });
-        self.entry.splice(..0, completed);
-        if self.entry.is_empty() {
+        let mut changes = std::mem::take(&mut self.entry);
+        if !completed.is_empty() {
+            changes.splice(..0, completed);
+        }
+        if changes.is_empty() {
             return;
         }
-        let changes = std::mem::take(&mut self.entry);
+
+        // A node records only the changes of its own tables.
+        changes.shrink_to_fit();
         let bytes = payload_bytes + changes.iter().map(Change::bytes).sum::<usize>();
         self.staged.entries.push((HistoryEntry { position, changes }, bytes));
     }

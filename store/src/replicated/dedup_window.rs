@@ -9,10 +9,11 @@
 //!
 //! For requests that are no longer remembered the outcome is [`Seen::Forgotten`], never [`Seen::No`].
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use crate::data_dir::incarnation::Incarnation;
+use crate::entry::op_results::OpResults;
 use crate::entry::position::LogIndex;
 use crate::entry::request::{Decided, OpResult, RequestId, Seen};
 use serde::{Deserialize, Serialize};
@@ -28,10 +29,11 @@ const CHUNK_SEQUENCES: u64 = 64;
 
 /// All windows at one log index. Cloning shares everything.
 ///
-/// Persistent: the order of the fields is the format.
+/// Persistent: the order of the fields is the format. Each list of pairs is sorted by its keys, and encoded as a map is. Each
+/// entry copies three of these lists, which is cheaper than copying trees.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub(crate) struct Windows {
-    by_incarnation: Arc<BTreeMap<Incarnation, Window>>,
+    by_incarnation: Arc<Vec<(Incarnation, Window)>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
@@ -42,15 +44,15 @@ struct Window {
     outcomes: usize,
     /// The bytes of the returned values in them.
     result_bytes: usize,
-    chunks: Arc<BTreeMap<u64, Arc<Chunk>>>,
+    chunks: Arc<VecDeque<(u64, Arc<Chunk>)>>,
 }
 
-type Chunk = BTreeMap<u64, Outcome>;
+type Chunk = VecDeque<(u64, Outcome)>;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Outcome {
     index: LogIndex,
-    results: Arc<[OpResult]>,
+    results: OpResults,
 }
 
 impl Outcome {
@@ -62,34 +64,45 @@ impl Outcome {
 
 impl Windows {
     pub(crate) fn outcome(&self, request: &RequestId) -> Seen {
-        match self.by_incarnation.get(&request.incarnation) {
-            Some(window) => window.outcome(request.sequence),
-            None => Seen::No,
-        }
+        let window = self.place_of(request.incarnation).ok().and_then(|place| self.by_incarnation.get(place));
+        window.map_or(Seen::No, |(_, window)| window.outcome(request.sequence))
     }
 
     /// Records the outcome of a request at log index `index`.
     pub(crate) fn record(&mut self, decided: &Decided, index: LogIndex) {
-        let window = Arc::make_mut(&mut self.by_incarnation).entry(decided.request.incarnation).or_default();
-        let outcome = Outcome { index, results: decided.results.as_slice().into() };
-        window.insert(decided.request.sequence, outcome);
+        let RequestId { incarnation, sequence } = decided.request;
+        let found = self.place_of(incarnation);
+        let windows = Arc::make_mut(&mut self.by_incarnation);
+        let place = found.unwrap_or_else(|free| {
+            windows.insert(free, (incarnation, Window::default()));
+            free
+        });
+        let Some((_, window)) = windows.get_mut(place) else { return };
+
+        // The outcomes that are dropped first need not be copied.
         window.forget_below(decided.completed_below);
+        window.insert(sequence, Outcome { index, results: decided.results.as_slice().into() });
         window.forget_beyond(OUTCOMES_PER_INCARNATION);
     }
 
     /// Drops the windows of incarnations that may not write any more.
     pub(crate) fn retain(&mut self, may_write: impl Fn(&Incarnation) -> bool) {
-        if self.by_incarnation.keys().any(|incarnation| !may_write(incarnation)) {
-            Arc::make_mut(&mut self.by_incarnation).retain(|incarnation, _| may_write(incarnation));
+        if self.by_incarnation.iter().any(|(incarnation, _)| !may_write(incarnation)) {
+            Arc::make_mut(&mut self.by_incarnation).retain(|(incarnation, _)| may_write(incarnation));
         }
+    }
+
+    fn place_of(&self, incarnation: Incarnation) -> Result<usize, usize> {
+        self.by_incarnation.binary_search_by_key(&incarnation, |(key, _)| *key)
     }
 }
 
 impl Window {
     fn outcome(&self, sequence: u64) -> Seen {
-        let chunk = self.chunks.get(&(sequence / CHUNK_SEQUENCES));
-        match chunk.and_then(|chunk| chunk.get(&sequence)) {
-            _ if sequence < self.completed_below => Seen::Forgotten,
+        if sequence < self.completed_below {
+            return Seen::Forgotten;
+        }
+        match value_of(&self.chunks, sequence / CHUNK_SEQUENCES).and_then(|chunk| value_of(chunk, sequence)) {
             Some(outcome) => Seen::Done { index: outcome.index, results: outcome.results.to_vec() },
             None => Seen::No,
         }
@@ -99,11 +112,22 @@ impl Window {
         if sequence < self.completed_below {
             return;
         }
-        let chunk = Arc::make_mut(&mut self.chunks).entry(sequence / CHUNK_SEQUENCES).or_default();
-        let result_bytes = outcome.result_bytes();
-        if Arc::make_mut(chunk).insert(sequence, outcome).is_none() {
-            self.outcomes += 1;
-            self.result_bytes += result_bytes;
+        let number = sequence / CHUNK_SEQUENCES;
+        let chunks = Arc::make_mut(&mut self.chunks);
+        let place = search(chunks, number).unwrap_or_else(|free| {
+            chunks.insert(free, (number, Arc::default()));
+            free
+        });
+        let Some((_, chunk)) = chunks.get_mut(place) else { return };
+
+        let chunk = Arc::make_mut(chunk);
+        match search(chunk, sequence) {
+            Ok(taken) => chunk.range_mut(taken..=taken).for_each(|(_, known)| *known = outcome.clone()),
+            Err(free) => {
+                self.outcomes += 1;
+                self.result_bytes += outcome.result_bytes();
+                chunk.insert(free, (sequence, outcome));
+            }
         }
     }
 
@@ -113,14 +137,12 @@ impl Window {
             return;
         }
         self.completed_below = sequence;
-        while let Some((&lowest, _)) = self.chunks.first_key_value()
-            && lowest < sequence / CHUNK_SEQUENCES
-        {
+        while self.chunks.front().is_some_and(|(lowest, _)| *lowest < sequence / CHUNK_SEQUENCES) {
             self.drop_lowest_chunk();
         }
-        let Some(mut lowest) = Arc::make_mut(&mut self.chunks).first_entry() else { return };
-        while lowest.get().first_key_value().is_some_and(|(first, _)| *first < sequence)
-            && let Some((_, outcome)) = Arc::make_mut(lowest.get_mut()).pop_first()
+        let Some((_, lowest)) = Arc::make_mut(&mut self.chunks).front_mut() else { return };
+        while lowest.front().is_some_and(|(first, _)| *first < sequence)
+            && let Some((_, outcome)) = Arc::make_mut(lowest).pop_front()
         {
             self.outcomes = self.outcomes.saturating_sub(1);
             self.result_bytes = self.result_bytes.saturating_sub(outcome.result_bytes());
@@ -129,7 +151,7 @@ impl Window {
 
     fn forget_beyond(&mut self, limit: usize) {
         while (self.outcomes > limit || self.result_bytes > RESULT_BYTES_PER_INCARNATION)
-            && let Some((&lowest, _)) = self.chunks.first_key_value()
+            && let Some(&(lowest, _)) = self.chunks.front()
         {
             self.completed_below =
                 self.completed_below.max(lowest.saturating_add(1).saturating_mul(CHUNK_SEQUENCES));
@@ -138,17 +160,33 @@ impl Window {
     }
 
     fn drop_lowest_chunk(&mut self) {
-        if let Some((_, chunk)) = Arc::make_mut(&mut self.chunks).pop_first() {
+        if let Some((_, chunk)) = Arc::make_mut(&mut self.chunks).pop_front() {
             self.outcomes = self.outcomes.saturating_sub(chunk.len());
-            let result_bytes = chunk.values().map(Outcome::result_bytes).sum();
+            let result_bytes = chunk.iter().map(|(_, outcome)| outcome.result_bytes()).sum();
             self.result_bytes = self.result_bytes.saturating_sub(result_bytes);
         }
     }
 }
 
+/// The place of a key in a sorted list, or where it would be inserted. Most keys are the last one, or come after it.
+fn search<T>(sorted: &VecDeque<(u64, T)>, key: u64) -> Result<usize, usize> {
+    match sorted.back() {
+        Some((last, _)) if *last > key => sorted.binary_search_by_key(&key, |(key, _)| *key),
+        Some((last, _)) if *last == key => Ok(sorted.len() - 1),
+        _ => Err(sorted.len()),
+    }
+}
+
+fn value_of<T>(sorted: &VecDeque<(u64, T)>, key: u64) -> Option<&T> {
+    sorted.get(search(sorted, key).ok()?).map(|(_, value)| value)
+}
+
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use bytes::Bytes;
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -180,6 +218,39 @@ mod tests {
         assert_eq!(seen(&windows, INCARNATION, 9), done(41, 9));
     }
 
+    /// The stored form of the windows, as a program without their types reads it.
+    type StoredWindows =
+        BTreeMap<Incarnation, (u64, usize, usize, BTreeMap<u64, BTreeMap<u64, (LogIndex, Vec<OpResult>)>>)>;
+
+    proptest! {
+        #[test]
+        fn outcomes_in_any_order_are_found_and_stored_as_sorted_maps(
+            requests in prop::collection::vec((0u64..3, 0u64..300, 0u64..150), 0..100),
+        ) {
+            let mut windows = Windows::default();
+            for (index, (node, sequence, below)) in (0..).zip(&requests) {
+                windows.record(&decided(Incarnation { node: *node, start: 1 }, *sequence, *below), LogIndex(index));
+            }
+
+            for (node, sequence) in (0..3).flat_map(|node| (0..300).map(move |sequence| (node, sequence))) {
+                let is_answered = requests.iter().any(|request| request.0 == node && request.2 > sequence);
+                let expected = match requests.iter().rposition(|request| (request.0, request.1) == (node, sequence)) {
+                    _ if is_answered => Seen::Forgotten,
+                    Some(index) => done(index as u64, sequence),
+                    None => Seen::No,
+                };
+                prop_assert_eq!(seen(&windows, Incarnation { node, start: 1 }, sequence), expected);
+            }
+
+            let bytes = postcard::to_stdvec(&windows).unwrap();
+            let stored: StoredWindows = postcard::from_bytes(&bytes).unwrap();
+            prop_assert_eq!(postcard::to_stdvec(&stored).unwrap(), bytes);
+            for (_, count, _, chunks) in stored.values() {
+                prop_assert_eq!(*count, chunks.values().map(BTreeMap::len).sum::<usize>());
+            }
+        }
+    }
+
     #[test]
     fn a_window_is_bounded_and_forgets_its_oldest_outcomes_first() {
         let mut windows = Windows::default();
@@ -187,7 +258,7 @@ mod tests {
         for sequence in 0..=newest {
             windows.record(&decided(INCARNATION, sequence, 0), LogIndex(sequence));
         }
-        assert!(windows.by_incarnation[&INCARNATION].outcomes <= OUTCOMES_PER_INCARNATION);
+        assert!(windows.by_incarnation[0].1.outcomes <= OUTCOMES_PER_INCARNATION);
         assert_eq!(seen(&windows, INCARNATION, 0), Seen::Forgotten);
         assert_eq!(seen(&windows, INCARNATION, newest), done(newest, newest));
     }
