@@ -13,6 +13,8 @@ use crate::table::row::RowRef;
 /// How much is gathered before it is written in one transaction, in key order: large enough that the sync at its end
 /// costs little, small enough that a checkpoint never waits long for the file.
 const TRANSACTION_BYTES: usize = 8 * 1024 * 1024;
+/// The same for [`write_table`], which has two transactions in memory at a time.
+const BATCH_BYTES: usize = TRANSACTION_BYTES / 2;
 
 /// Fills one generation. Each transaction is durable when it ends, but nothing refers to the generation yet.
 pub(super) struct DiskWriter {
@@ -81,7 +83,7 @@ fn next_batch<'r>(sorted: &mut impl Iterator<Item = (&'r [u8], RowRef<'r>)>) -> 
     for (key, row) in sorted {
         batch.push(key, row).expect("the records are sorted, and each key comes once");
         bytes += key.len() + row.encoded_bytes();
-        if bytes >= TRANSACTION_BYTES {
+        if bytes >= BATCH_BYTES {
             break;
         }
     }

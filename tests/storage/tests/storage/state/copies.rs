@@ -103,7 +103,7 @@ fn an_unfinished_copy_leaves_nothing_on_disk() {
     assert_eq!(tables_on_disk(), 0);
 }
 
-/// A store with a disc set of 5,000 pages, which a copy writes in three transactions.
+/// A store with a disc set of 5,000 pages, which a copy writes in five transactions.
 fn source_of_a_large_set() -> Arc<Store> {
     let mut log = Log::new();
     let id = log.create("t", TableKind::Set, CopyMode::Disc);
@@ -139,7 +139,7 @@ fn a_copy_of_a_disc_table_takes_few_writes_and_syncs() {
     copy_store(&source, &receiver).unwrap();
     let steps = disk.steps() - steps_before;
     let syncs = disk.syncs() - syncs_before;
-    assert!(steps < 600 && syncs < 30, "{steps} steps, of which {syncs} are syncs");
+    assert!(steps < 600 && syncs < 40, "{steps} steps, of which {syncs} are syncs");
 
     receiver.close().unwrap();
     assert_eq!(digests(&on_disk(dir.path())), digests(&source));
