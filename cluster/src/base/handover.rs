@@ -3,7 +3,8 @@
 //! A write passes through five tasks. tokio wakes another thread when a task wakes two others, or after three hand-overs in a row,
 //! and that takes longer than the work. A [`chained`] task that is woken during the *turn* of another one is polled next by the
 //! same thread. Woken from anywhere else, it runs in its own tokio task, its *home*, and begins a turn there. So two chained tasks
-//! can still run at the same time, and one that may block first waits until it is [`alone`].
+//! can still run at the same time, and one that may block first waits until it is [`alone`]. A task may also have a
+//! [`TurnThread`], which begins its turns in place of its home.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -44,6 +45,8 @@ enum Host {
     Home,
     /// A home in which others were polled.
     Shared,
+    /// A [`TurnThread`], which runs no task of tokio.
+    TurnThread,
 }
 
 /// Where the task that is polled now continues if it is woken meanwhile.
@@ -65,19 +68,38 @@ struct ThreadQueue {
     last: VecDeque<Arc<Chained>>,
 }
 
-struct Chained {
+/// A thread outside of tokio's scheduler that runs turns.
+pub(super) trait TurnThread: Send + Sync {
+    /// Queues a woken task. False: the task has to be woken at home.
+    fn takes(&self, task: &Arc<Chained>) -> bool;
+}
+
+pub(super) struct Chained {
     state: AtomicU8,
     home: AtomicWaker,
+    thread: Option<Arc<dyn TurnThread>>,
     /// `None` once it has ended, or its home is gone.
     future: Mutex<Option<(BoxFuture<'static, ()>, Waker)>>,
 }
 
 /// The same future, to be spawned. Its output, its panic and its abortion work as those of any task.
 pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F) -> F::Output {
+    chained_on(None, future).await
+}
+
+/// As [`chained`]. A wake from outside of a turn is offered to the thread first.
+pub(super) async fn chained_on<F: Future<Output: Send> + Send + 'static>(
+    thread: Option<Arc<dyn TurnThread>>,
+    future: F,
+) -> F::Output {
     let (done, mut outcome) = oneshot::channel();
     let future = async move { drop(done.send(AssertUnwindSafe(future).catch_unwind().await)) };
-    let task =
-        Home(Arc::new(Chained { state: WOKEN.into(), home: AtomicWaker::new(), future: Mutex::new(None) }));
+    let task = Home(Arc::new(Chained {
+        state: WOKEN.into(),
+        home: AtomicWaker::new(),
+        thread,
+        future: Mutex::new(None),
+    }));
     *task.0.future.lock() = Some((future.boxed(), Arc::clone(&task.0).into()));
     let outcome = poll_fn(|context| {
         task.0.home.register(context.waker());
@@ -101,6 +123,18 @@ fn turn<T>(first: impl FnOnce() -> T) -> T {
     QUEUE.with_borrow_mut(|queue| queue.turn = Some(Host::Shared));
     std::iter::from_fn(waiting).take(POLLS_MAX).for_each(|task| task.poll());
     output
+}
+
+/// Runs a turn of these tasks in a [`TurnThread`]. The tasks that still wait after the turn are left in `woken`.
+pub(super) fn turn_of(woken: &mut Vec<Arc<Chained>>) {
+    QUEUE.with_borrow_mut(|queue| {
+        queue.turn = Some(Host::TurnThread);
+        queue.next.extend(woken.drain(..));
+    });
+    let _end = SendsHome;
+
+    std::iter::from_fn(waiting).take(POLLS_MAX).for_each(|task| task.poll());
+    woken.extend(std::iter::from_fn(waiting));
 }
 
 /// Lets the tasks run first that were woken in this turn.
@@ -156,7 +190,6 @@ fn waiting() -> Option<Arc<Chained>> {
 
 impl Chained {
     /// Polls the future if it was woken, and no other thread has taken it meanwhile.
-    #[inline(never)] // `cargo xtask cost` counts its calls.
     fn poll(self: &Arc<Self>) {
         if !self.changes(WOKEN, RUNNING) {
             return;
@@ -180,6 +213,10 @@ impl Chained {
         }
     }
 
+    pub(super) fn wake_home(&self) {
+        self.home.wake();
+    }
+
     fn changes(&self, from: u8, to: u8) -> bool {
         self.state.compare_exchange(from, to, Ordering::AcqRel, Ordering::Acquire).is_ok()
     }
@@ -192,9 +229,10 @@ impl Wake for Chained {
             return;
         }
         // Wakers are also called by the destructors of a thread that ends.
-        match QUEUE.try_with(|queue| queue.borrow().turn.is_some()) {
-            Ok(true) => QUEUE.with_borrow_mut(|queue| queue.next.push_back(self)),
-            _ => self.home.wake(),
+        if QUEUE.try_with(|queue| queue.borrow().turn.is_some()) == Ok(true) {
+            QUEUE.with_borrow_mut(|queue| queue.next.push_back(self));
+        } else if !self.thread.as_ref().is_some_and(|thread| thread.takes(&self)) {
+            self.home.wake();
         }
     }
 }

@@ -4,11 +4,13 @@ pub(crate) mod backoff;
 pub(crate) mod budget;
 pub(crate) mod counters;
 pub(crate) mod debug;
+pub(crate) mod encoding;
 pub(crate) mod example;
 pub(crate) mod executor;
 pub(crate) mod handover;
 pub(crate) mod host;
 pub(crate) mod progress;
+mod relief;
 pub(crate) mod runtime;
 pub(crate) mod runtimes;
 #[cfg(any(test, feature = "test-hooks"))]
@@ -19,3 +21,4 @@ pub mod simulation;
 pub(crate) mod simulation;
 pub(crate) mod system;
 pub(crate) mod text;
+mod write_thread;

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -15,7 +14,10 @@ use tokio::task::JoinSet;
 use tracing::Instrument;
 
 use crate::base::executor::Executor;
+use crate::base::handover::TurnThread;
 use crate::base::host::Trust;
+use crate::base::relief::Relief;
+use crate::base::write_thread::WriteThread;
 use crate::base::{handover, runtime};
 
 /// By default a node has as many threads as the application's runtime, within these limits. With two, a long apply does not
@@ -27,8 +29,6 @@ const THREADS_MAX: usize = 3;
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the tasks of single calls may take to find their node stopped.
 const LAST_TASKS_TIMEOUT: Duration = Duration::from_secs(1);
-/// A step that takes longer than this has another thread beside it that serves sockets and timers.
-const LONG_STEP: Duration = Duration::from_millis(20);
 
 /// The node's threads end when they are released, with the last clone, or with the application's runtime.
 #[derive(Debug, Clone, Default)]
@@ -43,8 +43,8 @@ pub(crate) struct Runtimes {
     threads: Option<Arc<oneshot::Sender<()>>>,
     running: Weak<Mutex<Threads>>,
     _trusted: Arc<[Trust]>,
-    /// Whether another thread is about to be woken; `None` with a paused clock.
-    relief: Option<Arc<AtomicBool>>,
+    /// `None` with a paused clock.
+    relief: Option<Arc<Relief>>,
 }
 
 impl Runtimes {
@@ -55,9 +55,10 @@ impl Runtimes {
             threads.unwrap_or_else(|| current.metrics().num_workers().clamp(THREADS_MIN, THREADS_MAX));
         let trust = Trust::new(&current);
         let application = Executor::from(current);
-        let relief = (!runtime::is_paused()).then(Arc::default);
+        let is_paused = runtime::is_paused();
         // Two runtimes would not agree on the time of a paused clock.
-        if threads == 0 || relief.is_none() {
+        if threads == 0 || is_paused {
+            let relief = (!is_paused).then(|| Relief::new(&application, None));
             let _trusted = Arc::new([trust]);
             return Ok(Self { own: application.clone(), application, relief, _trusted, ..Self::default() });
         }
@@ -66,10 +67,14 @@ impl Runtimes {
             .thread_name("tabularaft")
             .enable_all()
             .build()?;
-        let own = runtime.handle().clone().into();
+        let own = Executor::from(runtime.handle().clone());
+        let write_thread = Arc::new(WriteThread::new(runtime.handle().clone()));
+        let relief = Relief::new(&own, Some(Arc::clone(&write_thread)));
+        start_write_thread(&write_thread, &relief)?;
+
         let _trusted = Arc::new([trust, Trust::new(runtime.handle())]);
         let (in_use, unused) = oneshot::channel();
-        let threads = Arc::new(Mutex::new(Threads(Some(runtime))));
+        let threads = Arc::new(Mutex::new(Threads { runtime: Some(runtime), write_thread }));
         let running = Arc::downgrade(&threads);
         application.spawn(async move {
             let _ = unused.await;
@@ -81,7 +86,7 @@ impl Runtimes {
             threads: Some(Arc::new(in_use)),
             running,
             _trusted,
-            relief,
+            relief: Some(relief),
             ..Self::default()
         })
     }
@@ -112,15 +117,16 @@ impl Runtimes {
     /// For a chained task, before work that may take long: no heartbeat will wait behind it.
     pub(crate) async fn before_long_step(&self) {
         handover::alone().await;
-        // Only one idle thread of tokio waits for sockets and timers. If that is this one, no other takes over until it gets a task.
-        if let Some(relief) = self.relief.as_ref().filter(|relief| !relief.swap(true, Ordering::AcqRel)) {
-            let (relief, own) = (Arc::clone(relief), self.own.clone());
-            runtime::blocking(move || {
-                std::thread::park_timeout(LONG_STEP);
-                relief.store(false, Ordering::Release);
-                own.spawn(async {});
-            });
-        }
+        self.relief.iter().for_each(Relief::order);
+    }
+
+    /// A [chained](handover::chained) task that the application's callers wake. Its turns begin on the write thread.
+    pub(crate) fn woken_by_callers<F: Future<Output = ()> + Send + 'static>(
+        &self,
+        task: F,
+    ) -> impl Future<Output = ()> + use<F> {
+        let thread = self.relief.as_ref().and_then(|relief| relief.write_thread.clone());
+        handover::chained_on(thread.map(|thread| thread as Arc<dyn TurnThread>), task)
     }
 
     /// On both runtimes together.
@@ -160,12 +166,23 @@ fn report_failure(failed: &watch::Sender<Vec<&'static str>>, task: &'static str)
     }
 }
 
+fn start_write_thread(thread: &Arc<WriteThread>, relief: &Arc<Relief>) -> io::Result<()> {
+    let thread = Arc::clone(thread);
+    let relief = Arc::clone(relief);
+    let run = move || thread.run(|| relief.order());
+    std::thread::Builder::new().name("tabularaft-writes".to_owned()).spawn(run).map(drop)
+}
+
 /// A task of the application's runtime owns this, so the end of that runtime ends the node as a kill would.
-struct Threads(Option<Runtime>);
+struct Threads {
+    runtime: Option<Runtime>,
+    write_thread: Arc<WriteThread>,
+}
 
 impl Threads {
     fn end_in_background(&mut self) {
-        if let Some(runtime) = self.0.take() {
+        self.write_thread.end();
+        if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
         }
     }
@@ -173,10 +190,12 @@ impl Threads {
 
 impl Drop for Threads {
     fn drop(&mut self) {
-        if self.0.is_some() {
-            // tokio forbids waiting for one runtime on a thread of another.
+        self.write_thread.end();
+        if self.runtime.is_some() {
+            // tokio forbids waiting for one runtime on a thread of another. The runtime drops its tasks, and so waits for a
+            // turn on the write thread too.
             std::thread::scope(|scope| {
-                let end = || self.0.take().map(|runtime| runtime.shutdown_timeout(END_TIMEOUT));
+                let end = || self.runtime.take().map(|runtime| runtime.shutdown_timeout(END_TIMEOUT));
                 drop(std::thread::Builder::new().spawn_scoped(scope, end));
             });
             self.end_in_background();
@@ -218,6 +237,8 @@ impl Tasks {
 
 #[cfg(test)]
 mod tests {
+    use tokio::sync::mpsc;
+
     use super::*;
 
     #[tokio::test]
@@ -289,6 +310,77 @@ mod tests {
                 (wake.send(()), begin.send(()))
             }));
             step.await.unwrap().unwrap();
+        }
+    }
+
+    /// A task that callers wake. It runs each job that it receives, and is waiting for the first job when this returns.
+    async fn runner(runtimes: &Runtimes) -> mpsc::Sender<Box<dyn FnOnce() + Send>> {
+        let (jobs, mut waiting) = mpsc::channel::<Box<dyn FnOnce() + Send>>(1);
+        let (started, has_started) = oneshot::channel();
+        let mut task = Box::pin(runtimes.woken_by_callers(async move {
+            while let Some(job) = waiting.recv().await {
+                job();
+            }
+        }));
+        runtimes.own.spawn(async move {
+            assert!(futures::poll!(&mut task).is_pending());
+            started.send(()).unwrap();
+            task.await;
+        });
+        has_started.await.unwrap();
+        jobs
+    }
+
+    #[tokio::test]
+    async fn a_caller_wakes_the_write_thread_and_a_worker_of_the_node_does_not() {
+        let runtimes = Runtimes::start(Some(2)).unwrap();
+        for (waker, expected) in [(&runtimes.application, "tabularaft-writes"), (&runtimes.own, "tabularaft")]
+        {
+            let jobs = runner(&runtimes).await;
+            let (name, is_named) = oneshot::channel();
+            let job = move || name.send(std::thread::current().name().unwrap().to_owned()).unwrap();
+
+            waker.spawn(async move { jobs.send(Box::new(job)).await.unwrap() });
+
+            assert_eq!(is_named.await.unwrap(), expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn other_tasks_continue_while_the_write_thread_is_blocked() {
+        let runtimes = Runtimes::start(Some(2)).unwrap();
+        let blocking = runner(&runtimes).await;
+        let other = runner(&runtimes).await;
+        let (blocks, is_blocked) = oneshot::channel();
+        let (beat, beats) = std::sync::mpsc::sync_channel(2);
+        let (done, is_done) = oneshot::channel();
+        let job = move || {
+            blocks.send(()).unwrap();
+            done.send((0..2).all(|_| beats.recv_timeout(Duration::from_secs(20)).is_ok())).unwrap();
+        };
+        blocking.send(Box::new(job)).await.unwrap();
+        is_blocked.await.unwrap();
+
+        // The first job usually waits for the relief, and the second job comes after the relief.
+        for _ in 0..2 {
+            let beat = beat.clone();
+            let (ran, has_run) = oneshot::channel();
+            other.send(Box::new(move || drop((beat.send(()), ran.send(()))))).await.unwrap();
+            has_run.await.unwrap();
+        }
+
+        assert!(is_done.await.unwrap());
+    }
+
+    #[tokio::test]
+    async fn the_write_thread_ends_with_the_other_threads() {
+        let runtimes = Runtimes::start(None).unwrap();
+        let thread = Arc::downgrade(runtimes.relief.as_ref().unwrap().write_thread.as_ref().unwrap());
+
+        drop(runtimes);
+
+        while thread.strong_count() > 0 {
+            runtime::sleep(runtime::ms(1)).await;
         }
     }
 

@@ -165,26 +165,30 @@ impl NodeShared {
     /// Writes, and retries while the leader is still loading the table, or building an index that the write needs.
     pub(crate) fn write(
         &self,
-        request: Request,
+        mut request: Request,
         deadline: Instant,
     ) -> Boxed<'_, Result<Committed, WriteError>> {
-        Box::pin(async move { self.write_again(&request, deadline).await })
+        Box::pin(async move { self.write_lent(&mut request, deadline).await })
     }
 
-    /// As [`write`](Self::write), for a caller that may send the request once more.
-    pub(crate) async fn write_again(
+    /// As [`write`](Self::write), for a caller that may send the request once more after a rejection. After other outcomes
+    /// the request may be empty.
+    pub(crate) async fn write_lent(
         &self,
-        request: &Request,
+        request: &mut Request,
         deadline: Instant,
     ) -> Result<Committed, WriteError> {
-        let may_pass =
-            |error: &WriteError| matches!(error, WriteError::Rejected(why) if why.is_leader_preparing());
-        // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
-        let last_attempt = deadline.checked_sub(LAST_ATTEMPT).unwrap_or(deadline);
-        runtime::retry_until(last_attempt, runtime::ms(20), may_pass, || async {
+        loop {
             let replica = self.replica().ok_or(WriteError::Stopped)?;
-            replica.write(request.clone(), deadline).await
-        })
-        .await
+            match replica.write_lent(request, deadline).await {
+                // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
+                Err(WriteError::Rejected(why))
+                    if why.is_leader_preparing() && runtime::now() + LAST_ATTEMPT < deadline => {}
+                outcome => return outcome,
+            }
+
+            drop(replica);
+            runtime::sleep(runtime::ms(20)).await;
+        }
     }
 }

@@ -12,6 +12,7 @@ use super::tunnel;
 use crate::admin::handlers::response::with_sources;
 use crate::admin::protocol::{ADMIN_VERSION, AdminReply, AdminRequest};
 use crate::admin::{AdminError, AdminErrorKind, ClusterStatus};
+use crate::base::encoding::encode_message;
 use crate::base::host::Host;
 use crate::base::runtime;
 use crate::engine::error::RemoteError;
@@ -66,7 +67,7 @@ impl Carrier<'_> {
         until: Instant,
     ) -> Result<Reply, Failure> {
         let changes = ask.changes();
-        let request = Bytes::from(postcard::to_stdvec(&(head, ask)).map_err(Failure::invalid)?);
+        let request = Bytes::from(encode_message(&(head, ask)).map_err(Failure::invalid)?);
         let answer = if let Self::Tunnel(route) = self {
             let body = post(route, tunnel::encode_request(request), changes, until).await?;
             match tunnel::answer_in(&body) {

@@ -293,7 +293,7 @@ impl<R: Record> RemoteTable<R> {
         let opened = self.source.opened();
         if opened.can_check(checker(R::declaration(), &opened.shape.layout, &change)) {
             let committed = self.write(|table| Request::one(Op::Update { table, key, change })).await?;
-            return Ok(committed.results.into_iter().next());
+            return Ok(committed.results.first().cloned());
         }
         let key = &key;
         let change = &change;

@@ -265,7 +265,8 @@ impl NodeBuilder {
     }
 
     /// How many threads of its own the node runs on, at most 256. Default: 2, or 3 if the application's runtime has more than 2.
-    /// With 0 it runs on the application's runtime, where code that blocks can cost it its leadership and its locks.
+    /// One more thread begins the writes of the application's callers.
+    /// With 0 the node runs on the application's runtime, where code that blocks can cost it its leadership and its locks.
     pub fn worker_threads(mut self, threads: usize) -> Self {
         self.worker_threads = Some(threads);
         self

@@ -35,8 +35,10 @@ pub(crate) struct CallsSession {
     executor: Executor,
     node: Weak<NodeShared>,
     peer: Peer,
+    /// The peer's address as text, which the admission of each request needs.
+    peer_address: Arc<str>,
     /// Write batches, in the order of their arrival.
-    batches: mpsc::Sender<(WriteBatch, Reply)>,
+    batches: mpsc::Sender<(Arc<WriteBatch>, Reply)>,
     faults: PeerFaults,
 }
 
@@ -44,7 +46,8 @@ impl CallsSession {
     pub(crate) fn open(executor: Executor, node: Weak<NodeShared>, peer: Peer, faults: PeerFaults) -> Self {
         let (batches, waiting) = mpsc::channel(BATCHES_WAITING_MAX);
         executor.spawn(forward(node.clone(), peer.cluster_id, waiting));
-        Self { executor, node, peer, batches, faults }
+        let peer_address = peer.remote.to_string().into();
+        Self { executor, node, peer, peer_address, batches, faults }
     }
 }
 
@@ -93,9 +96,9 @@ impl Session for CallsSession {
                 let Some(reply) = crate::remote::seat_client(&node, &self.peer.seat, &request, reply) else {
                     return;
                 };
-                let from = self.peer.remote;
+                let from = Arc::clone(&self.peer_address);
                 self.executor
-                    .spawn(async move { reply.send(crate::remote::serve(&node, from, request).await) });
+                    .spawn(async move { reply.send(crate::remote::serve(&node, &from, request).await) });
             }
             call if self.peer.role == Role::Member => {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
@@ -121,7 +124,7 @@ impl Session for CallsSession {
 async fn forward(
     node: Weak<NodeShared>,
     cluster_id: Option<u128>,
-    mut waiting: mpsc::Receiver<(WriteBatch, Reply)>,
+    mut waiting: mpsc::Receiver<(Arc<WriteBatch>, Reply)>,
 ) {
     while let Some((batch, reply)) = waiting.recv().await {
         let Some(replica) = node.upgrade().and_then(|node| node.replica_for(cluster_id)) else { continue };

@@ -85,7 +85,14 @@ fn a_stalled_engine_holds_up_neither_the_callers_thread_nor_its_deadline() {
     drop(closed);
     runtime.block_on(table.insert(&Gated { id: 2 })).unwrap();
     let threads = GATE.lock();
-    assert!(!threads.is_empty() && threads.iter().all(|name| name.as_deref() == Some("tabularaft")));
+    assert!(
+        !threads.is_empty()
+            && threads.iter().all(|name| name.as_deref().is_some_and(|name| [
+                "tabularaft",
+                "tabularaft-writes"
+            ]
+            .contains(&name)))
+    );
 }
 
 #[tokio::test]

@@ -1,6 +1,5 @@
 //! The sender of a request, and what its token allows.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use tabularaft_schema::TableName;
@@ -31,9 +30,9 @@ impl Caller {
     }
 
     /// A peer on the node's own port. The handshake has proved that it has the secret, if there is one.
-    pub(crate) fn on_own_port(node: &NodeShared, from: SocketAddr) -> Self {
+    pub(crate) fn on_own_port(node: &NodeShared, from: String) -> Self {
         let who = if node.transport.secret.is_none() { "anonymous" } else { "cluster secret" };
-        Self::without_token(who, from.to_string(), TokenRole::Admin)
+        Self::without_token(who, from, TokenRole::Admin)
     }
 
     /// Fails unless the caller has this role, or a higher one, for the table; without a table, for the whole cluster.

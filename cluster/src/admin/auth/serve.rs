@@ -25,7 +25,7 @@ const ITEM_BYTES: usize = 1 << 10;
 
 /// Serves one encoded request that has come through the node's own port. The share is for the answer.
 pub(crate) async fn serve(node: &Arc<NodeShared>, from: SocketAddr, bytes: Bytes) -> (Bytes, Share) {
-    let caller = Caller::on_own_port(node, from);
+    let caller = Caller::on_own_port(node, from.to_string());
     let request = AdminRequest::decode(&bytes);
     drop(bytes);
     match async { answer_caller(node, &caller, request?).await }.await {

@@ -81,7 +81,7 @@ impl Session {
             self.parse(body, move |body| parse(&session, &view, body)).await?;
         share.try_resize(request.bytes());
         let error =
-            match self.node.write_again(&request, runtime::after(self.node.config.write_timeout())).await {
+            match self.node.write(request.clone(), runtime::after(self.node.config.write_timeout())).await {
                 Ok(committed) => {
                     let mut changed: Vec<_> = committed.results.iter().map(Changed::of).collect();
                     checks

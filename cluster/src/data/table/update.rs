@@ -186,7 +186,7 @@ impl<R: Record> Table<R> {
             }
             let committed =
                 self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
-            Ok(committed.results.into_iter().next())
+            Ok(committed.results.first().cloned())
         })
     }
 

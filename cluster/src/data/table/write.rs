@@ -192,7 +192,9 @@ fn send<'a>(
     let Target { id, version, mut names_layout } = target;
     let deadline = runtime::after(timeout);
     let mut request = request.with_record_version(id, version);
-    request.guards.splice(..0, guards.iter().cloned());
+    if !guards.is_empty() {
+        request.guards.splice(..0, guards.iter().cloned());
+    }
     Box::pin(async move {
         loop {
             if std::mem::take(&mut names_layout) {
@@ -200,7 +202,7 @@ fn send<'a>(
                 request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(layout) });
             }
             let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
-            match node.write_again(&request, deadline).await {
+            match node.write_lent(&mut request, deadline).await {
                 // The table was expanded while the request was on its way.
                 Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
                     if !is_named && is_decided_at(node, own, LAYOUTS) =>

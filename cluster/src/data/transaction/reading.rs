@@ -68,7 +68,7 @@ impl<'t> Reading<'t> {
     ) -> Result<Option<T>, ReadError> {
         let Some(state) = self.state else { return self.stored(key, |record, _| read(record)) };
         let state = &mut *state.borrow_mut();
-        match state.writes.shadow(self.copy.id()).and_then(|shadow| shadow.own(key)).cloned() {
+        match state.writes.own(self.copy.id(), key).cloned() {
             Some(Own::Record(record)) => Ok(Some(read(&record))),
             Some(Own::Gone) => Ok(None),
             Some(own) => Ok(self.changed(state, key, &own)?.map(|record| read(&record))),

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use tabularaft_schema::TableId;
 use tabularaft_store::LogIndex;
 
 use super::conflict::{Conflict, wait_for_version};
@@ -18,7 +17,7 @@ use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::write::hot::{Bypass, Lease, marks};
-use crate::engine::write::{Op, RecordKey, Rejection, Request};
+use crate::engine::write::{RecordKey, Rejection, Request};
 use crate::node::handle::LAST_ATTEMPT;
 use crate::node::shared::NodeShared;
 
@@ -86,7 +85,11 @@ pub(super) async fn run<T>(
     };
     // Only this loop is compiled again for each closure.
     loop {
-        let (replica, lease) = run.lease().await?;
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let lease = match run.keys.first() {
+            Some(first) => run.lease(&replica, first).await?,
+            None => None,
+        };
         let mut value = None;
         let attempt = run.attempt(replica, lease, &mut |tx| body(tx).map(|returned| value = Some(returned)));
         if let Some((index, value)) = run.conclude(attempt).await?.zip(value) {
@@ -100,19 +103,17 @@ type Step<'r, T> = Boxed<'r, Result<T, TransactionError>>;
 impl Run<'_> {
     /// Waits for a lease on the wanted records. If none is available, only the check at the end protects the
     /// transaction.
-    fn lease(&self) -> Step<'_, (Arc<Replica>, Option<Lease>)> {
+    fn lease<'r>(&'r self, replica: &'r Replica, first: &'r RecordKey) -> Step<'r, Option<Lease>> {
         Box::pin(async move {
-            let replica = self.node.replica().ok_or(WriteError::Stopped)?;
-            let Some(first) = self.keys.first() else { return Ok((replica, None)) };
             let lease = replica.hot_records.take(self.keys.clone(), self.deadline).await;
             if lease.is_none() && runtime::now() >= self.deadline {
                 let view = replica.store.view();
                 return Err(Conflict::at(first, &view).error(&view, self.attempts));
             }
             if let Some(version) = lease.as_ref().and_then(|lease| lease.current_from) {
-                wait_for_version(&replica, version, self.deadline).await;
+                wait_for_version(replica, version, self.deadline).await;
             }
-            Ok((replica, lease))
+            Ok(lease)
         })
     }
 
@@ -127,7 +128,8 @@ impl Run<'_> {
         let contents = lease.as_ref().map(|lease| lease.contents.clone()).unwrap_or_default();
         let tx = Tx::new(Arc::clone(self.node), Arc::clone(&view), contents);
         let outcome = body(&tx);
-        let state = tx.into_state();
+        let mut state = tx.into_state();
+        state.note_record_versions(&view);
         Attempt { replica, lease, outcome, left: state.left(&view), state }
     }
 
@@ -149,11 +151,12 @@ impl Run<'_> {
                     // An abort and a taken key follow from what was read, and this node's view may be stale.
                     // So the leader checks the reads, as it does for a commit.
                     state.writes.roll_back(0);
+                    state.record_versions.retain(|table, _| state.leased.keys().any(|key| key.0 == *table));
                     (BTreeMap::new(), Some(TransactionError::from(error)))
                 }
                 Err(error) => {
                     drop(lease);
-                    return self.after_failure(error, &state).await.map(|()| None);
+                    return Box::pin(self.after_failure(error, &state)).await.map(|()| None);
                 }
             };
             match self.submit(&replica, lease.map(|lease| (lease, left)), state).await? {
@@ -165,7 +168,7 @@ impl Run<'_> {
                 }
                 Verdict::Conflict(conflict) => {
                     self.keys.extend(bypass.map(Bypass::has_met).unwrap_or_default());
-                    self.after(&replica, conflict, &scanned).await?;
+                    Box::pin(self.after(&replica, conflict, &scanned)).await?;
                 }
                 Verdict::TooEarly(_) if runtime::now() + LAST_ATTEMPT < self.deadline => {
                     runtime::sleep(runtime::ms(20)).await
@@ -234,7 +237,7 @@ impl Run<'_> {
         mut lease: Option<(Lease, BTreeMap<RecordKey, Option<Bytes>>)>,
         state: TxState,
     ) -> Result<Verdict, TransactionError> {
-        let TxState { reads, writes, leased, record_versions, last_version, index, durability, .. } = state;
+        let TxState { reads, writes, record_versions, last_version, index, durability, .. } = state;
         // Scans read only the view, so the next holder on this node has to find these writes there.
         let keeps_lease = self.has_marks() && !reads.ranges.is_empty();
         let (guards, ops) = (reads.into_guards(last_version), writes.into_ops());
@@ -243,13 +246,11 @@ impl Run<'_> {
         }
         let reads_only = ops.is_empty();
         let releases = lease.as_ref().and_then(|(lease, _)| lease.releases());
-        let written: BTreeSet<TableId> =
-            ops.iter().filter_map(Op::table).chain(leased.keys().map(|key| key.0)).collect();
         let mut request = Request::transaction(guards, ops, releases).with_durability(durability);
-        for (table, version) in record_versions.into_iter().filter(|(table, _)| written.contains(table)) {
+        for (table, version) in record_versions {
             request = request.with_record_version(table, version);
         }
-        let submitted = replica.submit(request, false, self.deadline).await?;
+        let mut submitted = replica.submit(&mut request, false, self.deadline).await?;
         if let Some((lease, left)) = lease.take_if(|_| releases.is_some() || !keeps_lease) {
             lease.pass_on(left);
         }

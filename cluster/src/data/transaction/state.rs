@@ -24,7 +24,7 @@ pub(super) struct TxState {
     pub(super) leased: BTreeMap<RecordKey, Option<Bytes>>,
     /// The records that were read for update without a lease.
     pub(super) wanted: BTreeSet<RecordKey>,
-    /// The record versions of the tables in the view, where they are not 1.
+    /// The record versions of the tables that are written or leased, where they are not 1. Filled after the closure.
     pub(super) record_versions: BTreeMap<TableId, u32>,
     /// The last version and the log index of the view.
     pub(super) last_version: u64,
@@ -40,13 +40,12 @@ pub(super) struct TxState {
 
 impl TxState {
     pub(super) fn new(config: &NodeConfig, view: &View, leased: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
-        let versions = view.tables().map(|copy| (copy.id(), copy.def().shape.version));
         Self {
             reads: Reads::default(),
             writes: Writes::default(),
             leased,
             wanted: BTreeSet::new(),
-            record_versions: versions.filter(|(_, version)| *version != 1).collect(),
+            record_versions: BTreeMap::new(),
             last_version: view.last_version(),
             index: view.applied_index(),
             durability: Durability::default(),
@@ -63,6 +62,12 @@ impl TxState {
         }
     }
 
+    pub(super) fn note_record_versions(&mut self, view: &View) {
+        let tables = self.writes.tables().chain(self.leased.keys().map(|key| key.0));
+        let versions = tables.filter_map(|table| Some((table, view.table(table)?.def().shape.version)));
+        self.record_versions.extend(versions.filter(|(_, version)| *version != 1));
+    }
+
     pub(super) fn check_size(&self) -> Result<(), TooLarge> {
         check_size(
             (self.reads.count() + self.writes.count(), self.records_max),
@@ -74,7 +79,7 @@ impl TxState {
     pub(super) fn left(&self, view: &View) -> Result<BTreeMap<RecordKey, Option<Bytes>>, ReadError> {
         let mut left = BTreeMap::new();
         for (key, before) in &self.leased {
-            let own = self.writes.shadow(key.0).and_then(|shadow| shadow.own(&key.1));
+            let own = self.writes.own(key.0, &key.1);
             if let (Some(own), Some(copy)) = (own, view.table(key.0)) {
                 left.insert(key.clone(), self.writes.after(copy.def(), copy.layout(), own, before.clone())?);
             }

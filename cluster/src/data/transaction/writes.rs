@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use tabularaft_schema::{Layout, TableDef, TableId, TableKind};
@@ -12,6 +13,8 @@ use crate::engine::write::Op;
 
 /// The approximate size of an operation besides its key and record, in the request and in the log.
 const OP_BYTES: usize = 16;
+/// Up to this many operations are looked through for a key, which is cheaper than building their shadows.
+const LOOKED_THROUGH_MAX: usize = 8;
 
 /// The operations in order, and by table the resulting records.
 ///
@@ -19,9 +22,12 @@ const OP_BYTES: usize = 16;
 #[derive(Debug, Default)]
 pub(super) struct Writes {
     ops: Vec<(Op, TableKind)>,
-    shadows: BTreeMap<TableId, Shadow>,
+    /// Built for the first read that may find one of the writes. Most transactions have no such read.
+    shadows: OnceLock<Shadows>,
     bytes: usize,
 }
+
+type Shadows = BTreeMap<TableId, Shadow>;
 
 /// What the transaction has done to one table.
 #[derive(Debug, Default)]
@@ -53,7 +59,9 @@ impl Own {
 impl Writes {
     pub(super) fn push(&mut self, op: Op, kind: TableKind) {
         self.bytes += op.bytes() + OP_BYTES;
-        self.shade(self.ops.len(), &op, kind);
+        if let Some(shadows) = self.shadows.get_mut() {
+            Self::shade(shadows, self.ops.len(), &op, kind);
+        }
         self.ops.push((op, kind));
     }
 
@@ -71,11 +79,37 @@ impl Writes {
 
     /// The records that are changed, by their storage keys.
     pub(super) fn keys(&self) -> impl Iterator<Item = (TableId, Bytes)> {
-        self.shadows.iter().flat_map(|(table, shadow)| shadow.records.keys().map(|key| (*table, key.clone())))
+        self.shadows()
+            .iter()
+            .flat_map(|(table, shadow)| shadow.records.keys().map(|key| (*table, key.clone())))
     }
 
     pub(super) fn shadow(&self, table: TableId) -> Option<&Shadow> {
-        self.shadows.get(&table)
+        if self.ops.is_empty() { None } else { self.shadows().get(&table) }
+    }
+
+    /// What the transaction has done to a record of a table that is no bag.
+    pub(super) fn own(&self, table: TableId, key: &Bytes) -> Option<&Own> {
+        let mut ops = self.ops.iter().map(|(op, _)| op);
+        if ops.len() <= LOOKED_THROUGH_MAX && ops.all(|op| op.key() != Some(key)) {
+            return None;
+        }
+        self.shadow(table)?.own(key)
+    }
+
+    /// The table of each operation.
+    pub(super) fn tables(&self) -> impl Iterator<Item = TableId> {
+        self.ops.iter().filter_map(|(op, _)| op.table())
+    }
+
+    fn shadows(&self) -> &Shadows {
+        self.shadows.get_or_init(|| {
+            let mut shadows = Shadows::new();
+            for (number, (op, kind)) in self.ops.iter().enumerate() {
+                Self::shade(&mut shadows, number, op, *kind);
+            }
+            shadows
+        })
     }
 
     /// The resulting record, if it was `before` in the view.
@@ -110,9 +144,9 @@ impl Writes {
         self.ops.into_iter().map(|(op, _)| op).collect()
     }
 
-    fn shade(&mut self, number: usize, op: &Op, kind: TableKind) {
+    fn shade(shadows: &mut Shadows, number: usize, op: &Op, kind: TableKind) {
         let Some(table) = op.table() else { return };
-        let shadow = self.shadows.entry(table).or_default();
+        let shadow = shadows.entry(table).or_default();
         let is_bag = kind == TableKind::Bag;
         match op {
             Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } if is_bag => {

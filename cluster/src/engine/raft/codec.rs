@@ -13,11 +13,10 @@ use tabularaft_store::{Position, batch_needs_sync};
 
 use super::types::{Entry, EntryPayload, Payload, Vote, log_id, position};
 use super::wire;
+use crate::base::encoding::encode_message;
 
 const TAG_BLANK: u8 = 0xF0;
 const TAG_MEMBERSHIP: u8 = 0xF1;
-/// An append of one small write fits, so that its buffer does not grow in steps.
-const USUAL_BYTES: usize = 512;
 
 pub(crate) fn to_log(entry: Entry) -> io::Result<(LogEntry, Durability)> {
     let position = position(&entry.log_id);
@@ -55,7 +54,7 @@ pub(super) fn encode_vote(vote: Vote) -> io::Result<Bytes> {
 }
 
 pub(crate) fn encode<T: Serialize>(value: &T) -> io::Result<Vec<u8>> {
-    postcard::to_extend(value, Vec::with_capacity(USUAL_BYTES)).map_err(io::Error::other)
+    encode_message(value).map_err(io::Error::other)
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {

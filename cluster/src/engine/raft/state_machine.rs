@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures::{Stream, StreamExt};
+use futures::{FutureExt, Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tabularaft_store::log::RaftLog;
@@ -177,10 +177,17 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         let activity = Arc::clone(&self.activity);
-        let mut runs = entries.ready_chunks(RUN_ENTRIES_MAX);
-        while let Some(run) = runs.next().await {
+        let mut entries = entries.fuse();
+        while let Some(first) = entries.next().await {
             let began = runtime::now();
-            let mut run = run.into_iter().collect::<io::Result<Vec<_>>>()?.into_iter();
+            let mut run = vec![first?];
+            while run.len() < RUN_ENTRIES_MAX
+                && let Some(Some(entry)) = entries.next().now_or_never()
+            {
+                run.push(entry?);
+            }
+
+            let mut run = run.into_iter();
             while !run.as_slice().is_empty() {
                 self.wait_for_checkpoint().await;
                 simulation::wait_out(NodeFault::ReadsHang, self.node).await;

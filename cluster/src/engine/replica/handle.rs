@@ -139,8 +139,8 @@ impl Replica {
         let (hot_records, leasing) =
             HotRecords::new(LockClient { node: incarnation.node, leader, sequencer: work.clone() });
         let tasks = Tasks::new(peers.runtimes());
-        tasks.spawn("proposer", chained(proposing));
-        tasks.spawn("row locks", chained(leasing));
+        tasks.spawn("proposer", peers.runtimes().woken_by_callers(proposing));
+        tasks.spawn("row locks", peers.runtimes().woken_by_callers(leasing));
         Arc::new(Self {
             name,
             incarnation,
@@ -331,23 +331,36 @@ impl Replica {
     }
 
     /// Writes, and waits until the write is applied on this node.
-    pub(crate) async fn write(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
-        if is_local(&self.store.read(), &request) {
-            self.check_disk()?;
-            let (store, owner) = (Arc::clone(&self.store), self.incarnation);
-            let limit = u64::from(self.config.record_bytes_max);
-            let is_nearly_full = self.is_nearly_full();
-            let written =
-                runtime::blocking(move || write_local(&store, owner, limit, is_nearly_full, &request));
-            let late =
-                || WriteError::Unknown { why: "the disk did not answer before the deadline".to_owned() };
-            return runtime::until(deadline, written)
-                .await
-                .ok_or_else(late)?
-                .unwrap_or(Err(WriteError::Stopped));
+    pub(crate) async fn write(
+        &self,
+        mut request: Request,
+        deadline: Instant,
+    ) -> Result<Committed, WriteError> {
+        self.write_lent(&mut request, deadline).await
+    }
+
+    /// As [`Replica::write`]. The request is still there after a rejection; after other outcomes it may be empty.
+    pub(crate) async fn write_lent(
+        &self,
+        request: &mut Request,
+        deadline: Instant,
+    ) -> Result<Committed, WriteError> {
+        if is_local(&self.store.read(), request) {
+            // Boxed, so that the future of each replicated write does not carry this one.
+            return Box::pin(self.write_on_this_node(request.clone(), deadline)).await;
         }
-        let submitted = self.submit(request, true, deadline).await?;
+        let mut submitted = self.submit(request, true, deadline).await?;
         submitted.outcome().await.map_err(|error| self.explain(error))
+    }
+
+    async fn write_on_this_node(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
+        self.check_disk()?;
+        let (store, owner) = (Arc::clone(&self.store), self.incarnation);
+        let limit = u64::from(self.config.record_bytes_max);
+        let is_nearly_full = self.is_nearly_full();
+        let written = runtime::blocking(move || write_local(&store, owner, limit, is_nearly_full, &request));
+        let late = || WriteError::Unknown { why: "the disk did not answer before the deadline".to_owned() };
+        runtime::until(deadline, written).await.ok_or_else(late)?.unwrap_or(Err(WriteError::Stopped))
     }
 
     /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.
@@ -357,12 +370,12 @@ impl Replica {
     }
 
     /// See [`Proposer::submit`]; for requests to replicated tables.
-    pub(crate) async fn submit(
-        &self,
-        request: Request,
+    pub(crate) async fn submit<'r>(
+        &'r self,
+        request: &'r mut Request,
         is_droppable: bool,
         deadline: Instant,
-    ) -> Result<Submitted<'_>, WriteError> {
+    ) -> Result<Submitted<'r>, WriteError> {
         self.check_disk()?;
         if let Some(reason) = self.removal() {
             return Err(WriteError::NotMember { reason: reason.to_owned() });

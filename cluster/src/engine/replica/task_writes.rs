@@ -23,13 +23,13 @@ impl Replica {
     ///
     /// A request that was sent stays in the leader's queue after its timeout, and a change of members, tables or the clock takes
     /// a sync of its own. On slow disks the repetitions of a few tasks would fill that queue faster than the leader empties it.
-    pub(crate) async fn write_patiently(&self, request: Request) -> Result<Committed, WriteError> {
+    pub(crate) async fn write_patiently(&self, mut request: Request) -> Result<Committed, WriteError> {
         if is_local(&self.store.read(), &request) {
             return self.write_for_task(request).await;
         }
 
         let send_by = runtime::after(self.config.patience(TASK_WRITE_TIMEOUT));
-        let submitted = self.submit(request, true, send_by).await?;
+        let submitted = self.submit(&mut request, true, send_by).await?;
         submitted.outcome_after_deadline(BACKLOG_TIMEOUT).await.map_err(|error| self.explain(error))
     }
 

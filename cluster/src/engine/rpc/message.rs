@@ -28,7 +28,7 @@ pub(crate) const GROUP: u32 = 0;
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Call {
     /// From a proposer to the leader's sequencer.
-    Write { group: u32, batch: WriteBatch },
+    Write { group: u32, batch: Arc<WriteBatch> },
     /// Asks the leader for an index up to which a read must have applied to be linearizable.
     ReadIndex { group: u32 },
     /// The first step of a join; changes nothing.
@@ -199,7 +199,7 @@ pub(crate) enum Answer {
 }
 
 /// Requests of one incarnation, in order.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct WriteBatch {
     pub(crate) incarnation: Incarnation,
     /// Every lower sequence number has been answered to its caller.
@@ -210,7 +210,7 @@ pub(crate) struct WriteBatch {
 }
 
 /// One sending of a request.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct Sending {
     pub(crate) sequence: u64,
     /// How often it was sent before, perhaps without reaching a leader.
@@ -393,7 +393,7 @@ mod tests {
     #[test]
     fn an_answer_holds_at_least_one_outcome_and_no_more_than_fit() {
         let outcome = |bytes: usize| {
-            let results = vec![OpResult::Value(vec![7; bytes].into())];
+            let results = [OpResult::Value(vec![7; bytes].into())].as_slice().into();
             RequestOutcome::Committed(Committed { index: LogIndex(1), results })
         };
         let count = |sizes: &[usize]| that_fit(sizes.iter().map(|b| outcome(*b)).collect()).len();

@@ -1,5 +1,7 @@
 //! The sequencer's pure core: requests go in, effects or a rejection come out.
 
+use std::collections::BTreeMap;
+
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, Incarnation, OpResult, View};
 
@@ -8,16 +10,20 @@ use super::decided_state::DecidedState;
 use super::disk_space::DiskSpace;
 use super::guard_check::check;
 use super::held_copies;
+use super::hot::row_lock_table::RecordKey;
 use super::index_changes::changed_entries;
 use super::open_checks::OpenChecks;
 use super::operations::operate;
-use super::overlay::Overlay;
+use super::overlay::{Overlay, PendingRow};
 use super::pending_effects::{PendingEffects, Rules};
 use super::quota::Count;
 use super::recent_changes::RecentChanges;
 use super::rejection::Rejection;
 use super::request::Request;
 use super::unique_index::claimed_values;
+
+/// The list of effects keeps room for this many from one request to the next.
+const SPARE_EFFECTS_MAX: usize = 256;
 
 /// What decisions are based on, besides a view.
 pub(crate) struct Decider {
@@ -32,6 +38,9 @@ pub(crate) struct Decider {
     pub(super) placement: held_copies::Placement,
     bags: BagForms,
     pub(super) checks: OpenChecks,
+    /// Both are empty between requests, and kept only for their memory.
+    spare_effects: Vec<Effect>,
+    spare_rows: BTreeMap<RecordKey, Option<PendingRow>>,
 }
 
 impl Decider {
@@ -47,6 +56,8 @@ impl Decider {
             placement: held_copies::Placement::default(),
             bags: BagForms::default(),
             checks: OpenChecks::default(),
+            spare_effects: Vec::new(),
+            spare_rows: BTreeMap::new(),
         }
     }
 
@@ -69,14 +80,21 @@ impl Decider {
         self.bags.follow(view.schema().version());
         let mut pending =
             PendingEffects::new(state, &mut self.bags, self.rules, owner, self.next_version, request);
+        pending.effects = std::mem::take(&mut self.spare_effects);
+        pending.rows = std::mem::take(&mut self.spare_rows);
+
         for guard in &request.guards {
             note_step();
             check(guard, &pending, &mut self.recent)?;
         }
-        let mut results = Vec::with_capacity(request.ops.len());
-        for op in &request.ops {
+        let (ops, _) = request.ops_and_durability();
+        let mut results = Vec::with_capacity(if request.silent { 0 } else { ops.len() });
+        for op in ops {
             note_step();
-            results.push(operate(&mut pending, op)?);
+            let result = operate(&mut pending, op)?;
+            if !request.silent {
+                results.push(result);
+            }
             pending.check_bytes()?;
         }
         if held_copies::concerns(view.system(), request) {
@@ -89,7 +107,7 @@ impl Decider {
         }
         // The last check, since it also takes the space.
         self.space.take(view, &pending.effects)?;
-        let PendingEffects { growth, effects: mut decided, rows, wiped, next_version, .. } = pending;
+        let PendingEffects { growth, effects: mut decided, mut rows, wiped, next_version, .. } = pending;
         // A migrated record keeps its version, so it does not conflict with transactions that have read it.
         let first_version = std::mem::replace(&mut self.next_version, next_version);
         let is_change = |effect: &&Effect| effect.version().is_some_and(|version| version >= first_version);
@@ -109,12 +127,13 @@ impl Decider {
         for (claimed, key) in claims {
             self.overlay.claims.add(entry, claimed, key);
         }
-        for ((table, key), row) in rows {
+        while let Some(((table, key), row)) = rows.pop_first() {
             self.overlay.set(entry, table, key, row);
         }
-        if request.silent {
-            results.clear();
-        }
+
+        decided.shrink_to(SPARE_EFFECTS_MAX);
+        self.spare_effects = decided;
+        self.spare_rows = rows;
         Ok(results)
     }
 }

@@ -39,11 +39,12 @@ impl Request {
         self
     }
 
-    /// Undoes [`with_durability`](Self::with_durability).
-    pub(super) fn take_durability(&mut self) -> Durability {
-        let has_others = self.ops.len() > 1;
-        let mark = self.ops.pop_if(|op| has_others && matches!(op, Op::Nothing));
-        mark.map_or(Durability::Synced, |_| Durability::Written)
+    /// The operations without the mark of [`with_durability`](Self::with_durability), and the durability that it asks for.
+    pub(super) fn ops_and_durability(&self) -> (&[Op], Durability) {
+        match self.ops.split_last() {
+            Some((Op::Nothing, others)) if !others.is_empty() => (others, Durability::Written),
+            _ => (&self.ops, Durability::Synced),
+        }
     }
 }
 

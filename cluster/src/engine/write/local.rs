@@ -34,5 +34,5 @@ pub(crate) fn write_local(
         error => WriteError::Store(error.to_string()),
     })?;
     writer.publish();
-    Ok(Committed { index: LogIndex(view.applied_index().0), results })
+    Ok(Committed { index: LogIndex(view.applied_index().0), results: results.as_slice().into() })
 }

@@ -33,6 +33,7 @@ mod open_checks;
 #[cfg(test)]
 mod open_checks_tests;
 mod operations;
+mod outcome_slot;
 mod overlay;
 mod pending_effects;
 mod proposer;

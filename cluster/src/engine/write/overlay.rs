@@ -26,8 +26,8 @@ pub(crate) struct PendingRow {
 #[derive(Debug, Default)]
 pub(crate) struct Overlay {
     pub(super) rows: BTreeMap<RecordKey, Pending>,
-    /// Invariant: holds exactly the keys of `rows`, once per entry that changed them.
-    entries: VecDeque<(u64, Vec<RecordKey>)>,
+    /// The last entry that has changed a row.
+    newest_entry: u64,
     /// Keys of bags whose deleted records are too many for `rows`, with their entries. Rows are newer than these.
     wiped: VecDeque<(u64, RecordKey)>,
     /// The values of unique indexes that these changes claim.
@@ -52,10 +52,7 @@ impl Overlay {
     }
 
     pub(crate) fn set(&mut self, entry: u64, table: TableId, key: Bytes, row: Option<PendingRow>) {
-        match self.entries.back_mut() {
-            Some((last, keys)) if *last == entry => keys.push((table, key.clone())),
-            _ => self.entries.push_back((entry, vec![(table, key.clone())])),
-        }
+        self.newest_entry = entry;
         self.rows.insert((table, key), Pending { row, entry });
     }
 
@@ -77,13 +74,10 @@ impl Overlay {
     pub(crate) fn retire(&mut self, entry: u64) {
         self.claims.retire(entry);
         self.wiped.retain(|(of, _)| *of > entry);
-        while self.entries.front().is_some_and(|(first, _)| *first <= entry) {
-            let Some((retired, keys)) = self.entries.pop_front() else { return };
-            for key in keys {
-                if self.rows.get(&key).is_some_and(|pending| pending.entry == retired) {
-                    self.rows.remove(&key);
-                }
-            }
+        // Few entries are in flight, so passing over their rows is cheaper than searching each row of this entry.
+        match self.newest_entry <= entry {
+            true => self.rows.clear(),
+            false => self.rows.retain(|_, pending| pending.entry > entry),
         }
     }
 }

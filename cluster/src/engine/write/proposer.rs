@@ -3,7 +3,7 @@
 //! While one batch is in flight the next one fills, so batching needs no timer. A request keeps its id over every
 //! retry; the exactly-once window at the leader makes retries idempotent.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -14,8 +14,9 @@ use tabularaft_store::{Incarnation, Store};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Sleep;
 
-use super::request::{Committed, Op, Request};
-use super::submission::{Proposer, Submission, WAITING_MAX, unknown};
+use super::outcome_slot::{Outcome, OutcomeSender};
+use super::request::{Op, Request};
+use super::submission::{Caller, Proposer, Submissions, unknown};
 use super::work::Work;
 use crate::base::runtime;
 use crate::engine::error::WriteError;
@@ -35,15 +36,6 @@ const OUTCOMES_KEPT: u64 = 128;
 /// How long to wait before a retry when there is no leader, or the node asked does not lead.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
 
-struct Waiting {
-    sequence: u64,
-    /// How often it was sent.
-    attempts: u32,
-    /// The `completed_below` of the batch that last carried it.
-    completed_below: u64,
-    submission: Submission,
-}
-
 /// What the proposer's task works with.
 pub(crate) struct ProposerParts {
     pub(crate) incarnation: Incarnation,
@@ -57,14 +49,14 @@ pub(crate) struct ProposerParts {
 impl Proposer {
     /// The handle, and the task that its owner runs.
     pub(crate) fn new(parts: ProposerParts) -> (Self, impl Future<Output = ()> + Send) {
-        let (proposer, incoming) = Self::channel(Arc::clone(parts.peers.counters()));
+        let (proposer, submissions) = Self::channel(Arc::clone(parts.peers.counters()));
         let task = Task {
             parts,
-            incoming,
+            submissions,
             queue: VecDeque::new(),
-            outstanding: BTreeSet::new(),
             next_sequence: 1,
             in_flight: Vec::new(),
+            first_in_flight: Vec::new(),
             hold_until: None,
             announced: 0,
             active_at: runtime::now(),
@@ -76,13 +68,13 @@ impl Proposer {
 
 struct Task {
     parts: ProposerParts,
-    incoming: mpsc::Receiver<Submission>,
+    submissions: Submissions,
     /// Requests that wait to be sent, in sequence order.
-    queue: VecDeque<Waiting>,
-    /// Sequence numbers without an outcome; the smallest is what the window must reach back to.
-    outstanding: BTreeSet<u64>,
+    queue: VecDeque<(Sending, Caller)>,
     next_sequence: u64,
     in_flight: Vec<BoxFuture<'static, SentBatch>>,
+    /// The lowest sequence number of each batch in flight.
+    first_in_flight: Vec<u64>,
     /// Nothing is sent before this instant: there was no leader, or the last batch got no answer.
     hold_until: Option<Instant>,
     /// The leader knows that it may drop the outcomes of all lower sequence numbers.
@@ -93,18 +85,23 @@ struct Task {
     idle_timer: Pin<Box<Sleep>>,
 }
 
-/// The requests of a batch, and the outcomes of the first of them; the others are sent again.
-type SentBatch = (Vec<Waiting>, Vec<RequestOutcome>);
+/// A batch, its callers, and the outcomes of its first requests. The other requests are sent again.
+struct SentBatch {
+    batch: Arc<WriteBatch>,
+    callers: Vec<Caller>,
+    outcomes: Vec<RequestOutcome>,
+}
 
 impl Task {
     async fn run(mut self) {
         let mut gathered = Vec::new();
         loop {
             self.send_batches();
-            let room = WAITING_MAX.saturating_sub(self.outstanding.len());
             let held = self.hold_until.filter(|_| !self.queue.is_empty());
-            let keeps_outcomes =
-                self.outstanding.is_empty() && self.next_sequence > self.announced + OUTCOMES_KEPT;
+            let is_idle = self.queue.is_empty() && self.in_flight.is_empty();
+            let keeps_outcomes = is_idle && self.next_sequence > self.announced + OUTCOMES_KEPT;
+            // While no batch could leave, a caller need not wake this task.
+            let may_send = self.in_flight.len() < BATCHES_IN_FLIGHT;
             tokio::select! {
                 // All arms are cancel-safe: futures polled in place, a channel receive, a watch change and a timer.
                 // Rare events are polled first, so that many callers do not starve them.
@@ -114,11 +111,12 @@ impl Task {
                     self.hold_until = None;
                 }
                 batch = runtime::next_ready(&mut self.in_flight) => self.complete(batch),
-                () = runtime::sleep_until(held) => self.hold_until = None,
+                () = runtime::sleep_until(held), if held.is_some() => self.hold_until = None,
                 () = &mut self.idle_timer, if keeps_outcomes => self.announce_if_idle(),
-                received = self.incoming.recv_many(&mut gathered, room.min(BATCH_REQUESTS_MAX)), if room > 0 => {
+                received = self.submissions.incoming.recv_many(&mut gathered, BATCH_REQUESTS_MAX), if may_send => {
                     if received == 0 { return; }
-                    self.take(&mut gathered);
+                    self.active_at = runtime::now();
+                    gathered.drain(..).for_each(|(request, caller)| self.enqueue(request, caller));
                 }
             }
         }
@@ -127,136 +125,131 @@ impl Task {
     /// Submits a request that changes nothing: its batch says that everything before it has been answered.
     fn announce_if_idle(&mut self) {
         if runtime::now() >= self.active_at + IDLE_AFTER {
-            let (request, reply) = (Request::one(Op::Nothing), oneshot::channel().0);
-            self.take(&mut vec![Submission {
-                request,
-                reply,
-                state: Arc::default(),
-                is_droppable: false,
-                deadline: runtime::after(IDLE_AFTER),
-                _room: None,
-            }]);
+            self.active_at = runtime::now();
+            let deadline = self.active_at + IDLE_AFTER;
+            let nobody =
+                Caller { outcome: OutcomeSender::default(), is_droppable: false, deadline, room_bytes: 0 };
+            self.enqueue(Request::one(Op::Nothing), nobody);
         }
         self.idle_timer.as_mut().reset((self.active_at + IDLE_AFTER).into());
     }
 
-    fn take(&mut self, gathered: &mut Vec<Submission>) {
-        self.active_at = runtime::now();
-        for submission in gathered.drain(..) {
-            let sequence = self.next_sequence;
-            self.next_sequence += 1;
-            self.outstanding.insert(sequence);
-            self.queue.push_back(Waiting { sequence, attempts: 0, completed_below: 0, submission });
-        }
+    fn enqueue(&mut self, request: Request, caller: Caller) {
+        self.queue.push_back((Sending { sequence: self.next_sequence, attempt: 0, request }, caller));
+        self.next_sequence += 1;
     }
 
     fn send_batches(&mut self) {
         while self.in_flight.len() < BATCHES_IN_FLIGHT && self.hold_until.is_none() && !self.queue.is_empty()
         {
             let leadership = self.parts.leadership.borrow_and_update().clone();
-            let (to, term) = match leadership.clone() {
-                Leadership::Leading { term } => (None, term),
-                Leadership::Following { leader: Some((_, address)), term } => (Some(address), term),
+            let term = match leadership {
+                Leadership::Leading { term } | Leadership::Following { leader: Some(_), term } => term,
                 Leadership::Following { leader: None, .. } => {
                     self.hold_until = Some(runtime::now() + RETRY_AFTER);
                     return;
                 }
             };
-            let mut requests = self.next_batch();
-            if requests.is_empty() {
-                return;
-            }
-            let batch = self.batch_of(&mut requests, term);
-            let deciding = match to {
-                None => send_local(self.parts.sequencer.clone(), batch).boxed(),
-                Some(address) => send_remote(Arc::clone(&self.parts.peers), address, batch).boxed(),
-            };
-            let (applied, store) = (self.parts.applied.clone(), Weak::clone(&self.parts.store));
-            let watched = self.parts.leadership.clone();
-            self.in_flight.push(
-                async move {
-                    // When leadership changes, the batch is sent to the new leader.
-                    let outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
-                    wait_applied(applied, &store, term, &outcomes).await;
-                    (requests, outcomes)
-                }
-                .boxed(),
-            );
+            let (requests, callers) = self.next_batch();
+            let Some(first) = requests.first() else { return };
+
+            // The queue is in order, so none of its requests is below this batch's.
+            self.first_in_flight.push(first.sequence);
+            let completed_below = self.first_in_flight.iter().copied().min().unwrap_or(first.sequence);
+            let batch = WriteBatch { incarnation: self.parts.incarnation, completed_below, term, requests };
+            self.send(Arc::new(batch), callers, leadership);
         }
+    }
+
+    fn send(&mut self, batch: Arc<WriteBatch>, callers: Vec<Caller>, leadership: Leadership) {
+        let deciding = match &leadership {
+            Leadership::Following { leader: Some((_, address)), .. } => {
+                send_remote(Arc::clone(&self.parts.peers), address.clone(), Arc::clone(&batch))
+                    .boxed()
+                    .left_future()
+            }
+            _ => send_local(self.parts.sequencer.clone(), Arc::clone(&batch)).right_future(),
+        };
+        let applied = self.parts.applied.clone();
+        let store = Weak::clone(&self.parts.store);
+        let watched = self.parts.leadership.clone();
+
+        self.in_flight.push(Box::pin(async move {
+            // When leadership changes, the batch is sent to the new leader.
+            let outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
+            wait_applied(applied, &store, batch.term, &outcomes).await;
+            SentBatch { batch, callers, outcomes }
+        }));
     }
 
     /// Takes requests off the queue, and drops those that were given up or too late before they were sent.
-    fn next_batch(&mut self) -> Vec<Waiting> {
-        let mut requests = Vec::new();
+    fn next_batch(&mut self) -> (Vec<Sending>, Vec<Caller>) {
+        let count = self.queue.len().min(BATCH_REQUESTS_MAX);
+        let mut requests = Vec::with_capacity(count);
+        let mut callers = Vec::with_capacity(count);
         let mut bytes = 0;
         let now = runtime::now();
         while requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX {
-            let Some(waiting) = self.queue.pop_front() else { break };
-            let Submission { state, reply, is_droppable, deadline, .. } = &waiting.submission;
-            let is_abandoned = now > *deadline || (*is_droppable && reply.is_closed());
-            if (is_abandoned && !state.was_sent()) || !state.mark_sent() {
-                self.outstanding.remove(&waiting.sequence);
-                let _ = waiting.submission.reply.send(Err(WriteError::NoLeader));
+            let Some((sending, caller)) = self.queue.pop_front() else { break };
+            let is_abandoned =
+                now > caller.deadline || (caller.is_droppable && caller.outcome.is_caller_gone());
+            if !caller.outcome.mark_sent(!is_abandoned) {
+                self.submissions.give_back_room(caller.room_bytes as usize);
+                caller.outcome.send(Err(Box::new((WriteError::NoLeader, sending.request))));
                 continue;
             }
-            bytes += waiting.submission.request.bytes();
-            requests.push(waiting);
+
+            bytes += sending.request.bytes();
+            requests.push(sending);
+            callers.push(caller);
         }
-        requests
+        (requests, callers)
     }
 
-    fn batch_of(&self, requests: &mut [Waiting], term: u64) -> WriteBatch {
-        let completed_below = self.outstanding.first().copied().unwrap_or(self.next_sequence);
-        let sending = |waiting: &mut Waiting| {
-            let attempt = waiting.attempts;
-            waiting.completed_below = completed_below;
-            waiting.attempts = attempt.saturating_add(1);
-            Sending { sequence: waiting.sequence, attempt, request: waiting.submission.request.clone() }
-        };
-        WriteBatch {
-            incarnation: self.parts.incarnation,
-            completed_below,
-            term,
-            requests: requests.iter_mut().map(sending).collect(),
-        }
-    }
-
-    fn complete(&mut self, (mut requests, outcomes): SentBatch) {
+    fn complete(&mut self, SentBatch { batch, callers, mut outcomes }: SentBatch) {
         self.active_at = runtime::now();
+        // The batch is copied only if a sequencer that has not answered still holds it.
+        let WriteBatch { completed_below, requests, .. } = Arc::unwrap_or_clone(batch);
+        let first = requests.first().map(|sending| sending.sequence);
+        self.first_in_flight.retain(|sequence| Some(*sequence) != first);
         if outcomes.is_empty() || outcomes.len() > requests.len() {
-            self.requeue(requests);
-            self.hold_until = Some(runtime::now() + RETRY_AFTER);
-            return;
+            outcomes.clear();
+            self.hold_until = Some(self.active_at + RETRY_AFTER);
         }
-        self.requeue(requests.split_off(outcomes.len()));
-        for (waiting, outcome) in requests.into_iter().zip(outcomes) {
+
+        // Before the callers are woken, who may submit again at once.
+        let answered = callers.iter().take(outcomes.len());
+        self.submissions.give_back_room(answered.map(|caller| caller.room_bytes as usize).sum());
+
+        let mut sent = requests.into_iter().zip(callers);
+        for (outcome, (sending, caller)) in outcomes.into_iter().zip(&mut sent) {
             // A request that only reads has no entry, so the leader did not record its `completed_below`.
             if matches!(&outcome, RequestOutcome::Committed(committed) if committed.index.0 > 0) {
-                self.announced = self.announced.max(waiting.completed_below);
+                self.announced = self.announced.max(completed_below);
             }
-            self.outstanding.remove(&waiting.sequence);
-            let _ = waiting.submission.reply.send(result_of(outcome));
+            caller.outcome.send(result_of(outcome, sending.request));
         }
+        sent.rev().for_each(|(sending, caller)| self.requeue(sending, caller));
     }
 
-    /// Puts requests back so that the queue stays in sequence order.
-    fn requeue(&mut self, requests: Vec<Waiting>) {
-        for waiting in requests.into_iter().rev() {
-            let at = self.queue.partition_point(|other| other.sequence < waiting.sequence);
-            self.queue.insert(at, waiting);
-        }
+    /// Puts a request back so that the queue stays in sequence order.
+    fn requeue(&mut self, mut sending: Sending, caller: Caller) {
+        sending.attempt = sending.attempt.saturating_add(1);
+        let at = self.queue.partition_point(|(other, _)| other.sequence < sending.sequence);
+        self.queue.insert(at, (sending, caller));
     }
 }
 
-fn result_of(outcome: RequestOutcome) -> Result<Committed, WriteError> {
-    match outcome {
-        RequestOutcome::Committed(committed) => Ok(committed),
-        RequestOutcome::Rejected(rejection) => Err(WriteError::Rejected(rejection)),
-        RequestOutcome::Forgotten => Err(unknown("the leader no longer keeps its outcome")),
-    }
+fn result_of(outcome: RequestOutcome, request: Request) -> Outcome {
+    let error = match outcome {
+        RequestOutcome::Committed(committed) => return Ok(committed),
+        RequestOutcome::Rejected(rejection) => WriteError::Rejected(rejection),
+        RequestOutcome::Forgotten => unknown("the leader no longer keeps its outcome"),
+    };
+    Err(Box::new((error, request)))
 }
 
-async fn send_local(sequencer: mpsc::Sender<Work>, batch: WriteBatch) -> Vec<RequestOutcome> {
+async fn send_local(sequencer: mpsc::Sender<Work>, batch: Arc<WriteBatch>) -> Vec<RequestOutcome> {
     let (reply, outcomes) = oneshot::channel();
     if sequencer.send(Work::Batch { batch, reply }).await.is_err() {
         return Vec::new();
@@ -264,7 +257,7 @@ async fn send_local(sequencer: mpsc::Sender<Work>, batch: WriteBatch) -> Vec<Req
     outcomes.await.unwrap_or_default()
 }
 
-async fn send_remote(peers: Arc<Peers>, address: String, batch: WriteBatch) -> Vec<RequestOutcome> {
+async fn send_remote(peers: Arc<Peers>, address: String, batch: Arc<WriteBatch>) -> Vec<RequestOutcome> {
     match peers.call(&address, &Call::Write { group: GROUP, batch }).await {
         Ok(Answer::Write(outcomes)) => return outcomes,
         Ok(other) => tracing::debug!(?other, "a write batch was not taken"),

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use tabularaft_store::{LogIndex, OpResult};
+use tabularaft_store::{LogIndex, OpResults};
 use tokio::sync::{mpsc, oneshot};
 
 use super::request::Committed;
@@ -25,7 +25,7 @@ pub(super) struct PendingReply {
 
 pub(super) enum PendingOutcome {
     Final(RequestOutcome),
-    InEntry(EntryIndex, Vec<OpResult>),
+    InEntry(EntryIndex, OpResults),
 }
 
 impl PendingReply {

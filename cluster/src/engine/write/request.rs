@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, TableName};
-use tabularaft_store::{LogIndex, MemberChange, OpResult};
+use tabularaft_store::{LogIndex, MemberChange, OpResult, OpResults};
 
 use super::guard::Guard;
 use super::hot::row_lock_table::LockId;
@@ -23,7 +23,7 @@ const DELETIONS_BYTES: usize = 128 * 1024;
 /// One request: all of its operations happen at one log index, or none.
 ///
 /// Wire format: add, never change or reuse a variant.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Request {
     pub(crate) guards: Vec<Guard>,
     pub(crate) ops: Vec<Op>,
@@ -84,7 +84,7 @@ impl Request {
 pub(crate) struct Committed {
     pub(crate) index: LogIndex,
     /// The results of its operations, unless it is silent.
-    pub(crate) results: Vec<OpResult>,
+    pub(crate) results: OpResults,
 }
 
 impl Committed {
@@ -204,6 +204,18 @@ impl Op {
             | Op::Transform { .. }
             | Op::System(_)
             | Op::Clock { .. } => None,
+        }
+    }
+
+    /// The key whose records it changes, if it names one key.
+    pub(crate) fn key(&self) -> Option<&Bytes> {
+        match self {
+            Op::Put { key, .. }
+            | Op::InsertNew { key, .. }
+            | Op::Delete { key, .. }
+            | Op::DeleteObject { key, .. }
+            | Op::Update { key, .. } => Some(key),
+            _ => None,
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::Poll;
 
 use tabularaft_store::os::activity::Activity;
-use tabularaft_store::{Decided, Effect, Link, LogIndex, RequestId, Seen, Store};
+use tabularaft_store::{Decided, Effect, Link, LogIndex, OpResults, RequestId, Seen, Store};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::copy_rules;
@@ -142,7 +142,7 @@ impl Sequencer {
         let mut next = first.or_else(|| self.waiting(state));
         while let Some(work) = next {
             match work {
-                Work::Batch { batch, reply } => self.take(state, &mut open, batch, reply).await?,
+                Work::Batch { batch, reply } => self.take(state, &mut open, &batch, reply).await?,
                 Work::Lock { node, keys, reply } => self
                     .activity
                     .during(|| state.locks.ask(node, keys, reply, state.decider.state(&open.view))),
@@ -165,37 +165,39 @@ impl Sequencer {
         &mut self,
         state: &mut Session<'_>,
         open: &mut Open,
-        batch: WriteBatch,
+        batch: &WriteBatch,
         reply: oneshot::Sender<Vec<RequestOutcome>>,
     ) -> Result<(), SessionOver> {
-        if !self.is_newest(state, &batch) {
+        if !self.is_newest(state, batch) {
             return Ok(());
         }
-        let WriteBatch { incarnation, completed_below, requests, .. } = batch;
+        let WriteBatch { incarnation, completed_below, ref requests, .. } = *batch;
         let mut outcomes = Vec::with_capacity(requests.len());
-        for Sending { sequence, request, .. } in requests {
+        open.batch.decided.reserve(requests.len());
+        open.batch.effects.reserve(requests.len());
+        for &Sending { sequence, ref request, .. } in requests {
             let id = RequestId { incarnation, sequence };
+            let exclusive = request.is_exclusive();
             if state.deciding.contains(&id) {
                 // An earlier attempt is in flight: the caller gets no reply, and asks again.
                 return Ok(());
             }
             // Before the view for the decision is taken, so that it shows a change of voters that held the lock.
-            let _placement = copy_rules::lock_placement(&self.raft, &self.store, &request).await;
+            let _placement = copy_rules::lock_placement(&self.raft, &self.store, request).await;
             if state.decider.space.end_step() {
                 self.apply_all(state, open).await?;
                 // Only after the checkpoint is it known how much space is left.
                 while self.store.overloaded() && self.leads(state.of.term) {
                     runtime::sleep(runtime::ms(2)).await;
                 }
-            } else if request.is_exclusive() {
+            } else if exclusive {
                 self.apply_all(state, open).await?;
             } else if open.bytes >= ENTRY_BYTES {
                 self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
             }
 
-            let (exclusive, releases) = (request.is_exclusive(), request.releases);
             outcomes.push(self.activity.during(|| self.decide(state, open, id, completed_below, request)));
-            if let Some(lock) = releases {
+            if let Some(lock) = request.releases {
                 state.locks.release(lock, state.decider.state(&open.view));
             }
             if exclusive {
@@ -230,16 +232,18 @@ impl Sequencer {
         open: &mut Open,
         id: RequestId,
         completed_below: u64,
-        mut request: Request,
+        request: &Request,
     ) -> PendingOutcome {
-        let durability = request.take_durability();
+        let (ops, durability) = request.ops_and_durability();
+        // The view lacks only entries that are still in flight, and their requests do not come this far.
         let seen = match simulation::has(Mutation::RequestsForgotten) {
             true => Seen::No,
-            false => self.store.outcome(&id),
+            false => open.view.outcome(&id),
         };
         match seen {
             Seen::Done { index, results } => {
                 simulation::mark!("request that came twice");
+                let results = results.as_slice().into();
                 return PendingOutcome::Final(RequestOutcome::Committed(Committed { index, results }));
             }
             Seen::Forgotten => return PendingOutcome::Final(RequestOutcome::Forgotten),
@@ -247,27 +251,28 @@ impl Sequencer {
         }
         let (decider, effects) = (&mut state.decider, &mut open.batch.effects);
         decider.space.follow(*self.voter_space.lock(), &self.store);
-        decider.placement = copy_rules::placement(&self.raft, &self.member_disks, &open.view, &request);
+        decider.placement = copy_rules::placement(&self.raft, &self.member_disks, &open.view, request);
         let first_effect = effects.len();
-        let decided = copy_rules::check_voters(&self.raft, &open.view, &request)
-            .and_then(|()| decider.decide(&open.view, open.entry, id.incarnation, &request, effects));
+        let decided = copy_rules::check_voters(&self.raft, &open.view, request)
+            .and_then(|()| decider.decide(&open.view, open.entry, id.incarnation, request, effects));
         match decided {
             // The guards of a request that only reads hold, which needs no entry.
-            Ok(results) if request.ops.is_empty() => {
+            Ok(_) if ops.is_empty() => {
+                let results = OpResults::default();
                 PendingOutcome::Final(RequestOutcome::Committed(Committed { index: LogIndex(0), results }))
             }
             Ok(results) => {
                 state.deciding.insert(id);
-                let decided = Decided { request: id, completed_below, results: results.clone() };
+                let outcome = PendingOutcome::InEntry(open.index.clone(), results.as_slice().into());
+                let decided = Decided { request: id, completed_below, results };
                 let (_, effects) = open.batch.effects.split_at(first_effect);
-                open.needs_sync |=
-                    state.of.unsynced.note(open.view.schema(), &request.ops, effects, durability);
+                open.needs_sync |= state.of.unsynced.note(open.view.schema(), ops, effects, durability);
                 open.bytes += match simulation::has(Mutation::EntriesClosedByRequests) {
                     true => request.bytes(),
                     false => effects.iter().map(Effect::bytes_max).sum::<usize>() + decided.bytes_max(),
                 };
                 open.batch.decided.push(decided);
-                PendingOutcome::InEntry(open.index.clone(), results)
+                outcome
             }
             Err(rejection) => PendingOutcome::Final(RequestOutcome::Rejected(rejection)),
         }

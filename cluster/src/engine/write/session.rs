@@ -35,7 +35,7 @@ pub(super) struct Session<'a> {
     next_entry: u64,
     pub(super) in_flight: InFlight<Proposed>,
     /// Requests of entries in flight, so that a retry of one is not decided a second time.
-    pub(super) deciding: HashSet<RequestId>,
+    pub(super) deciding: HashSet<RequestId, foldhash::fast::RandomState>,
     pub(super) locks: LockService,
 }
 
@@ -75,7 +75,7 @@ impl<'a> Session<'a> {
             decider,
             next_entry: 0,
             in_flight: InFlight::default(),
-            deciding: HashSet::new(),
+            deciding: HashSet::default(),
             locks: LockService::new(of.term),
             of,
         }

@@ -1,5 +1,7 @@
 //! What the sequencer is asked to do.
 
+use std::sync::Arc;
+
 use tabularaft_schema::{NodeId, TableId};
 use tokio::sync::oneshot;
 
@@ -9,8 +11,8 @@ use crate::engine::rpc::message::{RequestOutcome, WriteBatch};
 
 /// Work for the sequencer. A caller that gets no answer asks the leader again.
 pub(crate) enum Work {
-    /// Decide a batch of requests.
-    Batch { batch: WriteBatch, reply: oneshot::Sender<Vec<RequestOutcome>> },
+    /// Decide a batch of requests. The proposer shares the batch, since it may have to send the requests again.
+    Batch { batch: Arc<WriteBatch>, reply: oneshot::Sender<Vec<RequestOutcome>> },
     /// Lock these records for this node.
     Lock { node: NodeId, keys: Vec<RecordKey>, reply: oneshot::Sender<LockAnswer> },
     /// Release a lock.

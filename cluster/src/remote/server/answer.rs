@@ -1,6 +1,5 @@
 //! What is done for each request: waiting for the state that its sender has seen, its admission, and the head of the reply.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,6 +12,7 @@ use super::{changes, definitions, reads, writes};
 use crate::admin::auth::admission::Admitted;
 use crate::admin::auth::caller::Caller;
 use crate::base::budget::{Part, Share};
+use crate::base::encoding::encode_message;
 use crate::base::runtime;
 use crate::engine::error::{ReadError, RemoteError, WriteError};
 use crate::engine::replica::Replica;
@@ -28,13 +28,13 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Serves a request that has come through the node's own port. The encoded [`Answer`] holds its share of the budget until it
 /// is sent.
-pub(crate) async fn serve(node: &Arc<NodeShared>, from: SocketAddr, request: Bytes) -> Bytes {
+pub(crate) async fn serve(node: &Arc<NodeShared>, from: &str, request: Bytes) -> Bytes {
     let Ok((head, ask)) = postcard::from_bytes::<(Head, Ask)>(&request) else {
         return not_understood().into();
     };
     drop(request);
 
-    let caller = Caller::on_own_port(node, from);
+    let caller = Caller::on_own_port(node, from.to_owned());
     let (answer, share) = answer_sender(node, Sender::OwnPort(&caller), head, &ask).await;
     share.attach(answer)
 }
@@ -86,8 +86,8 @@ pub(in crate::remote) fn encode_refusal(failure: Failure) -> Vec<u8> {
 }
 
 fn encode_reply(reply: &Reply) -> Vec<u8> {
-    let answer = Answer::Remote(postcard::to_stdvec(reply).expect("it has plain values").into());
-    postcard::to_stdvec(&answer).expect("bytes can be encoded")
+    let answer = Answer::Remote(encode_message(reply).expect("it has plain values").into());
+    encode_message(&answer).expect("bytes can be encoded")
 }
 
 fn refusal(failure: Failure) -> Reply {

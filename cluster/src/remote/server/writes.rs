@@ -25,7 +25,7 @@ pub(super) async fn write(
     check(&replica.store.read(), tables, request, origin)?;
     // A stopping node waits for the writes of its own program too, and refuses none: shutdown hooks may still write.
     let _accepted = if origin == Origin::ThisNode { node.admin.accept_write() } else { None };
-    let outcome = node.write_again(request, deadline).await;
+    let outcome = node.write(request.clone(), deadline).await;
     if let Err(WriteError::Rejected(
         Rejection::Conflict { version, .. }
         | Rejection::VersionDiffers { found: version, .. }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::base::budget::Share;
+use crate::base::encoding::encode_message;
 use crate::transport::handshake::refusal::CallRefusal;
 use crate::transport::wire::frame::{Frame, FrameKind};
 use crate::transport::wire::outbox::{Order, Outbox, Parked};
@@ -52,7 +53,7 @@ impl Reply {
 
     /// As [`Self::send`], for an answer that is encoded with postcard.
     pub(crate) fn send_encoded(self, answer: &impl serde::Serialize) {
-        match postcard::to_stdvec(answer) {
+        match encode_message(answer) {
             Ok(bytes) => self.send(bytes.into()),
             Err(error) => tracing::error!(%error, "an answer cannot be encoded"),
         }

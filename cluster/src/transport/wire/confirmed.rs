@@ -10,6 +10,8 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::base::encoding::USUAL_MESSAGE_BYTES;
+
 const CONFIRMATION_BYTES: usize = 4;
 
 /// Why bytes are not a valid request. No part of them is carried out.
@@ -26,9 +28,10 @@ pub(crate) enum Unconfirmed {
 }
 
 pub(crate) fn encode(version: u8, name: &str, request: &impl Serialize) -> Result<Vec<u8>, postcard::Error> {
-    let mut bytes = vec![version, u8::try_from(name.len()).unwrap_or(u8::MAX)];
+    let mut bytes = Vec::with_capacity(USUAL_MESSAGE_BYTES);
+    bytes.extend([version, u8::try_from(name.len()).unwrap_or(u8::MAX)]);
     bytes.extend(name.bytes().take(usize::from(u8::MAX)));
-    let mut bytes = postcard::to_extend(request, bytes)?;
+    let mut bytes = postcard::to_io(request, bytes)?;
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
     Ok(bytes)
 }

@@ -158,7 +158,7 @@ impl Fixture {
     pub(super) async fn reply(&self, route: &Route, ask: &Ask) -> Reply {
         let request = Bytes::from(postcard::to_stdvec(&(HEAD, ask)).unwrap());
         match route {
-            Route::OwnPort => reply_in(&serve(&self.node.inner, ([127, 0, 0, 1], 1).into(), request).await),
+            Route::OwnPort => reply_in(&serve(&self.node.inner, "127.0.0.1:1", request).await),
             Route::Tunnel(session) => {
                 let body = Body { bytes: encode_request(request), share: session.share(Part::Bodies) };
                 assert!(TunnelRequest::is_in(&body.bytes));
