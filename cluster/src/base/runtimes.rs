@@ -365,7 +365,11 @@ mod tests {
         for _ in 0..2 {
             let beat = beat.clone();
             let (ran, has_run) = oneshot::channel();
-            other.send(Box::new(move || drop((beat.send(()), ran.send(()))))).await.unwrap();
+            let job = move || {
+                beat.send(()).unwrap();
+                ran.send(()).unwrap();
+            };
+            other.send(Box::new(job)).await.unwrap();
             has_run.await.unwrap();
         }
 
