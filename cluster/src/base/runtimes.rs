@@ -67,14 +67,18 @@ impl Runtimes {
             .thread_name("tabularaft")
             .enable_all()
             .build()?;
-        let own = Executor::from(runtime.handle().clone());
-        let write_thread = Arc::new(WriteThread::new(runtime.handle().clone()));
+        let handle = runtime.handle().clone();
+        let own = Executor::from(handle.clone());
+        let _trusted = Arc::new([trust, Trust::new(&handle)]);
+        let write_thread = Arc::new(WriteThread::new(&handle));
         let relief = Relief::new(&own, Some(Arc::clone(&write_thread)));
-        start_write_thread(&write_thread, &relief)?;
 
-        let _trusted = Arc::new([trust, Trust::new(runtime.handle())]);
+        // First, so that the runtime ends in order if the write thread does not start.
+        let threads = Threads { runtime: Some(runtime), write_thread: Arc::clone(&write_thread) };
+        start_write_thread(write_thread, handle, Arc::clone(&relief))?;
+
         let (in_use, unused) = oneshot::channel();
-        let threads = Arc::new(Mutex::new(Threads { runtime: Some(runtime), write_thread }));
+        let threads = Arc::new(Mutex::new(threads));
         let running = Arc::downgrade(&threads);
         application.spawn(async move {
             let _ = unused.await;
@@ -166,10 +170,8 @@ fn report_failure(failed: &watch::Sender<Vec<&'static str>>, task: &'static str)
     }
 }
 
-fn start_write_thread(thread: &Arc<WriteThread>, relief: &Arc<Relief>) -> io::Result<()> {
-    let thread = Arc::clone(thread);
-    let relief = Arc::clone(relief);
-    let run = move || thread.run(|| relief.order());
+fn start_write_thread(thread: Arc<WriteThread>, runtime: Handle, relief: Arc<Relief>) -> io::Result<()> {
+    let run = move || thread.run(&runtime, || relief.order());
     std::thread::Builder::new().name("tabularaft-writes".to_owned()).spawn(run).map(drop)
 }
 
@@ -322,11 +324,15 @@ mod tests {
                 job();
             }
         }));
-        runtimes.own.spawn(async move {
-            assert!(futures::poll!(&mut task).is_pending());
-            started.send(()).unwrap();
-            task.await;
-        });
+        let mut started = Some(started);
+        runtimes.own.spawn(std::future::poll_fn(move |context| {
+            let polled = task.poll_unpin(context);
+            // After the poll, so that no poll at home takes the first job.
+            if let Some(started) = started.take() {
+                started.send(()).unwrap();
+            }
+            polled
+        }));
         has_started.await.unwrap();
         jobs
     }

@@ -7,13 +7,14 @@
 use std::sync::Arc;
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, Id};
 
 use crate::base::handover::{self, Chained, TurnThread};
 
 pub(super) struct WriteThread {
-    /// The runtime of the tasks' homes, which serves their sockets and timers.
-    runtime: Handle,
+    /// The runtime of the tasks' homes, which serves their sockets and timers. A handle would keep the runtime's files
+    /// open after the node has stopped.
+    runtime: Id,
     queue: Mutex<Queue>,
     has_changed: Condvar,
 }
@@ -36,17 +37,17 @@ enum State {
 }
 
 impl WriteThread {
-    pub(super) fn new(runtime: Handle) -> Self {
-        Self { runtime, queue: Mutex::default(), has_changed: Condvar::new() }
+    pub(super) fn new(runtime: &Handle) -> Self {
+        Self { runtime: runtime.id(), queue: Mutex::default(), has_changed: Condvar::new() }
     }
 
     /// Runs turns in the calling thread until [`WriteThread::end`]. `order_relief` must have [`WriteThread::relieve`] called
     /// a moment later.
-    pub(super) fn run(&self, order_relief: impl Fn()) {
+    pub(super) fn run(&self, runtime: &Handle, order_relief: impl Fn()) {
         let mut running = Running { thread: self, woken: Vec::new() };
         while self.begin_turn(&mut running.woken) {
             // As in a task of tokio, the turn gets a budget: no channel that is always ready can prolong the turn.
-            self.runtime.block_on(async {
+            runtime.block_on(async {
                 // After the state has changed, so that a relief which is already under way finds this turn.
                 order_relief();
                 handover::turn_of(&mut running.woken);
@@ -110,7 +111,7 @@ impl Drop for Running<'_> {
 impl TurnThread for WriteThread {
     fn takes(&self, task: &Arc<Chained>) -> bool {
         // A worker of the node runs the task next, and wakes no thread for that.
-        if Handle::try_current().is_ok_and(|current| current.id() == self.runtime.id()) {
+        if Handle::try_current().is_ok_and(|current| current.id() == self.runtime) {
             return false;
         }
 
