@@ -27,7 +27,8 @@ const IN_FLIGHT_MAX: usize = 8;
 const HOLD: Duration = Duration::from_millis(1);
 /// Commits are held back after this many in a row were followed by an entry within that time.
 const STREAK: u32 = 16;
-/// The same after one was held back in vain. The next write may have waited for the follower, as that of a caller on it does.
+/// The same after one of the first [`STREAK`] commits was held back in vain. The next write may have waited for the follower, as
+/// that of a caller on the follower does. A miss after more commits is only a pause of the callers.
 const STREAK_AFTER_MISS: u32 = 512;
 
 /// The answers to the requests. They end with the first that is no complete success; openraft then starts a new stream.
@@ -128,7 +129,7 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
                 }
                 timer.as_mut().reset(due.into());
             }
-            self.pace = Pace { needed: STREAK_AFTER_MISS, committed_at: None };
+            self.pace.note_miss();
         }
         Poll::Ready(self.held.take().map(|(request, _)| request))
     }
@@ -138,13 +139,15 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
 struct Pace {
     /// How many more have to follow closely before a commit is held back.
     needed: u32,
+    /// How many held commits an entry has followed closely since the last miss.
+    hits: u32,
     /// When the last request came, if it had no entries.
     committed_at: Option<Instant>,
 }
 
 impl Default for Pace {
     fn default() -> Self {
-        Self { needed: STREAK, committed_at: None }
+        Self { needed: STREAK, hits: 0, committed_at: None }
     }
 }
 
@@ -154,10 +157,17 @@ impl Pace {
         if is_empty {
             self.committed_at = Some(now);
         } else if let Some(at) = self.committed_at.take() {
+            self.hits = self.hits.saturating_add((self.needed == 0 && now < at + HOLD).into());
             self.needed =
                 if now < at + HOLD { self.needed.saturating_sub(1) } else { self.needed.max(STREAK) };
         }
         is_empty && self.needed == 0
+    }
+
+    /// A commit was held back, and no entry came.
+    fn note_miss(&mut self) {
+        let needed = if self.hits < STREAK { STREAK_AFTER_MISS } else { STREAK };
+        *self = Self { needed, ..Self::default() };
     }
 }
 
@@ -214,12 +224,15 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_last_commit_arrives_and_the_next_ones_are_not_held_back() {
-        let mut link = Link::new();
-        link.commits_sent(100, HOLD / 10).await;
-        let began = runtime::now();
-        assert_eq!(link.answers.next().await, Some(Ok(Ok(0))));
-        assert!(runtime::now() - began <= 2 * HOLD);
-        assert_eq!(link.commits_sent(STREAK_AFTER_MISS, HOLD / 10).await, STREAK_AFTER_MISS);
+        // The first caller waits for each commit on the follower. The second caller only pauses.
+        for (writes, sent_at_once) in [(STREAK + 1, STREAK_AFTER_MISS), (100, STREAK)] {
+            let mut link = Link::new();
+            link.commits_sent(writes, HOLD / 10).await;
+            let began = runtime::now();
+            assert_eq!(link.answers.next().await, Some(Ok(Ok(0))));
+            assert!(runtime::now() - began <= 2 * HOLD);
+            assert_eq!(link.commits_sent(2 * STREAK_AFTER_MISS, HOLD / 10).await, sent_at_once);
+        }
     }
 
     #[tokio::test(start_paused = true)]
