@@ -1,6 +1,7 @@
 //! Brings a request to a node that serves it. A write is sent again only if it has certainly not happened.
 
 use std::future::pending;
+use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -284,7 +285,8 @@ impl Link {
 
     async fn attempt(&self, address: &Arc<str>, ask: &Ask, until: Instant) -> Answered {
         let sent_at = runtime::now();
-        let exchange = self.carrier().exchange(address, self.head(until), ask, until);
+        // Pinned, so that this future has room for the exchange only once.
+        let exchange = pin!(self.carrier().exchange(address, self.head(until), ask, until));
         let end = if ask.is_poll() {
             runtime::unless(self.until_silent(address), exchange).await.ok_or_else(|| silent(address))?
         } else {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tabularaft_store::os::activity::note_step;
-use tabularaft_store::{Effect, Incarnation, OpResult, View};
+use tabularaft_store::{Decided, Effect, Incarnation, OpResult, View};
 
 use super::bag_forms::BagForms;
 use super::decided_state::DecidedState;
@@ -24,6 +24,8 @@ use super::unique_index::claimed_values;
 
 /// The list of effects keeps room for this many from one request to the next.
 const SPARE_EFFECTS_MAX: usize = 256;
+/// This many lists of one result are kept for later requests.
+const SPARE_RESULTS_MAX: usize = 4_096;
 
 /// What decisions are based on, besides a view.
 pub(crate) struct Decider {
@@ -38,9 +40,10 @@ pub(crate) struct Decider {
     pub(super) placement: held_copies::Placement,
     bags: BagForms,
     pub(super) checks: OpenChecks,
-    /// Both are empty between requests, and kept only for their memory.
+    /// These lists are empty between requests, and kept only for their memory.
     spare_effects: Vec<Effect>,
     spare_rows: BTreeMap<RecordKey, Option<PendingRow>>,
+    spare_results: Vec<Vec<OpResult>>,
 }
 
 impl Decider {
@@ -58,11 +61,21 @@ impl Decider {
             checks: OpenChecks::default(),
             spare_effects: Vec::new(),
             spare_rows: BTreeMap::new(),
+            spare_results: Vec::new(),
         }
     }
 
     pub(super) fn state<'a>(&'a self, view: &'a View) -> DecidedState<'a> {
         DecidedState { view, overlay: &self.overlay, next_version: self.next_version }
+    }
+
+    /// Takes back the lists of results of an entry that is encoded.
+    pub(super) fn reuse_results(&mut self, decided: Vec<Decided>) {
+        let lists = decided.into_iter().map(|decided| decided.results).filter(|list| list.capacity() == 1);
+        for mut list in lists.take(SPARE_RESULTS_MAX - self.spare_results.len()) {
+            list.clear();
+            self.spare_results.push(list);
+        }
     }
 
     /// Decides one request. Appends its effects to `effects`, and adds them to the overlay as pending in `entry`,
@@ -88,7 +101,9 @@ impl Decider {
             check(guard, &pending, &mut self.recent)?;
         }
         let (ops, _) = request.ops_and_durability();
-        let mut results = Vec::with_capacity(if request.silent { 0 } else { ops.len() });
+        let mut results =
+            if request.silent { Vec::new() } else { self.spare_results.pop().unwrap_or_default() };
+        results.reserve_exact(if request.silent { 0 } else { ops.len() });
         for op in ops {
             note_step();
             let result = operate(&mut pending, op)?;

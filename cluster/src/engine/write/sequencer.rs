@@ -313,6 +313,7 @@ impl Sequencer {
         open.batch.based_on = Some(Link { number, after: state.follows });
         let requests = open.batch.decided.iter().map(|decided| decided.request).collect();
         let bytes = open.batch.encode(open.needs_sync);
+        state.decider.reuse_results(std::mem::take(&mut open.batch.decided));
         if open.needs_sync {
             state.of.unsynced.end();
         }
