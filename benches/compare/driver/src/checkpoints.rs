@@ -4,10 +4,10 @@ use compare_lines::{Failure, Figures, Line};
 
 use crate::peers::Cluster;
 
-/// Writes a second, which every peer sustains on two cores.
-pub const RATE: u32 = 1_000;
+/// Writes a second, well below what the slowest peer sustains on two cores.
+pub const RATE: u32 = 500;
 /// A run lasts at least this long, so that five writes are slower than its p99.9.
-pub const SECONDS_MIN: f64 = 5.0;
+pub const SECONDS_MIN: f64 = 10.0;
 /// The share of the writes that must end within the run.
 const HELD_SHARE: f64 = 0.95;
 /// On every node. The first checkpoint may have begun before the run.
@@ -58,9 +58,9 @@ mod tests {
 
     #[test]
     fn a_run_counts_only_with_its_rate_and_checkpoints_on_every_node() {
-        assert!(check(998.0, &[5, 4, 5]).is_ok());
-        assert!(check(900.0, &[5, 4, 5]).is_err());
-        assert!(check(998.0, &[5, 0, 5]).is_err());
-        assert!(check(998.0, &[]).is_err());
+        assert!(check(498.0, &[5, 4, 5]).is_ok());
+        assert!(check(450.0, &[5, 4, 5]).is_err());
+        assert!(check(498.0, &[5, 0, 5]).is_err());
+        assert!(check(498.0, &[]).is_err());
     }
 }

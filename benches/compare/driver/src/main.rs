@@ -62,7 +62,7 @@ struct Args {
     /// `checkpoints` leaves that build out.
     #[arg(long, value_name = "PROGRAM")]
     against: Option<PathBuf>,
-    /// How long one run lasts; in the part `checkpoints`, at least 5 seconds.
+    /// How long one run lasts; in the part `checkpoints`, at least 10 seconds.
     #[arg(long, default_value_t = 1.0)]
     seconds: f64,
     /// How many rounds; ratios are medians of them.

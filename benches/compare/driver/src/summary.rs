@@ -41,7 +41,7 @@ const SECTIONS: [Section; 5] = [
     Section {
         title: "The slowest writes while checkpoints run, three nodes",
         groups: &[Group::Checkpoints],
-        note: "Synced writes to a disc table begin on a fixed schedule, for at least 5 s a round. A latency counts from the scheduled time,\n\
+        note: "Synced writes to a disc table begin on a fixed schedule, for at least 10 s a round. A latency counts from the scheduled time,\n\
                so it includes the wait behind a stall, and a timer's delay of about 1 ms. Every node checkpoints after about 1,000 writes:\n\
                Tabularaft by `checkpoint_bytes`, Mnesia by its default dumps of the log, and etcd by `--snapshot-count`, beside the commits of\n\
                its backend every 100 ms. Mnesia's second figure has a `dc_dump_limit` with which every other dump rewrites the table's file.\n\
