@@ -32,7 +32,13 @@ async fn every_kind_of_call(node: &Node) -> Result<(), Error> {
     node.unregister("echo").await?;
     node.backup_to(Vec::new(), &BackupOptions::default()).await?;
     node.status().await?;
-    node.transfer_leader(None).await?;
+
+    // A node that has just joined is not yet fit to lead.
+    let began = std::time::Instant::now();
+    while let Err(refusal) = node.transfer_leader(None).await {
+        assert!(refusal.to_string().contains("no other node can lead"), "{refusal}");
+        assert!(began.elapsed() < PATIENCE, "{refusal}");
+    }
     Ok(())
 }
 
