@@ -389,7 +389,9 @@ mod tests {
 
         drop(runtimes);
 
+        let deadline = runtime::after(Duration::from_secs(20));
         while thread.strong_count() > 0 {
+            assert!(runtime::now() < deadline, "the write thread is still held");
             runtime::sleep(runtime::ms(1)).await;
         }
     }
