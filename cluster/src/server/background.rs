@@ -50,7 +50,7 @@ type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
 const TASKS: [(&str, When, Run); 34] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica).boxed()),
-    ("log purge", When::Raft, |_, replica| run(LogPurge::default(), replica)),
+    ("log purge", When::Raft, |_, replica| run(LogPurge::new(&replica), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),

@@ -1,7 +1,7 @@
 //! Purges the log entries that the checkpoint on disk covers. It keeps some for followers that were away briefly, and
 //! those that copies of tables need to catch up. A volume that is short of space keeps none.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tabularaft_store::Position;
 use tabularaft_store::log::RaftLog;
@@ -10,11 +10,17 @@ use super::Replica;
 use super::log_retention::LogRetention;
 use super::reconcile::{Next, Reconcile};
 
-#[derive(Default)]
 pub(crate) struct LogPurge {
     retention: LogRetention,
-    /// The end of the log when the replica started.
+    /// The end of the log when the replica started, or `None` if the log was empty.
     started_with: Option<Position>,
+}
+
+impl LogPurge {
+    pub(crate) fn new(replica: &Weak<Replica>) -> Self {
+        let started_with = replica.upgrade().and_then(|replica| replica.log.bounds().last);
+        Self { retention: LogRetention::default(), started_with }
+    }
 }
 
 impl Reconcile for LogPurge {
@@ -27,7 +33,6 @@ impl Reconcile for LogPurge {
             // A failure is reported by the task that watches the disk.
             let _ = replica.store.checkpoint_now(false);
         }
-        self.started_with = self.started_with.or(replica.log.bounds().last);
         // Until a new entry commits, the quorum may depend on a voter that needs the log and can take no snapshot.
         if !is_short && replica.store.view().applied() <= self.started_with {
             return Next::OnChange;

@@ -84,15 +84,7 @@ async fn the_log_follows_small_settings() {
     let cluster = TestCluster::builder(1).config(small).start().await;
     cluster.create::<DiscOnlyWord>().await;
     overwrite(&cluster[0], 20).await;
-
-    // A new node purges only after an entry that comes later than its first look at the log.
-    let words = cluster[0].node().table::<DiscOnlyWord>().unwrap();
-    retry("the log is small", PATIENCE, || async {
-        words.insert(&DiscOnlyWord::new("k", "x")).await.unwrap();
-        let bytes = log_bytes(&cluster[0]);
-        if bytes < 6 * MIB { Ok(()) } else { Err(format!("{bytes} bytes")) }
-    })
-    .await;
+    eventually("the log is small", PATIENCE, || log_bytes(&cluster[0]) < 6 * MIB).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
