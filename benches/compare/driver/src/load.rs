@@ -30,20 +30,28 @@ pub async fn run(copy: &'static str, records: u64, settings: &Settings) -> Scene
     step(format!("{TITLE}, {copy}"));
     let [own, mnesia] = PEERS.map(|peer| Contender::new(peer, TABLE, Promise::Nothing));
     let twin = settings.against.is_some().then_some(own.on_other_build());
+    let table = LargeTable { copy, records };
+
     let mut all = Vec::new();
     for contender in
         [Some(own), twin, settings.peers.contains(&mnesia.peer).then_some(mnesia)].into_iter().flatten()
     {
         let store = contender.store();
-        let taken = of_store(store, copy, records, settings).await.map_err(|error| error.to_string());
-        all.push((contender, taken.inspect_err(|error| step(format!("{store} failed: {error}")))));
+        let filled = FilledStore::new(store, table, settings).await;
+        all.push((contender, filled.map_err(|error| report_failure(store, &error))));
+    }
+
+    take_turns(&mut all, settings.rounds, FilledStore::copy).await;
+    if copy == "disc" {
+        // A restart changes the address that the copies use, so the restarts come last.
+        take_turns(&mut all, settings.rounds, FilledStore::restart).await;
     }
 
     let mut workloads = Vec::new();
     let mut add = |title: &str, measure, what: fn(&Taken) -> &Vec<Figures>| {
         let mut row = row(title.to_owned(), measure);
-        for (contender, taken) in &all {
-            let outcome = taken.as_ref().map(|taken| what(taken).clone()).map_err(Clone::clone);
+        for (contender, filled) in &all {
+            let outcome = filled.as_ref().map(|filled| what(&filled.taken).clone()).map_err(Clone::clone);
             row.outcomes.push((*contender, outcome));
         }
         workloads.push(row);
@@ -70,42 +78,119 @@ fn row(title: String, measure: Measure) -> WorkloadResult {
     WorkloadResult { workload, outcomes: Vec::new() }
 }
 
-async fn of_store(store: Store, copy: &str, records: u64, settings: &Settings) -> Result<Taken, Failure> {
-    let other_build = settings.other_build(store);
-    let setup = Setup { nodes: 1, synced: copy == "disc", checkpoints_often: false, other_build };
-    let mut cluster = Cluster::form(store.peer, &settings.dir, setup).await?;
-    let dir = cluster.dir().to_owned();
-    let mut node = cluster.nodes.pop().ok_or("a cluster without nodes")?;
-    let command = |verb| Line::new(verb).with("table", TABLE).with("copy", copy).with("records", records);
-    node.order(&command("create")).await?;
-    let before = node.resident_bytes()?;
-    node.order(&command("fill")).await?;
-    node.order(&command("wait")).await?;
-    let memory = |node: &Process| {
-        let bytes = node.resident_bytes()?.saturating_sub(before);
-        Ok::<_, Failure>(figure(store, "bytes per record", bytes as f64 / records as f64))
-    };
-    let mut taken = Taken { memory: vec![memory(&node)?], ..Taken::default() };
-    let mut other = start(store.peer, &dir, 2, setup).await?;
-    for _ in 0..settings.rounds {
-        let copied = other.ask(&command("copy").with("peer", &node.address)).await?;
-        taken.copies.push(figure(store, "copy, s", copied.number("seconds")?));
-        if taken.memory_after_copy.is_empty() {
-            taken.memory_after_copy.push(memory(&other)?);
+/// Measures each store once in each round, and begins each round with another store.
+///
+/// The time that a virtual machine needs for fresh memory drifts within seconds. A store that did all its rounds in a
+/// row would be measured on a faster or slower machine than the next store.
+async fn take_turns<'a>(
+    all: &mut [(Contender, Result<FilledStore<'a>, String>)],
+    rounds: usize,
+    measure: impl AsyncFn(&mut FilledStore<'a>) -> Result<(), Failure>,
+) {
+    let count = all.len();
+    for round in 0..rounds {
+        for turn in 0..count {
+            let Some((contender, outcome)) = all.get_mut((round + turn) % count) else { continue };
+            let Ok(filled) = outcome else { continue };
+
+            if let Err(error) = measure(filled).await {
+                *outcome = Err(report_failure(contender.store(), &error));
+            }
         }
-        other.order(&command("drop-copy")).await?;
     }
-    other.stop().await?;
-    for _ in 0..if copy == "disc" { settings.rounds } else { 0 } {
-        node.stop().await?;
+}
+
+fn report_failure(store: Store, error: &Failure) -> String {
+    step(format!("{store} failed: {error}"));
+    error.to_string()
+}
+
+/// The copy mode and the size of the table.
+#[derive(Clone, Copy)]
+struct LargeTable {
+    copy: &'static str,
+    records: u64,
+}
+
+impl LargeTable {
+    fn command(self, verb: &str) -> Line {
+        Line::new(verb).with("table", TABLE).with("copy", self.copy).with("records", self.records)
+    }
+}
+
+/// A node that holds the filled table, and a second node that receives the copies.
+struct FilledStore<'a> {
+    store: Store,
+    setup: Setup<'a>,
+    table: LargeTable,
+    /// `None` only during a restart.
+    source: Option<Process>,
+    /// `None` after the first restart, which measures a single node.
+    target: Option<Process>,
+    /// The resident bytes of the source before the table was filled.
+    empty_bytes: u64,
+    taken: Taken,
+    /// Dropping the cluster deletes the data of both nodes, so this field comes after the nodes.
+    cluster: Cluster,
+}
+
+impl<'a> FilledStore<'a> {
+    async fn new(store: Store, table: LargeTable, settings: &'a Settings) -> Result<Self, Failure> {
+        let other_build = settings.other_build(store);
+        let setup = Setup { nodes: 1, synced: table.copy == "disc", checkpoints_often: false, other_build };
+        let mut cluster = Cluster::form(store.peer, &settings.dir, setup).await?;
+        let mut source = cluster.nodes.pop().ok_or("a cluster without nodes")?;
+
+        source.order(&table.command("create")).await?;
+        let empty_bytes = source.resident_bytes()?;
+
+        source.order(&table.command("fill")).await?;
+        source.order(&table.command("wait")).await?;
+
+        let taken = Taken::default();
+        let mut filled =
+            Self { store, setup, table, source: None, target: None, empty_bytes, taken, cluster };
+        filled.taken.memory.push(filled.memory_of(&source)?);
+        filled.source = Some(source);
+        filled.target = Some(start(store.peer, filled.cluster.dir(), 2, setup).await?);
+        Ok(filled)
+    }
+
+    async fn copy(&mut self) -> Result<(), Failure> {
+        let source = self.source.as_ref().ok_or("the source has stopped")?;
+        let mut target = self.target.take().ok_or("the target has stopped")?;
+
+        let copied = target.ask(&self.table.command("copy").with("peer", &source.address)).await?;
+        self.taken.copies.push(figure(self.store, "copy, s", copied.number("seconds")?));
+        if self.taken.memory_after_copy.is_empty() {
+            self.taken.memory_after_copy.push(self.memory_of(&target)?);
+        }
+
+        target.order(&self.table.command("drop-copy")).await?;
+        self.target = Some(target);
+        Ok(())
+    }
+
+    async fn restart(&mut self) -> Result<(), Failure> {
+        for mut node in [self.target.take(), self.source.take()].into_iter().flatten() {
+            node.stop().await?;
+        }
+
         let began = Instant::now();
-        node = start(store.peer, &dir, 1, setup).await?;
-        node.order(&Line::new("resume")).await?;
-        node.order(&command("wait")).await?;
-        taken.restarts.push(figure(store, "restart, s", began.elapsed().as_secs_f64()));
-        taken.memory_after_restart.push(memory(&node)?);
+        let mut source = start(self.store.peer, self.cluster.dir(), 1, self.setup).await?;
+        source.order(&Line::new("resume")).await?;
+        source.order(&self.table.command("wait")).await?;
+
+        self.taken.restarts.push(figure(self.store, "restart, s", began.elapsed().as_secs_f64()));
+        self.taken.memory_after_restart.push(self.memory_of(&source)?);
+        self.source = Some(source);
+        Ok(())
     }
-    Ok(taken)
+
+    fn memory_of(&self, node: &Process) -> Result<Figures, Failure> {
+        let bytes = node.resident_bytes()?.saturating_sub(self.empty_bytes);
+        Ok(figure(self.store, "bytes per record", bytes as f64 / self.table.records as f64))
+    }
 }
 
 async fn start(
