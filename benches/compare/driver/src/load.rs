@@ -43,7 +43,7 @@ pub async fn run(copy: &'static str, records: u64, settings: &Settings) -> Scene
 
     take_turns(&mut all, settings.rounds, FilledStore::copy).await;
     if copy == "disc" {
-        // A restart changes the address that the copies use, so the restarts come last.
+        // A restart stops the node that receives the copies, so the restarts come last.
         take_turns(&mut all, settings.rounds, FilledStore::restart).await;
     }
 
