@@ -71,6 +71,10 @@ pub(super) fn why_waiting(
 ) -> Option<Waiting> {
     let view = replica.store.view();
     let name = &table.def.name;
+    if is_dropped_at_leader(replica, table.id, sources) {
+        return None;
+    }
+
     let newest =
         sources.iter().filter(|source| source.has_loaded(table.id)).max_by_key(|source| source.applied());
     if newest.is_some_and(|newest| newest.applied() >= Some(needed)) {
@@ -114,6 +118,20 @@ pub(super) fn why_waiting(
         how_to_rescue(known_as, name.as_str())
     );
     Some(Waiting { why, absent })
+}
+
+/// Whether the table was dropped or replaced in an entry that this node has not applied yet. The leader holds every table.
+///
+/// Such a table waits only for the log. An advice to rescue the table would overwrite its successor of the same name.
+fn is_dropped_at_leader(replica: &Replica, table: TableId, sources: &[Source]) -> bool {
+    let leader = replica.hearing().leader(replica.node());
+    let applied = replica.store.view().applied_index();
+
+    sources
+        .iter()
+        .filter(|source| Some(source.member.id) == leader)
+        .filter_map(|source| source.description.as_ref())
+        .any(|leader| leader.applied > applied && leader.tables.iter().all(|held| held.id != table))
 }
 
 /// How the cluster gets the table `name` from a node that knows it as `known_as`.
