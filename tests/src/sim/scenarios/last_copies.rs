@@ -172,6 +172,47 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
 }
 
 #[test]
+fn a_member_that_lags_advises_no_rescue_of_a_table_that_the_cluster_has_replaced() {
+    let (lagging, holder) = (3, 4);
+    let mut world = cluster(5, short_log());
+    for host in 0..holder {
+        copy(&mut world, host, CopyMode::Ram);
+    }
+    for host in [lagging, holder] {
+        in_time(&mut world, 0, move |node| async move {
+            node.copy_table(&RamWord::TABLE.parse().unwrap(), &name(host), CopyMode::Disc).await
+        })
+        .unwrap();
+    }
+
+    stop(&mut world, holder);
+    write(&mut world, 0, "missed");
+    assert!(world.wait(5_000, |world| records(world, lagging) == Some(2)));
+    stop(&mut world, lagging);
+
+    in_time(&mut world, 0, |node| async move {
+        node.drop_table(&table()).await.unwrap();
+        node.create_table::<DiscWord>().await.unwrap();
+    });
+    write(&mut world, 0, "new");
+    outrun_holder(&mut world);
+
+    // The leader then lacks the other table, so it has no snapshot for the members that hold that table on disk.
+    for host in 0..lagging {
+        stop(&mut world, host);
+    }
+    for host in 0..=holder {
+        world.start(host, None);
+    }
+    assert!(!world.wait(10_000, |world| records(world, lagging).is_some()), "the member has caught up");
+    assert_eq!(records(&world, 0), Some(1));
+
+    assert_warns(&mut world, "--table ram_word --read local");
+    let warnings = status(&mut world, 0).warnings;
+    assert!(!warnings.iter().any(|warning| warning.contains("table disc_word waits")), "{warnings:?}");
+}
+
+#[test]
 fn the_status_names_a_learner_that_cannot_give_its_copy() {
     let mut world = waiting_cluster(|world| {
         // Otherwise the log would give the records back.
