@@ -9,7 +9,7 @@ use tabularaft_store::{TableView, View};
 use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{NotReady, ReadError};
 use crate::engine::raft::Hearing;
-use crate::engine::replica::Replica;
+use crate::engine::replica::{Replica, waiting};
 use crate::node::health::indexes::{self, AwaitedIndex};
 use crate::node::health::{self, Verdict};
 use crate::node::shared::NodeShared;
@@ -157,7 +157,7 @@ fn why_not_loaded(replica: &Replica, tables: &[&str]) -> String {
         );
     }
 
-    let waiting = replica.loading.waiting.lock().values().next().map(|first| format!(": {}", first.why));
+    let waiting = waiting::tables(replica).first().map(|(_, first)| format!(": {}", first.why));
     format!("tables are still being loaded{}", waiting.unwrap_or_default())
 }
 

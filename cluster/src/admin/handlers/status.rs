@@ -72,6 +72,7 @@ pub(crate) fn cluster(
         status.warnings = [
             warnings(node),
             Vec::from_iter(lacked_functions),
+            waiting_tables(&reports, status.leader.as_ref()),
             table_warnings(&reports, &on_few_disks),
             settings_drift::warnings(node, &reports),
             crate::admin::backup::scheduled::health::warnings(node, &view),
@@ -89,20 +90,26 @@ pub(crate) fn cluster(
     })
 }
 
-/// The tables that wait for a member or are not as declared, and the first of those that are on few disks.
+/// Why tables wait. The leader holds every table, so a table that waits for a member waits at the leader too.
+///
+/// Another member may still wait for a table that has been replaced, and releases up to 0.1.2 then advise a restore
+/// over the table's successor.
+fn waiting_tables(reports: &[Reported], leader: Option<&NodeName>) -> Vec<String> {
+    let shown = reports.iter().flat_map(|member| {
+        let speaks_for_cluster = leader.is_none_or(|leader| *leader == member.details.name);
+        member.waiting.iter().filter(move |table| speaks_for_cluster || table.lacks_room)
+    });
+
+    let distinct: BTreeSet<&String> = shown.map(|table| &table.why).collect();
+    distinct.into_iter().cloned().collect()
+}
+
+/// The tables that are not as declared, and the first of those that are on few disks.
 fn table_warnings(reports: &[Reported], on_few_disks: &BTreeMap<TableName, String>) -> Vec<String> {
-    let waiting: BTreeSet<&String> =
-        reports.iter().flat_map(|member| &member.waiting).map(|table| &table.why).collect();
     let more = on_few_disks.len().saturating_sub(TABLE_WARNINGS_MAX);
     let rest = (more > 0).then(|| format!("{more} more tables are on too few disks; `--json` lists all"));
     let drift: BTreeSet<&String> = reports.iter().flat_map(|member| &member.drift).collect();
-    waiting
-        .into_iter()
-        .chain(drift)
-        .chain(on_few_disks.values().take(TABLE_WARNINGS_MAX))
-        .cloned()
-        .chain(rest)
-        .collect()
+    drift.into_iter().chain(on_few_disks.values().take(TABLE_WARNINGS_MAX)).cloned().chain(rest).collect()
 }
 
 /// What is wrong with a member that answers.

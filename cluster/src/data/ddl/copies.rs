@@ -10,7 +10,7 @@ use super::{compare, copy_room};
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
 use crate::engine::error::{TableError, WriteError};
-use crate::engine::replica::Replica;
+use crate::engine::replica::{Replica, waiting};
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call, DescribedTable, DigestOf};
@@ -169,8 +169,8 @@ fn has_given_up(replica: &Replica, member: &KnownMember, table: TableId) -> bool
 
 /// No copy of a table can be made while it waits for a member.
 pub(super) fn refuse_waiting(replica: &Replica, table: &TableName) -> Result<(), TableError> {
-    let why = replica.loading.waiting.lock().get(table).map(|waiting| waiting.why.clone());
-    why.map_or(Ok(()), |why| Err(TableError::Copy(why)))
+    let found = waiting::tables(replica).into_iter().find(|(name, _)| name == table);
+    found.map_or(Ok(()), |(_, waiting)| Err(TableError::Copy(waiting.why)))
 }
 
 /// A voter holds every table, since it may become the leader and decide on any of them. Every node holds the

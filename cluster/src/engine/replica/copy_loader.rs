@@ -14,7 +14,7 @@ use super::Replica;
 use super::copy_catch_up;
 use super::copy_sources::{Source, why_waiting};
 use super::informants;
-use super::progress::{LogHold, Waiting};
+use super::progress::{LogHold, Obstacle, ObstacleCause};
 use super::reconcile::{Next, Reconcile};
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
@@ -73,7 +73,7 @@ impl Reconcile for CopyLoader {
         let mut wanted = wanted(replica);
         if wanted.is_empty() {
             *self = Self::default();
-            replica.loading.waiting.lock().clear();
+            replica.loading.obstacles.lock().clear();
             return Next::OnChange;
         }
         self.lost_since
@@ -106,7 +106,7 @@ impl CopyLoader {
         replica: &Replica,
         wanted: &[Wanted],
         sources: &[Source],
-        mut reasons: BTreeMap<TableName, Waiting>,
+        mut reasons: BTreeMap<TableId, Obstacle>,
     ) {
         let mut floors = BTreeMap::new();
         for wanted in wanted {
@@ -120,13 +120,13 @@ impl CopyLoader {
             let Some(why) = why_waiting(replica, &wanted.table, sources, needed) else {
                 continue;
             };
-            reasons.insert(wanted.table.def.name.clone(), why);
+            reasons.insert(wanted.table.id, why);
             if !self.unchanged_since.contains_key(&wanted.key()) {
                 floors.insert(wanted.table.id, wanted.floor);
             }
         }
 
-        *replica.loading.waiting.lock() = reasons;
+        *replica.loading.obstacles.lock() = reasons;
         if floors.is_empty() {
             return;
         }
@@ -283,7 +283,7 @@ fn take_out_too_large(
     replica: &Replica,
     wanted: &mut Vec<Wanted>,
     sources: &[Source],
-) -> BTreeMap<TableName, Waiting> {
+) -> BTreeMap<TableId, Obstacle> {
     let schema = Arc::clone(replica.store.view().schema());
     let mut room = Room::of(&replica.store);
     let mut reasons = BTreeMap::new();
@@ -296,7 +296,7 @@ fn take_out_too_large(
         let size = CopySize { def: &table.def, stores_indexes, mode: *mode, records, bytes };
         let Err(no_room) = room.take(&table.def.name, size.on_disk()) else { return true };
         let why = format!("a copy does not fit on {}: {no_room}", replica.name);
-        reasons.insert(table.def.name.clone(), Waiting { why, absent: Vec::new() });
+        reasons.insert(table.id, Obstacle { cause: ObstacleCause::NoRoom(why), absent: Vec::new() });
         false
     });
     reasons

@@ -5,8 +5,7 @@ use tabularaft_schema::{CopyMode, NodeName, Table, TableId};
 use tabularaft_store::LogIndex;
 
 use super::Replica;
-use super::progress::Waiting;
-use crate::base::text::joined;
+use super::progress::{Obstacle, ObstacleCause};
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 
@@ -68,13 +67,8 @@ pub(super) fn why_waiting(
     table: &Table,
     sources: &[Source],
     needed: LogIndex,
-) -> Option<Waiting> {
+) -> Option<Obstacle> {
     let view = replica.store.view();
-    let name = &table.def.name;
-    if is_dropped_at_leader(replica, table.id, sources) {
-        return None;
-    }
-
     let newest =
         sources.iter().filter(|source| source.has_loaded(table.id)).max_by_key(|source| source.applied());
     if newest.is_some_and(|newest| newest.applied() >= Some(needed)) {
@@ -89,56 +83,15 @@ pub(super) fn why_waiting(
     let first =
         absent.iter().find(|node| !is_half_joined(node)).or(absent.first().filter(|_| newest.is_none()));
     if let Some(first) = first {
-        let gives_up = match replica.hearing().leader(replica.node()) {
-            Some(_) => format!("`store-admin cluster remove {first} --force` gives that copy up"),
-            None => "that copy can be given up as soon as the cluster has a leader".to_owned(),
-        };
-        let why = if is_half_joined(&first) {
-            format!(
-                "table {name} waits for {first}, whose join was interrupted: start that node; if it does not \
-                 rejoin, {}; if its disk is lost, {gives_up}",
-                how_to_rescue(name.as_str(), name.as_str())
-            )
+        let cause = if is_half_joined(&first) {
+            ObstacleCause::InterruptedJoin(first.clone())
         } else {
-            format!(
-                "table {name} waits for its copy on the disk of {}: start that node; if its disk is lost, \
-                 {gives_up}",
-                joined(&absent, " or ")
-            )
+            ObstacleCause::AbsentDisks(first.clone())
         };
-        return Some(Waiting { why, absent });
+        return Some(Obstacle { cause, absent });
     }
     // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
     let holder = newest?.description.as_ref()?;
-    // The holder may have missed a renaming too.
-    let known_as = &holder.tables.iter().find(|held| held.id == table.id)?.name;
-    let why = format!(
-        "table {name} waits for {}, whose copy may lack the newest writes; if that node does not catch up, {}",
-        holder.name,
-        how_to_rescue(known_as, name.as_str())
-    );
-    Some(Waiting { why, absent })
-}
-
-/// Whether the table was dropped or replaced in an entry that this node has not applied yet. The leader holds every table.
-///
-/// Such a table waits only for the log. An advice to rescue the table would overwrite its successor of the same name.
-fn is_dropped_at_leader(replica: &Replica, table: TableId, sources: &[Source]) -> bool {
-    let leader = replica.hearing().leader(replica.node());
-    let applied = replica.store.view().applied_index();
-
-    sources
-        .iter()
-        .filter(|source| Some(source.member.id) == leader)
-        .filter_map(|source| source.description.as_ref())
-        .any(|leader| leader.applied > applied && leader.tables.iter().all(|held| held.id != table))
-}
-
-/// How the cluster gets the table `name` from a node that knows it as `known_as`.
-fn how_to_rescue(known_as: &str, name: &str) -> String {
-    let into = if known_as == name { String::new() } else { format!(" --into {known_as}={name}") };
-    format!(
-        "run `store-admin backup FILE --table {known_as} --read local` there, and `store-admin restore FILE \
-         --replace{into}` at the leader"
-    )
+    let known_as = holder.tables.iter().find(|held| held.id == table.id)?.name.clone();
+    Some(Obstacle { cause: ObstacleCause::OutdatedCopy { holder: holder.name.clone(), known_as }, absent })
 }

@@ -30,5 +30,6 @@ pub(crate) mod supervisor;
 mod task_writes;
 pub(crate) mod ttl;
 pub(crate) mod view_ages;
+pub(crate) mod waiting;
 
 pub(crate) use handle::{Opened, Replica};

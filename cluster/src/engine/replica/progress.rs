@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::OnceLock;
 
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeName, TableId, TableName};
 use tabularaft_store::LogIndex;
 
@@ -14,7 +13,7 @@ use crate::base::progress::Progress;
 #[derive(Default)]
 pub(crate) struct Loading {
     tables: Mutex<HashMap<TableId, Entry>>,
-    pub(crate) waiting: Mutex<BTreeMap<TableName, Waiting>>,
+    pub(super) obstacles: Mutex<BTreeMap<TableId, Obstacle>>,
     /// The `hold_only` list with which this node has started, if it has one.
     pub(crate) hold_only: OnceLock<BTreeSet<TableName>>,
     /// One task loads all copies, from one view at a time.
@@ -38,13 +37,22 @@ impl Drop for HeldLog<'_> {
     }
 }
 
-/// A table that no running member can give to this node. It travels as JSON.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Waiting {
-    /// For the operator: the member that it waits for, and the way out.
-    pub(crate) why: String,
-    /// The members that hold it on disk, and do not answer.
-    pub(crate) absent: Vec<NodeName>,
+/// What the last attempt to load a table has found.
+pub(super) struct Obstacle {
+    pub(super) cause: ObstacleCause,
+    /// The members that hold the table on disk, and do not answer.
+    pub(super) absent: Vec<NodeName>,
+}
+
+pub(super) enum ObstacleCause {
+    /// The absent members have the records. The operator starts with this member.
+    AbsentDisks(NodeName),
+    /// This absent member may have returned to former data under its former id.
+    InterruptedJoin(NodeName),
+    /// Only this member has the records, and is behind. The member may have missed a renaming too.
+    OutdatedCopy { holder: NodeName, known_as: String },
+    /// The copy would fill this node's volume.
+    NoRoom(String),
 }
 
 #[derive(Default)]

@@ -10,7 +10,7 @@ use crate::base::progress::Progress;
 use crate::base::{runtime, simulation, system};
 use crate::engine::raft::RaftHandle;
 use crate::engine::replica::Replica;
-use crate::engine::replica::progress::Waiting;
+use crate::engine::replica::waiting::{self, Waiting};
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
@@ -167,11 +167,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         is_diskless: node.storage.is_diskless(),
         is_out_of_raft: verdict.why_out_of_raft().is_some(),
         is_damaged: node.reopening_failure.lock().is_some() && !node.runtimes().failed.borrow().is_empty(),
-        waiting: replica
-            .map(|replica| {
-                replica.loading.waiting.lock().values().take(WAITING_TABLES_MAX).cloned().collect()
-            })
-            .unwrap_or_default(),
+        waiting: replica.map(first_waiting_tables).unwrap_or_default(),
         declines_vote: !node.config.voter,
         drift: replica.map(|replica| drift(node, &replica.store.view())).unwrap_or_default(),
         has_given_way: replica.and_then(Replica::raft).is_some_and(RaftHandle::has_given_way),
@@ -183,6 +179,10 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             .clone()
             .filter(|_| cluster_level < Some(feature_level::HOLD_ONLY)),
     }
+}
+
+fn first_waiting_tables(replica: &Replica) -> Vec<Waiting> {
+    waiting::tables(replica).into_iter().map(|(_, waiting)| waiting).take(WAITING_TABLES_MAX).collect()
 }
 
 fn drift(node: &NodeShared, view: &View) -> Vec<String> {

@@ -20,11 +20,11 @@ use crate::tables::{DiscWord, RamWord};
 /// The only machine that keeps the table on disk.
 const HOLDER: Host = 2;
 
-fn table() -> TableName {
+pub(super) fn table() -> TableName {
     DiscWord::TABLE.parse().unwrap()
 }
 
-fn name(host: Host) -> NodeName {
+pub(super) fn name(host: Host) -> NodeName {
     format!("n{}@localhost", host + 1).parse().unwrap()
 }
 
@@ -68,15 +68,15 @@ pub(super) fn short_log() -> NodeConfig {
     NodeConfig { checkpoint_bytes: 64 * 1024, log_keep_bytes: 64 * 1024, ..fast() }
 }
 
-fn records(world: &World, host: Host) -> Option<u64> {
+pub(super) fn records(world: &World, host: Host) -> Option<u64> {
     node(world, host)?.table::<DiscWord>().ok()?.count().ok()
 }
 
-fn copy(world: &mut World, to: Host, mode: CopyMode) {
+pub(super) fn copy(world: &mut World, to: Host, mode: CopyMode) {
     in_time(world, 0, move |node| async move { node.copy_table(&table(), &name(to), mode).await }).unwrap();
 }
 
-fn stop(world: &mut World, host: Host) {
+pub(super) fn stop(world: &mut World, host: Host) {
     if node(world, host).is_some() {
         in_time(world, host, |node| async move { node.shutdown().await });
     }
@@ -92,7 +92,7 @@ fn await_records(world: &mut World, hosts: usize, count: u64) {
 }
 
 #[track_caller]
-fn assert_warns(world: &mut World, text: &str) {
+pub(super) fn assert_warns(world: &mut World, text: &str) {
     let warnings = status(world, 0).warnings;
     assert!(warnings.iter().any(|warning| warning.contains(text)), "{warnings:?}");
 }
@@ -117,7 +117,7 @@ fn waiting_cluster(go_away: impl FnOnce(&mut World)) -> World {
 }
 
 /// Purges the entries that the holder would need to catch up.
-fn outrun_holder(world: &mut World) {
+pub(super) fn outrun_holder(world: &mut World) {
     let last = node(world, 0).unwrap().standing().unwrap().last;
     fill_log(world, 0, 20);
     assert!(world.wait(5_000, |world| world.nodes().all(|(_, node)| node.purged() > Some(last))));
@@ -169,47 +169,6 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     await_records(&mut world, 3, 1);
     // The nodes have kept their modes.
     assert_warns(&mut world, "disc_word is on the disks of 1 of 3 voters");
-}
-
-#[test]
-fn a_member_that_lags_advises_no_rescue_of_a_table_that_the_cluster_has_replaced() {
-    let (lagging, holder) = (3, 4);
-    let mut world = cluster(5, short_log());
-    for host in 0..holder {
-        copy(&mut world, host, CopyMode::Ram);
-    }
-    for host in [lagging, holder] {
-        in_time(&mut world, 0, move |node| async move {
-            node.copy_table(&RamWord::TABLE.parse().unwrap(), &name(host), CopyMode::Disc).await
-        })
-        .unwrap();
-    }
-
-    stop(&mut world, holder);
-    write(&mut world, 0, "missed");
-    assert!(world.wait(5_000, |world| records(world, lagging) == Some(2)));
-    stop(&mut world, lagging);
-
-    in_time(&mut world, 0, |node| async move {
-        node.drop_table(&table()).await.unwrap();
-        node.create_table::<DiscWord>().await.unwrap();
-    });
-    write(&mut world, 0, "new");
-    outrun_holder(&mut world);
-
-    // The leader then lacks the other table, so it has no snapshot for the members that hold that table on disk.
-    for host in 0..lagging {
-        stop(&mut world, host);
-    }
-    for host in 0..=holder {
-        world.start(host, None);
-    }
-    assert!(!world.wait(10_000, |world| records(world, lagging).is_some()), "the member has caught up");
-    assert_eq!(records(&world, 0), Some(1));
-
-    assert_warns(&mut world, "--table ram_word --read local");
-    let warnings = status(&mut world, 0).warnings;
-    assert!(!warnings.iter().any(|warning| warning.contains("table disc_word waits")), "{warnings:?}");
 }
 
 #[test]

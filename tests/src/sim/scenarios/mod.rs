@@ -20,6 +20,7 @@ pub(crate) mod new_addresses;
 mod new_tables;
 pub(crate) mod paused_leader;
 pub(crate) mod record_ends;
+mod rescue_advice;
 mod stalled_leaders;
 mod time_to_live;
 pub(crate) mod voters_lose_power;

@@ -1,0 +1,115 @@
+//! The advice to restore an outdated last copy never names a healthy table.
+
+use tabularaft::{CopyMode, Node, Record};
+
+use super::dropped_calls::in_time;
+use super::last_copies::{
+    assert_warns, cluster, copy, name, outrun_holder, records, short_log, status, stop, table, write,
+};
+use crate::sim::network::Host;
+use crate::sim::world::World;
+use crate::tables::{DiscWord, RamWord};
+
+/// Holds the table in memory, and misses the change of the schema.
+const LAGGING: Host = 3;
+/// Holds an outdated copy of the table on disk.
+const HOLDER: Host = 4;
+
+/// `free_name` takes the table's name away, and a new table gets that name. [`LAGGING`] never learns of either step.
+fn cluster_with_successor<F>(free_name: impl FnOnce(Node) -> F + Send + 'static) -> World
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    let mut world = cluster(5, short_log());
+    for host in 0..HOLDER {
+        copy(&mut world, host, CopyMode::Ram);
+    }
+    for host in [LAGGING, HOLDER] {
+        in_time(&mut world, 0, move |node| async move {
+            node.copy_table(&RamWord::TABLE.parse().unwrap(), &name(host), CopyMode::Disc).await
+        })
+        .unwrap();
+    }
+
+    stop(&mut world, HOLDER);
+    write(&mut world, 0, "missed");
+    assert!(world.wait(5_000, |world| records(world, LAGGING) == Some(2)));
+    stop(&mut world, LAGGING);
+
+    in_time(&mut world, 0, free_name);
+    in_time(&mut world, 0, |node| async move { node.create_table::<DiscWord>().await }).unwrap();
+    write(&mut world, 0, "new");
+    outrun_holder(&mut world);
+
+    // The leader then lacks the other table, so it has no snapshot for the members that hold that table on disk.
+    for host in 0..LAGGING {
+        stop(&mut world, host);
+    }
+    for host in 0..=HOLDER {
+        world.start(host, None);
+    }
+    assert!(!world.wait(10_000, |world| records(world, LAGGING).is_some()), "the member has caught up");
+    assert_eq!(records(&world, 0), Some(1));
+
+    world
+}
+
+fn cluster_with_replaced_table() -> World {
+    cluster_with_successor(|node| async move { node.drop_table(&table()).await.map(drop).unwrap() })
+}
+
+/// Neither the status at any node nor a refusal at the lagging member advises a restore over the new table.
+#[track_caller]
+fn assert_successor_is_spared(world: &mut World) {
+    let refusal = in_time(world, LAGGING, |node| async move {
+        node.copy_table(&table(), &name(LAGGING), CopyMode::Disc).await
+    });
+    let refusal = refusal.unwrap_err().to_string();
+    assert!(refusal.contains("table disc_word waits") && !refusal.contains("restore"), "{refusal}");
+
+    for host in 0..=HOLDER {
+        let status = status(world, host);
+        assert!(!status.warnings.iter().any(|text| text.contains("table disc_word waits")), "{status:#?}");
+        assert!(
+            status
+                .not_ready
+                .is_none_or(|it| !it.why.contains("disc_word waits") || !it.why.contains("restore"))
+        );
+    }
+}
+
+#[test]
+fn no_node_advises_a_restore_over_the_successor_of_a_dropped_table() {
+    let mut world = cluster_with_replaced_table();
+
+    assert_successor_is_spared(&mut world);
+    assert_warns(
+        &mut world,
+        "--table ram_word --read local` there, and `store-admin restore FILE --replace`",
+    );
+}
+
+#[test]
+fn no_node_advises_a_restore_over_the_successor_of_a_renamed_table() {
+    let mut world = cluster_with_successor(|node| async move {
+        node.rename_table(&table(), &"former".parse().unwrap()).await.map(drop).unwrap();
+    });
+
+    assert_successor_is_spared(&mut world);
+    assert_warns(&mut world, "restore FILE --replace --into disc_word=former`");
+}
+
+#[test]
+fn without_a_leader_the_status_advises_the_backup_and_no_restore() {
+    let mut world = cluster_with_replaced_table();
+
+    for host in 0..LAGGING {
+        world.machine(host).kill();
+    }
+    world.wait(5_000, |_| false);
+
+    let status = status(&mut world, LAGGING);
+    assert_eq!(status.leader, None);
+    assert!(status.warnings.iter().any(|text| text.contains("`store-admin backup FILE")), "{status:#?}");
+    assert!(!status.warnings.iter().any(|text| text.contains("restore")), "{:#?}", status.warnings);
+}
