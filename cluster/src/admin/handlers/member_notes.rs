@@ -120,7 +120,7 @@ impl<'a> MemberNotes<'a> {
         format!("only if the missing voters are permanently lost, {way_out}")
     }
 
-    /// The step before a survivor is stopped, if the stop would lose records.
+    /// The step before a survivor is stopped, if the stop may lose records.
     fn saving_ram_tables(&self, survivor: &NodeName) -> Option<String> {
         let view = self.replica.store.view();
         let has_ram_tables = view.schema().tables().any(|table| {
@@ -128,7 +128,8 @@ impl<'a> MemberNotes<'a> {
                 || table.copies.iter().any(|(_, mode)| *mode == Some(CopyMode::Ram));
             is_ram && !table.def.options.owned && !table.def.options.local_content
         });
-        has_ram_tables.then(|| {
+        // Another survivor may have ram tables whose creation this node has missed.
+        (has_ram_tables || *survivor != self.replica.name).then(|| {
             format!(
                 "first run `store-admin backup FILE --read local` at {survivor}, because a stop empties its ram tables, and \
                  restore these tables after the recovery; then "

@@ -16,6 +16,7 @@ pub(crate) mod scans;
 pub(crate) mod server;
 pub(crate) mod status;
 pub(crate) mod table_changes;
+mod table_warnings;
 pub(crate) mod verify;
 pub(crate) mod watch;
 pub(crate) mod watch_elsewhere;

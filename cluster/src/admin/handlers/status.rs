@@ -10,6 +10,7 @@ use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
 use super::listings::missing_needs;
 use super::member_notes::MemberNotes;
 use super::response::{no_table, replica};
+use super::table_warnings;
 use crate::admin::AdminError;
 use crate::admin::protocol::document::{
     ClusterStatus, CopyState, CopyStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
@@ -35,7 +36,6 @@ use crate::transport::Refusal;
 
 /// How long a member may take to describe itself.
 const DESCRIBE_MS: u64 = 1_000;
-const TABLE_WARNINGS_MAX: usize = 5;
 
 /// How a member answered the request to describe itself.
 enum MemberReport {
@@ -72,8 +72,7 @@ pub(crate) fn cluster(
         status.warnings = [
             warnings(node),
             Vec::from_iter(lacked_functions),
-            waiting_tables(&reports, status.leader.as_ref()),
-            table_warnings(&reports, &on_few_disks),
+            table_warnings::all(&reports, status.leader.as_ref(), &on_few_disks),
             settings_drift::warnings(node, &reports),
             crate::admin::backup::scheduled::health::warnings(node, &view),
             needs,
@@ -88,28 +87,6 @@ pub(crate) fn cluster(
         };
         Ok((status, details))
     })
-}
-
-/// Why tables wait. The leader holds every table, so a table that waits for a member waits at the leader too.
-///
-/// Another member may still wait for a table that has been replaced, and releases up to 0.1.2 then advise a restore
-/// over the table's successor.
-fn waiting_tables(reports: &[Reported], leader: Option<&NodeName>) -> Vec<String> {
-    let shown = reports.iter().flat_map(|member| {
-        let speaks_for_cluster = leader.is_none_or(|leader| *leader == member.details.name);
-        member.waiting.iter().filter(move |table| speaks_for_cluster || table.lacks_room)
-    });
-
-    let distinct: BTreeSet<&String> = shown.map(|table| &table.why).collect();
-    distinct.into_iter().cloned().collect()
-}
-
-/// The tables that are not as declared, and the first of those that are on few disks.
-fn table_warnings(reports: &[Reported], on_few_disks: &BTreeMap<TableName, String>) -> Vec<String> {
-    let more = on_few_disks.len().saturating_sub(TABLE_WARNINGS_MAX);
-    let rest = (more > 0).then(|| format!("{more} more tables are on too few disks; `--json` lists all"));
-    let drift: BTreeSet<&String> = reports.iter().flat_map(|member| &member.drift).collect();
-    drift.into_iter().chain(on_few_disks.values().take(TABLE_WARNINGS_MAX)).cloned().chain(rest).collect()
 }
 
 /// What is wrong with a member that answers.

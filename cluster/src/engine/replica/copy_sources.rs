@@ -93,5 +93,16 @@ pub(super) fn why_waiting(
     // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
     let holder = newest?.description.as_ref()?;
     let known_as = holder.tables.iter().find(|held| held.id == table.id)?.name.clone();
-    Some(Obstacle { cause: ObstacleCause::OutdatedCopy { holder: holder.name.clone(), known_as }, absent })
+    let silent = sources
+        .iter()
+        .filter(|source| {
+            source.description.is_none() && table.mode_on(&source.member.name) == Some(CopyMode::Ram)
+        })
+        .map(|source| source.member.name.clone())
+        .collect();
+
+    Some(Obstacle {
+        cause: ObstacleCause::OutdatedCopy { holder: holder.name.clone(), known_as, silent },
+        absent,
+    })
 }

@@ -49,8 +49,15 @@ pub(super) enum ObstacleCause {
     AbsentDisks(NodeName),
     /// This absent member may have returned to former data under its former id.
     InterruptedJoin(NodeName),
-    /// Only this member has the records, and is behind. The member may have missed a renaming too.
-    OutdatedCopy { holder: NodeName, known_as: String },
+    /// Of the members that answer, only members that are behind have the records.
+    OutdatedCopy {
+        /// The member with the newest such copy.
+        holder: NodeName,
+        /// The table's name there. The member may have missed a renaming.
+        known_as: String,
+        /// The members that hold the table in memory, and do not answer.
+        silent: Vec<NodeName>,
+    },
     /// The copy would fill this node's volume.
     NoRoom(String),
 }

@@ -21,9 +21,8 @@ pub(crate) struct Waiting {
 
 /// The tables that wait now, by name. An obstacle can outlive its table, because the loader may be busy with a long copy.
 pub(crate) fn tables(replica: &Replica) -> Vec<(TableName, Waiting)> {
-    // Before the view is taken: a leader has then applied every entry of the former leaders.
-    let leads = replica.leads_a_majority();
-    let standing = AdviserStanding { leads, has_leader: replica.hearing().leader(replica.node()).is_some() };
+    // The standing comes first, so that the view of a leader has every entry of the former leaders.
+    let standing = AdviserStanding::of(replica);
     let view = replica.store.view();
 
     let obstacles = replica.loading.obstacles.lock();
@@ -38,13 +37,27 @@ pub(crate) fn tables(replica: &Replica) -> Vec<(TableName, Waiting)> {
 }
 
 /// What decides which way out a node may advise.
-struct AdviserStanding {
-    leads: bool,
-    has_leader: bool,
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AdviserStanding {
+    /// The node leads a majority, and has applied every entry of the former leaders.
+    Leading,
+    /// The node is the leader, but has committed no entry yet. The outdated member may be needed for the quorum.
+    Elected,
+    Following,
+    Leaderless,
 }
 
 impl AdviserStanding {
-    fn explain(&self, table: &TableName, Obstacle { cause, absent }: &Obstacle) -> Waiting {
+    fn of(replica: &Replica) -> Self {
+        match replica.hearing().leader(replica.node()) {
+            None => Self::Leaderless,
+            Some(leader) if leader != replica.node() => Self::Following,
+            Some(_) if replica.leads_a_majority() => Self::Leading,
+            Some(_) => Self::Elected,
+        }
+    }
+
+    fn explain(self, table: &TableName, Obstacle { cause, absent }: &Obstacle) -> Waiting {
         let why = match cause {
             ObstacleCause::AbsentDisks(first) => format!(
                 "table {table} waits for its copy on the disk of {}: start that node; if its disk is lost, {}",
@@ -57,9 +70,10 @@ impl AdviserStanding {
                 self.how_to_rescue(table.as_str(), table),
                 self.how_to_give_up(node)
             ),
-            ObstacleCause::OutdatedCopy { holder, known_as } => format!(
-                "table {table} waits for {holder}, whose copy may lack the newest writes; if that node does not \
+            ObstacleCause::OutdatedCopy { holder, known_as, silent } => format!(
+                "table {table} waits for {holder}, whose copy may lack the newest writes; {}if {holder} does not \
                  catch up, {}",
+                how_to_reach_newer_copies(silent),
                 self.how_to_rescue(known_as, table)
             ),
             ObstacleCause::NoRoom(why) => why.clone(),
@@ -68,11 +82,11 @@ impl AdviserStanding {
         Waiting { why, absent: absent.clone(), lacks_room: matches!(cause, ObstacleCause::NoRoom(_)) }
     }
 
-    fn how_to_give_up(&self, holder: &NodeName) -> String {
-        if self.has_leader {
-            format!("`store-admin cluster remove {holder} --force` gives that copy up")
-        } else {
+    fn how_to_give_up(self, holder: &NodeName) -> String {
+        if self == Self::Leaderless {
             "that copy can be given up as soon as the cluster has a leader".to_owned()
+        } else {
+            format!("`store-admin cluster remove {holder} --force` gives that copy up")
         }
     }
 
@@ -80,14 +94,33 @@ impl AdviserStanding {
     ///
     /// Only the leader advises the restore. Another node may have missed that the table was replaced or renamed, or
     /// that the leader has the records. Its advice would then overwrite a healthy table with an outdated copy.
-    fn how_to_rescue(&self, known_as: &str, table: &TableName) -> String {
+    fn how_to_rescue(self, known_as: &str, table: &TableName) -> String {
         let backup = format!("run `store-admin backup FILE --table {known_as} --read local` there");
-        if !self.leads {
-            return format!("{backup}, and read the next step in `store-admin cluster status` at the leader");
-        }
-
         let into =
             if known_as == table.as_str() { String::new() } else { format!(" --into {known_as}={table}") };
-        format!("{backup}, and `store-admin restore FILE --replace{into}` at the leader")
+
+        match self {
+            // The restore names the table, because FILE may be a backup of other tables.
+            Self::Leading => format!(
+                "{backup}; if the table then still waits, run `store-admin restore FILE --table {known_as} \
+                 --replace{into}` at the leader"
+            ),
+            Self::Following => "follow the advice of `store-admin cluster status` at the leader".to_owned(),
+            Self::Elected | Self::Leaderless => {
+                format!("{backup}; once the cluster accepts writes, read `store-admin cluster status` again")
+            }
+        }
     }
+}
+
+/// The step that comes before the rescue of an outdated copy.
+fn how_to_reach_newer_copies(silent: &[NodeName]) -> String {
+    if silent.is_empty() {
+        return String::new();
+    }
+
+    format!(
+        "a newer copy may be in the memory of {}: first reconnect that node if it still runs, and do not restart it; ",
+        joined(silent, " or ")
+    )
 }

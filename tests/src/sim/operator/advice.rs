@@ -49,9 +49,10 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
             session.node.remove(&name, RemoveOptions { force: true, ..RemoveOptions::default() }).await?;
             session.count("advice followed: forced removal", 1);
         }
-    } else if session.node.is_leader() {
+    } else if session.node.is_leader() && warning.contains("`store-admin restore FILE") {
         let into = [(known_as.parse()?, table.parse()?)].into();
-        let options = RestoreOptions { into, on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+        let options =
+            RestoreOptions { tables: vec![known_as.parse()?], into, on_existing: OnExisting::Replace };
         // Only a table of which the status warns may lose writes, and only those that the copy lacks.
         let is_warned =
             warnings.iter().any(|warning| warning.starts_with(&format!("table {table} is on the disks of")));

@@ -65,7 +65,8 @@ fn assert_successor_is_spared(world: &mut World) {
         node.copy_table(&table(), &name(LAGGING), CopyMode::Disc).await
     });
     let refusal = refusal.unwrap_err().to_string();
-    assert!(refusal.contains("table disc_word waits") && !refusal.contains("restore"), "{refusal}");
+    assert!(refusal.contains("table disc_word waits"), "{refusal}");
+    assert!(!refusal.contains("backup") && !refusal.contains("restore"), "{refusal}");
 
     for host in 0..=HOLDER {
         let status = status(world, host);
@@ -83,10 +84,7 @@ fn no_node_advises_a_restore_over_the_successor_of_a_dropped_table() {
     let mut world = cluster_with_replaced_table();
 
     assert_successor_is_spared(&mut world);
-    assert_warns(
-        &mut world,
-        "--table ram_word --read local` there, and `store-admin restore FILE --replace`",
-    );
+    assert_warns(&mut world, "`store-admin restore FILE --table ram_word --replace`");
 }
 
 #[test]
@@ -96,7 +94,7 @@ fn no_node_advises_a_restore_over_the_successor_of_a_renamed_table() {
     });
 
     assert_successor_is_spared(&mut world);
-    assert_warns(&mut world, "restore FILE --replace --into disc_word=former`");
+    assert_warns(&mut world, "restore FILE --table disc_word --replace --into disc_word=former`");
 }
 
 #[test]
@@ -112,4 +110,27 @@ fn without_a_leader_the_status_advises_the_backup_and_no_restore() {
     assert_eq!(status.leader, None);
     assert!(status.warnings.iter().any(|text| text.contains("`store-admin backup FILE")), "{status:#?}");
     assert!(!status.warnings.iter().any(|text| text.contains("restore")), "{:#?}", status.warnings);
+}
+
+#[test]
+fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
+    let mut world = cluster(5, short_log());
+    for host in 0..HOLDER {
+        copy(&mut world, host, CopyMode::Ram);
+    }
+    stop(&mut world, HOLDER);
+    write(&mut world, 0, "missed");
+    outrun_holder(&mut world);
+
+    // The others cannot tell this member from a member that is only cut off.
+    world.machine(LAGGING).kill();
+    for host in 0..LAGGING {
+        stop(&mut world, host);
+    }
+    for host in (0..LAGGING).chain([HOLDER]) {
+        world.start(host, None);
+    }
+    assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the table has not waited");
+
+    assert_warns(&mut world, "a newer copy may be in the memory of n4@localhost: first reconnect that node");
 }
