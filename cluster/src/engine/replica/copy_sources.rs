@@ -74,8 +74,10 @@ pub(super) fn why_waiting(
     if newest.is_some_and(|newest| newest.applied() >= Some(needed)) {
         return None;
     }
-    let absent = sources.iter().filter(|source| source.description.is_none() && source.keeps_on_disk(table));
-    let absent: Vec<NodeName> = absent.map(|source| source.member.name.clone()).collect();
+
+    let absent = unanswering_holders(table, sources, CopyMode::is_on_disk);
+    let silent = unanswering_holders(table, sources, |mode| !mode.is_on_disk());
+
     // Such a node may have returned to former data under its former id. More often it is new and has nothing, so
     // every other member is named before it.
     let is_half_joined =
@@ -88,21 +90,19 @@ pub(super) fn why_waiting(
         } else {
             ObstacleCause::AbsentDisks(first.clone())
         };
-        return Some(Obstacle { cause, absent });
+        return Some(Obstacle { cause, absent, silent });
     }
     // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
     let holder = newest?.description.as_ref()?;
     let known_as = holder.tables.iter().find(|held| held.id == table.id)?.name.clone();
-    let silent = sources
-        .iter()
-        .filter(|source| {
-            source.description.is_none() && table.mode_on(&source.member.name) == Some(CopyMode::Ram)
-        })
-        .map(|source| source.member.name.clone())
-        .collect();
+    let cause = ObstacleCause::OutdatedCopy { holder: holder.name.clone(), known_as };
+    Some(Obstacle { cause, absent, silent })
+}
 
-    Some(Obstacle {
-        cause: ObstacleCause::OutdatedCopy { holder: holder.name.clone(), known_as, silent },
-        absent,
-    })
+/// The members that do not answer, and by the schema hold the table in such a mode.
+fn unanswering_holders(table: &Table, sources: &[Source], is_wanted: fn(CopyMode) -> bool) -> Vec<NodeName> {
+    let unanswering = sources.iter().filter(|source| source.description.is_none());
+    let names = unanswering.map(|source| &source.member.name);
+
+    names.filter(|name| table.mode_on(name).is_some_and(is_wanted)).cloned().collect()
 }

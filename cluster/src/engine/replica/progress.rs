@@ -42,6 +42,8 @@ pub(super) struct Obstacle {
     pub(super) cause: ObstacleCause,
     /// The members that hold the table on disk, and do not answer.
     pub(super) absent: Vec<NodeName>,
+    /// The members that hold the table in memory, and do not answer.
+    pub(super) silent: Vec<NodeName>,
 }
 
 pub(super) enum ObstacleCause {
@@ -55,8 +57,6 @@ pub(super) enum ObstacleCause {
         holder: NodeName,
         /// The table's name there. The member may have missed a renaming.
         known_as: String,
-        /// The members that hold the table in memory, and do not answer.
-        silent: Vec<NodeName>,
     },
     /// The copy would fill this node's volume.
     NoRoom(String),

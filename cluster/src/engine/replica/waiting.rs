@@ -57,8 +57,8 @@ impl AdviserStanding {
         }
     }
 
-    fn explain(self, table: &TableName, Obstacle { cause, absent }: &Obstacle) -> Waiting {
-        let why = match cause {
+    fn explain(self, table: &TableName, Obstacle { cause, absent, silent }: &Obstacle) -> Waiting {
+        let mut why = match cause {
             ObstacleCause::AbsentDisks(first) => format!(
                 "table {table} waits for its copy on the disk of {}: start that node; if its disk is lost, {}",
                 joined(absent, " or "),
@@ -66,18 +66,26 @@ impl AdviserStanding {
             ),
             ObstacleCause::InterruptedJoin(node) => format!(
                 "table {table} waits for {node}, whose join was interrupted: start that node; if it does not \
-                 rejoin, {}; if its disk is lost, {}",
-                self.how_to_rescue(table.as_str(), table),
+                 rejoin, {}; if that was its first join, or its disk is lost, {}",
+                self.how_to_rescue(node, table.as_str(), table),
                 self.how_to_give_up(node)
             ),
-            ObstacleCause::OutdatedCopy { holder, known_as, silent } => format!(
-                "table {table} waits for {holder}, whose copy may lack the newest writes; {}if {holder} does not \
+            ObstacleCause::OutdatedCopy { holder, known_as } => format!(
+                "table {table} waits for {holder}, whose copy may lack the newest writes; if that node does not \
                  catch up, {}",
-                how_to_reach_newer_copies(silent),
-                self.how_to_rescue(known_as, table)
+                self.how_to_rescue(holder, known_as, table)
             ),
             ObstacleCause::NoRoom(why) => why.clone(),
         };
+
+        // A member that reconnects too late for the log gets a snapshot, which discards its copies in memory.
+        if !silent.is_empty() {
+            why += &format!(
+                "; a newer copy may be in the memory of {}: if that node still runs, first run `store-admin backup \
+                 NEWER --table {table} --read local` there, before you reconnect or restart that node",
+                joined(silent, " or ")
+            );
+        }
 
         Waiting { why, absent: absent.clone(), lacks_room: matches!(cause, ObstacleCause::NoRoom(_)) }
     }
@@ -90,37 +98,27 @@ impl AdviserStanding {
         }
     }
 
-    /// How the cluster gets `table` from a node that knows the table as `known_as`.
+    /// How the cluster gets `table` from `holder`, which knows the table as `known_as`.
     ///
-    /// Only the leader advises the restore. Another node may have missed that the table was replaced or renamed, or
+    /// Only the leader advises `--replace`. Another node may have missed that the table was replaced or renamed, or
     /// that the leader has the records. Its advice would then overwrite a healthy table with an outdated copy.
-    fn how_to_rescue(self, known_as: &str, table: &TableName) -> String {
+    fn how_to_rescue(self, holder: &NodeName, known_as: &str, table: &TableName) -> String {
         let backup = format!("run `store-admin backup FILE --table {known_as} --read local` there");
         let into =
             if known_as == table.as_str() { String::new() } else { format!(" --into {known_as}={table}") };
+        // The restore names the table, because FILE may be a backup of other tables.
+        let restore = format!("store-admin restore FILE --table {known_as}{into}");
 
         match self {
-            // The restore names the table, because FILE may be a backup of other tables.
-            Self::Leading => format!(
-                "{backup}; if the table then still waits, run `store-admin restore FILE --table {known_as} \
-                 --replace{into}` at the leader"
-            ),
-            Self::Following => "follow the advice of `store-admin cluster status` at the leader".to_owned(),
-            Self::Elected | Self::Leaderless => {
-                format!("{backup}; once the cluster accepts writes, read `store-admin cluster status` again")
+            Self::Leading => {
+                format!("{backup}; if the table then still waits, run `{restore} --replace` at the leader")
             }
+            Self::Following => "follow the advice of `store-admin cluster status` at the leader".to_owned(),
+            Self::Elected | Self::Leaderless => format!(
+                "{backup}, start the other voters, and read `store-admin cluster status` again; only if the other \
+                 voters are permanently lost, run `store-admin recover` for one voter other than {holder}, and then \
+                 `{restore}`"
+            ),
         }
     }
-}
-
-/// The step that comes before the rescue of an outdated copy.
-fn how_to_reach_newer_copies(silent: &[NodeName]) -> String {
-    if silent.is_empty() {
-        return String::new();
-    }
-
-    format!(
-        "a newer copy may be in the memory of {}: first reconnect that node if it still runs, and do not restart it; ",
-        joined(silent, " or ")
-    )
 }

@@ -49,7 +49,7 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
             session.node.remove(&name, RemoveOptions { force: true, ..RemoveOptions::default() }).await?;
             session.count("advice followed: forced removal", 1);
         }
-    } else if session.node.is_leader() && warning.contains("`store-admin restore FILE") {
+    } else if session.node.is_leader() && warning.contains("--replace` at the leader") {
         let into = [(known_as.parse()?, table.parse()?)].into();
         let options =
             RestoreOptions { tables: vec![known_as.parse()?], into, on_existing: OnExisting::Replace };

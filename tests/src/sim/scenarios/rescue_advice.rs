@@ -74,7 +74,7 @@ fn assert_successor_is_spared(world: &mut World) {
         assert!(
             status
                 .not_ready
-                .is_none_or(|it| !it.why.contains("disc_word waits") || !it.why.contains("restore"))
+                .is_none_or(|it| !it.why.contains("disc_word waits") || !it.why.contains("--replace"))
         );
     }
 }
@@ -94,11 +94,11 @@ fn no_node_advises_a_restore_over_the_successor_of_a_renamed_table() {
     });
 
     assert_successor_is_spared(&mut world);
-    assert_warns(&mut world, "restore FILE --table disc_word --replace --into disc_word=former`");
+    assert_warns(&mut world, "restore FILE --table disc_word --into disc_word=former --replace`");
 }
 
 #[test]
-fn without_a_leader_the_status_advises_the_backup_and_no_restore() {
+fn without_a_leader_the_status_advises_the_backup_and_no_replacement() {
     let mut world = cluster_with_replaced_table();
 
     for host in 0..LAGGING {
@@ -109,7 +109,7 @@ fn without_a_leader_the_status_advises_the_backup_and_no_restore() {
     let status = status(&mut world, LAGGING);
     assert_eq!(status.leader, None);
     assert!(status.warnings.iter().any(|text| text.contains("`store-admin backup FILE")), "{status:#?}");
-    assert!(!status.warnings.iter().any(|text| text.contains("restore")), "{:#?}", status.warnings);
+    assert!(!status.warnings.iter().any(|text| text.contains("--replace")), "{:#?}", status.warnings);
 }
 
 #[test]
@@ -127,10 +127,18 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     for host in 0..LAGGING {
         stop(&mut world, host);
     }
-    for host in (0..LAGGING).chain([HOLDER]) {
+    for host in 0..LAGGING {
         world.start(host, None);
     }
-    assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the table has not waited");
+    let saving =
+        "in the memory of n4@localhost: if that node still runs, first run `store-admin backup NEWER";
 
-    assert_warns(&mut world, "a newer copy may be in the memory of n4@localhost: first reconnect that node");
+    assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the table has not waited");
+    assert_warns(&mut world, "waits for its copy on the disk of n5@localhost");
+    assert_warns(&mut world, saving);
+
+    world.start(HOLDER, None);
+    assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
+    assert_warns(&mut world, "waits for n5@localhost, whose copy");
+    assert_warns(&mut world, saving);
 }
