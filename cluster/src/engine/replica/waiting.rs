@@ -58,34 +58,26 @@ impl AdviserStanding {
     }
 
     fn explain(self, table: &TableName, Obstacle { cause, absent, silent }: &Obstacle) -> Waiting {
-        let mut why = match cause {
+        let first_step = how_to_save_newer_copies(silent);
+        let why = match cause {
             ObstacleCause::AbsentDisks(first) => format!(
-                "table {table} waits for its copy on the disk of {}: start that node; if its disk is lost, {}",
+                "table {table} waits for its copy on the disk of {}: {first_step}start {first}; if its disk is lost, {}",
                 joined(absent, " or "),
                 self.how_to_give_up(first)
             ),
             ObstacleCause::InterruptedJoin(node) => format!(
-                "table {table} waits for {node}, whose join was interrupted: start that node; if it does not \
-                 rejoin, {}; if that was its first join, or its disk is lost, {}",
+                "table {table} waits for {node}, whose join was interrupted: {first_step}start {node}; if it does \
+                 not rejoin, {}; if that was its first join, or its disk is lost, {}",
                 self.how_to_rescue(node, table.as_str(), table),
                 self.how_to_give_up(node)
             ),
             ObstacleCause::OutdatedCopy { holder, known_as } => format!(
-                "table {table} waits for {holder}, whose copy may lack the newest writes; if that node does not \
-                 catch up, {}",
+                "table {table} waits for {holder}, whose copy may lack the newest writes; {first_step}if {holder} \
+                 does not catch up, {}",
                 self.how_to_rescue(holder, known_as, table)
             ),
             ObstacleCause::NoRoom(why) => why.clone(),
         };
-
-        // A member that reconnects too late for the log gets a snapshot, which discards its copies in memory.
-        if !silent.is_empty() {
-            why += &format!(
-                "; a newer copy may be in the memory of {}: if that node still runs, first run `store-admin backup \
-                 NEWER --table {table} --read local` there, before you reconnect or restart that node",
-                joined(silent, " or ")
-            );
-        }
 
         Waiting { why, absent: absent.clone(), lacks_room: matches!(cause, ObstacleCause::NoRoom(_)) }
     }
@@ -116,9 +108,24 @@ impl AdviserStanding {
             Self::Following => "follow the advice of `store-admin cluster status` at the leader".to_owned(),
             Self::Elected | Self::Leaderless => format!(
                 "{backup}, start the other voters, and read `store-admin cluster status` again; only if the other \
-                 voters are permanently lost, run `store-admin recover` for one voter other than {holder}, and then \
-                 `{restore}`"
+                 voters are permanently lost, stop one voter other than {holder}, run `store-admin recover --data-dir \
+                 DIR --keep NAME` for that voter, start it, and run `{restore}`"
             ),
         }
     }
+}
+
+/// A member that reconnects too late for the log gets a snapshot, which discards its copies in memory. The backup takes
+/// every table, because the member may know the waiting table by another name.
+fn how_to_save_newer_copies(silent: &[NodeName]) -> String {
+    if silent.is_empty() {
+        return String::new();
+    }
+
+    format!(
+        "a newer copy may be in the memory of {}: if that node still runs, first run `store-admin backup NEWER --read \
+         local` there, before you reconnect or restart that node (if the table stays unloaded or starts empty, restore \
+         only this table, with `--table`, from the backup with the highest log index); then ",
+        joined(silent, " or ")
+    )
 }
