@@ -167,12 +167,23 @@ impl Link {
         }
     }
 
-    /// The answers to a stream of entries.
-    async fn send_entries(
+    /// The answers to a stream of entries. openraft keeps the entries for as long as the stream lasts. So the dial and
+    /// the pauses after a failed dial are part of the stream, which a purge of the log can end.
+    fn send_entries(
         &self,
         requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     ) -> BoxStream<'_, Rpc<AppendResult<TypeConfig>>> {
-        let answers = match self.connection(Lane::Raft).await {
+        let answers = self.dial_for_entries(requests).flatten_stream();
+
+        let ended = || Err(unreachable_because("the stream was ended"));
+        self.network.streams.open(self.target, answers, ended).boxed()
+    }
+
+    async fn dial_for_entries(
+        &self,
+        requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    ) -> impl Stream<Item = Rpc<AppendResult<TypeConfig>>> + Send {
+        match self.connection(Lane::Raft).await {
             Ok(connection) => {
                 let send = move |request| self.send_append(connection.clone(), request);
                 pipeline::answers(Box::pin(self.gate.paced(requests)), send).left_stream()
@@ -180,13 +191,10 @@ impl Link {
             Err(error) => {
                 // openraft backs off between requests of a stream, not between attempts to open one.
                 crate::base::runtime::sleep(RECONNECT_PAUSE).await;
-                // The longer pause is part of the stream, so that a purge of the log can end it.
-                self.gate.await_redial().map(|()| Err(error)).into_stream().right_stream()
+                self.gate.await_redial().await;
+                futures::stream::iter([Err(error)]).right_stream()
             }
-        };
-
-        let ended = || Err(unreachable_because("the stream was ended"));
-        self.network.streams.open(self.target, answers, ended).boxed()
+        }
     }
 
     fn send_append(
@@ -225,7 +233,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
     {
         Box::pin(async move {
             if self.appends == Lane::Raft {
-                return Ok(self.send_entries(input).await);
+                return Ok(self.send_entries(input));
             }
 
             let is_admitted = self.gate.admits_heartbeat().await;

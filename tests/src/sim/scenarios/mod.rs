@@ -12,6 +12,7 @@ pub(crate) mod health;
 pub(crate) mod last_copies;
 pub(crate) mod local_tables;
 pub(crate) mod log_lines;
+mod log_purge;
 mod long_copies;
 mod many_learners;
 mod missing_files;
