@@ -164,6 +164,19 @@ impl Session {
         self.done(&home, "backup-list scheduled --json", "");
     }
 
+    /// Shows the contacts of the discovery. A member lists contacts only until its next refresh, so this node waits
+    /// for a seed that never starts.
+    pub(crate) fn run_with_absent_seed(&mut self, store_admin: &Path) {
+        let seed = ReservedPort::take().unwrap();
+        let mut node = NodeProcess::of_program(0, store_admin);
+        node.start_with(&[&format!("--discovery=static:{}", seed.address()), "--form=never"], "");
+
+        let status: Value = node.await_json("discovery status", |status: &Value| {
+            status["contacts"].as_object().is_some_and(|contacts| !contacts.is_empty())
+        });
+        self.note("discovery status --json", &status.to_string());
+    }
+
     fn with_a_fourth_node(&mut self, first: &NodeProcess) -> NodeProcess {
         let new_node = || {
             let mut node = NodeProcess::new(3);
