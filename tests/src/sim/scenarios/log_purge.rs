@@ -1,5 +1,7 @@
 //! A follower that is away does not keep the leader's log from being purged.
 
+use tabularaft::Node;
+
 use super::dropped_calls::node;
 use super::last_copies::{cluster, fill_log, short_log};
 
@@ -7,7 +9,7 @@ use super::last_copies::{cluster, fill_log, short_log};
 fn the_log_is_purged_while_the_leader_dials_a_follower_that_does_not_answer() {
     let (leader, follower) = (0, 2);
     let mut world = cluster(3, short_log());
-    assert!(node(&world, leader).unwrap().is_leader());
+    assert_eq!(world.machines()[leader].with_node(Node::is_leader), Some(true));
 
     // The kill closes the connections. The next dial gets no answer, and lasts until its timeout of 5 s.
     world.machine(follower).kill();
