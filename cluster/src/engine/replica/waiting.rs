@@ -58,24 +58,37 @@ impl AdviserStanding {
     }
 
     fn explain(self, table: &TableName, Obstacle { cause, absent, silent }: &Obstacle) -> Waiting {
-        let first_step = how_to_save_newer_copies(silent);
         let why = match cause {
-            ObstacleCause::AbsentDisks(first) => format!(
-                "table {table} waits for its copy on the disk of {}: {first_step}start {first}; if its disk is lost, {}",
-                joined(absent, " or "),
-                self.how_to_give_up(first)
-            ),
-            ObstacleCause::InterruptedJoin(node) => format!(
-                "table {table} waits for {node}, whose join was interrupted: {first_step}start {node}; if it does \
-                 not rejoin, {}; if that was its first join, or its disk is lost, {}",
-                self.how_to_rescue(node, table.as_str(), table),
-                self.how_to_give_up(node)
-            ),
-            ObstacleCause::OutdatedCopy { holder, known_as } => format!(
-                "table {table} waits for {holder}, whose copy may lack the newest writes; {first_step}if {holder} \
-                 does not catch up, {}",
-                self.how_to_rescue(holder, known_as, table)
-            ),
+            ObstacleCause::AbsentDisks(first) => {
+                let steps = format!("start {first}; if its disk is lost, {}", self.how_to_give_up(first));
+
+                format!(
+                    "table {table} waits for its copy on the disk of {}: {}",
+                    joined(absent, " or "),
+                    sparing_newer_copies(silent, steps)
+                )
+            }
+            ObstacleCause::InterruptedJoin(node) => {
+                let steps = format!(
+                    "start {node}; if it does not rejoin, {}; if that was its first join, or its disk is lost, {}",
+                    self.how_to_rescue(node, table.as_str(), table),
+                    self.how_to_give_up(node)
+                );
+
+                format!(
+                    "table {table} waits for {node}, whose join was interrupted: {}",
+                    sparing_newer_copies(silent, steps)
+                )
+            }
+            ObstacleCause::OutdatedCopy { holder, known_as } => {
+                let steps =
+                    format!("if {holder} does not catch up, {}", self.how_to_rescue(holder, known_as, table));
+
+                format!(
+                    "table {table} waits for {holder}, whose copy may lack the newest writes; {}",
+                    sparing_newer_copies(silent, steps)
+                )
+            }
             ObstacleCause::NoRoom(why) => why.clone(),
         };
 
@@ -115,17 +128,21 @@ impl AdviserStanding {
     }
 }
 
-/// A member that reconnects too late for the log gets a snapshot, which discards its copies in memory. The backup takes
-/// every table, because the member may know the waiting table by another name.
-fn how_to_save_newer_copies(silent: &[NodeName]) -> String {
+/// Adds to `steps` how to save and use the copies that the `silent` members may have in memory.
+///
+/// The backup comes first: a member that reconnects too late for the log gets a snapshot, which discards its copies in
+/// memory. The backup takes every table, because the member may know the waiting table by another name. The restore
+/// comes last, because the disk that the table waits for may be newer than the backup.
+fn sparing_newer_copies(silent: &[NodeName], steps: String) -> String {
     if silent.is_empty() {
-        return String::new();
+        return steps;
     }
 
     format!(
         "a newer copy may be in the memory of {}: if that node still runs, first run `store-admin backup NEWER --read \
-         local` there, before you reconnect or restart that node (if the table stays unloaded or starts empty, restore \
-         only this table, with `--table`, from the backup with the highest log index); then ",
+         local` there, before you reconnect or restart that node (if that node lacks a table, name each of its loaded \
+         tables with `--table`); then {steps}; restore NEWER only if the table starts empty after these steps, or \
+         instead of an advised FILE that has a lower log index, and give `--table` the name that the table has in NEWER",
         joined(silent, " or ")
     )
 }

@@ -112,6 +112,16 @@ fn without_a_leader_the_status_advises_the_backup_and_no_replacement() {
     assert!(!status.warnings.iter().any(|text| text.contains("--replace")), "{:#?}", status.warnings);
 }
 
+/// An operator follows a warning in reading order, and the holder's disk may be newer than every backup.
+#[track_caller]
+fn assert_no_restore_before(world: &mut World, step: &str) {
+    let warnings = status(world, 0).warnings;
+    let (earlier_steps, later_steps) = warnings.iter().find_map(|text| text.split_once(step)).unwrap();
+
+    assert!(!earlier_steps.contains("restore"), "{earlier_steps}");
+    assert!(later_steps.contains("restore NEWER only if"), "{later_steps}");
+}
+
 #[test]
 fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     let mut world = cluster(5, short_log());
@@ -136,9 +146,11 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the table has not waited");
     assert_warns(&mut world, "waits for its copy on the disk of n5@localhost");
     assert_warns(&mut world, saving);
+    assert_no_restore_before(&mut world, "start n5@localhost");
 
     world.start(HOLDER, None);
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
     assert_warns(&mut world, "waits for n5@localhost, whose copy");
     assert_warns(&mut world, saving);
+    assert_no_restore_before(&mut world, "if n5@localhost does not catch up");
 }
