@@ -65,7 +65,7 @@ impl AdviserStanding {
                 format!(
                     "table {table} waits for its copy on the disk of {}: {}",
                     joined(absent, " or "),
-                    sparing_newer_copies(silent, steps)
+                    sparing_newer_copies(table, silent, steps)
                 )
             }
             ObstacleCause::InterruptedJoin(node) => {
@@ -77,7 +77,7 @@ impl AdviserStanding {
 
                 format!(
                     "table {table} waits for {node}, whose join was interrupted: {}",
-                    sparing_newer_copies(silent, steps)
+                    sparing_newer_copies(table, silent, steps)
                 )
             }
             ObstacleCause::OutdatedCopy { holder, known_as } => {
@@ -86,7 +86,7 @@ impl AdviserStanding {
 
                 format!(
                     "table {table} waits for {holder}, whose copy may lack the newest writes; {}",
-                    sparing_newer_copies(silent, steps)
+                    sparing_newer_copies(table, silent, steps)
                 )
             }
             ObstacleCause::NoRoom(why) => why.clone(),
@@ -108,7 +108,11 @@ impl AdviserStanding {
     /// Only the leader advises `--replace`. Another node may have missed that the table was replaced or renamed, or
     /// that the leader has the records. Its advice would then overwrite a healthy table with an outdated copy.
     fn how_to_rescue(self, holder: &NodeName, known_as: &str, table: &TableName) -> String {
-        let backup = format!("run `store-admin backup FILE --table {known_as} --read local` there");
+        // The node of a newer backup may have reconnected since, and lost its copy, so that no other advice names it.
+        let backup = format!(
+            "run `store-admin backup FILE --table {known_as} --read local` there (if your backup of another node has \
+             a higher log index, use that backup as FILE in the next steps)"
+        );
         let into =
             if known_as == table.as_str() { String::new() } else { format!(" --into {known_as}={table}") };
         // The restore names the table, because FILE may be a backup of other tables.
@@ -128,21 +132,22 @@ impl AdviserStanding {
     }
 }
 
-/// Adds to `steps` how to save and use the copies that the `silent` members may have in memory.
+/// Adds to `steps` how to save and use the copies of `table` that the `silent` members may have in memory.
 ///
 /// The backup comes first: a member that reconnects too late for the log gets a snapshot, which discards its copies in
-/// memory. The backup takes every table, because the member may know the waiting table by another name. The restore
-/// comes last, because the disk that the table waits for may be newer than the backup.
-fn sparing_newer_copies(silent: &[NodeName], steps: String) -> String {
+/// memory. The restore comes last, because the disk that the table waits for may be newer than the backup. The member
+/// may know the table by a name that another table has now, so the backup takes every table and the restore has `--into`.
+fn sparing_newer_copies(table: &TableName, silent: &[NodeName], steps: String) -> String {
     if silent.is_empty() {
         return steps;
     }
 
     format!(
-        "a newer copy may be in the memory of {}: if that node still runs, first run `store-admin backup NEWER --read \
-         local` there, before you reconnect or restart that node (if that node lacks a table, name each of its loaded \
+        "a newer copy may be in the memory of {}: on each such node that still runs, first run `store-admin backup NEWER \
+         --read local`, before you reconnect or restart that node (if that node lacks a table, name each of its loaded \
          tables with `--table`); then {steps}; restore NEWER only if the table starts empty after these steps, or \
-         instead of an advised FILE that has a lower log index, and give `--table` the name that the table has in NEWER",
+         instead of an advised FILE that has a lower log index: take the NEWER with the highest log index, and give \
+         `--table OLD --into OLD={table}`, where OLD is the table's name in NEWER",
         joined(silent, " or ")
     )
 }

@@ -120,6 +120,7 @@ fn assert_no_restore_before(world: &mut World, step: &str) {
 
     assert!(!earlier_steps.contains("restore"), "{earlier_steps}");
     assert!(later_steps.contains("restore NEWER only if"), "{later_steps}");
+    assert!(later_steps.contains("--into OLD=disc_word`"), "{later_steps}");
 }
 
 #[test]
@@ -140,8 +141,7 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     for host in 0..LAGGING {
         world.start(host, None);
     }
-    let saving =
-        "in the memory of n4@localhost: if that node still runs, first run `store-admin backup NEWER";
+    let saving = "in the memory of n4@localhost: on each such node that still runs, first run `store-admin backup NEWER";
 
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the table has not waited");
     assert_warns(&mut world, "waits for its copy on the disk of n5@localhost");
@@ -153,4 +153,11 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     assert_warns(&mut world, "waits for n5@localhost, whose copy");
     assert_warns(&mut world, saving);
     assert_no_restore_before(&mut world, "if n5@localhost does not catch up");
+
+    // The member returns without its copy, of which the operator has a backup.
+    world.start(LAGGING, None);
+    assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
+    let warnings = status(&mut world, 0).warnings;
+    let (earlier_steps, _) = warnings.iter().find_map(|text| text.split_once("restore FILE")).unwrap();
+    assert!(earlier_steps.contains("higher log index"), "{earlier_steps}");
 }
