@@ -135,7 +135,10 @@ fn refused(error: BackupError) -> AdminError {
     let message = error.to_string();
     match error {
         BackupError::NoSuchTable { .. } => AdminError::not_found(message),
-        BackupError::Store(StoreError::TableLoading { .. }) => AdminError::not_ready(message),
+        BackupError::Store(StoreError::TableLoading { .. }) => AdminError::not_ready(format!(
+            "{message}; to save the other tables now, name each table with `--table`; `store-admin cluster status` \
+             shows which tables are ready at this node"
+        )),
         _ => AdminError::internal(message),
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft_schema::{CopyMode, NodeId, NodeName};
+use tabularaft_schema::{CopyMode, NodeId, NodeName, Table};
 use tabularaft_store::{Member, MemberStatus, SystemState};
 
 use crate::base::text::joined;
@@ -75,12 +75,30 @@ impl<'a> MemberNotes<'a> {
             return Some(format!("it runs without the data of this member; {next}"));
         }
         if votes && !self.running.contains(&node) && !self.has_majority() {
+            let saving = self.saving_cut_off_copies(&member.name).unwrap_or_default();
             let recovery = self.recovery();
             return Some(format!(
-                "no majority of the voters answers; start this member on an intact data directory, if it has one; {recovery}"
+                "no majority of the voters answers; {saving}start this member on an intact data directory, if it has \
+                 one; {recovery}"
             ));
         }
         (member.status == MemberStatus::Down).then(|| self.of_down(&member.name))
+    }
+
+    /// The step before an absent member is restarted, if that member may have records that this node lacks. A node that
+    /// has had no leader since its start reports no waiting table, so no warning names this step.
+    fn saving_cut_off_copies(&self, member: &NodeName) -> Option<String> {
+        let view = self.replica.store.view();
+        let lacking = view.schema().tables().find(|table| {
+            let is_loading = view.table(table.id).is_some_and(|copy| !copy.is_ready());
+            is_loading && is_worth_saving(table) && table.mode_on(member) == Some(CopyMode::Ram)
+        })?;
+
+        Some(format!(
+            "if this member still runs, it may have the last copy of tables such as {} in memory, so run `store-admin \
+             backup NEWER --read local` there, and then reconnect this member without a restart; otherwise ",
+            lacking.def.name
+        ))
     }
 
     fn of_down(&self, name: &NodeName) -> String {
@@ -126,13 +144,16 @@ impl<'a> MemberNotes<'a> {
         let has_ram_tables = view.schema().tables().any(|table| {
             let is_ram = table.def.copy == CopyMode::Ram
                 || table.copies.iter().any(|(_, mode)| *mode == Some(CopyMode::Ram));
-            is_ram && !table.def.options.owned && !table.def.options.local_content
+            is_ram && is_worth_saving(table)
         });
-        // Another survivor may have ram tables whose creation this node has missed.
-        (has_ram_tables || *survivor != self.replica.name).then(|| {
+
+        // Another survivor may have ram tables that this node has not loaded, or whose creation this node has missed.
+        let has_others = self.running.iter().any(|node| *node != self.replica.node());
+        let others = if has_others { " and, with another FILE, at each other running node" } else { "" };
+        (has_ram_tables || has_others).then(|| {
             format!(
-                "first run `store-admin backup FILE --read local` at {survivor}, because a stop empties its ram tables, and \
-                 restore these tables after the recovery; then "
+                "first run `store-admin backup FILE --read local` at {survivor}{others}, because a stop empties a node's \
+                 ram tables, and restore these tables after the recovery; then "
             )
         })
     }
@@ -168,4 +189,9 @@ impl<'a> MemberNotes<'a> {
         let report = self.reports.iter().find(|report| report.of.is_some_and(|of| of.node == node))?;
         Some(!report.is_diskless)
     }
+}
+
+/// The records of other tables belong to one process or one node.
+fn is_worth_saving(table: &Table) -> bool {
+    !table.def.options.owned && !table.def.options.local_content
 }

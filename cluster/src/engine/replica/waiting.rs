@@ -125,8 +125,9 @@ impl AdviserStanding {
             Self::Following => "follow the advice of `store-admin cluster status` at the leader".to_owned(),
             Self::Elected | Self::Leaderless => format!(
                 "{backup}, start the other voters, and read `store-admin cluster status` again; only if the other \
-                 voters are permanently lost, stop one voter other than {holder}, run `store-admin recover --data-dir \
-                 DIR --keep NAME` for that voter, start it, and run `{restore}`"
+                 voters are permanently lost, save the ram tables of each running node with `store-admin backup RAM --read \
+                 local`, stop one voter other than {holder}, run `store-admin recover --data-dir DIR --keep NAME` for \
+                 that voter, start it, run `{restore}`, and restore the saved ram tables"
             ),
         }
     }
@@ -143,11 +144,10 @@ fn sparing_newer_copies(table: &TableName, silent: &[NodeName], steps: String) -
     }
 
     format!(
-        "a newer copy may be in the memory of {}: on each such node that still runs, first run `store-admin backup NEWER \
-         --read local`, before you reconnect or restart that node (if that node lacks a table, name each of its loaded \
-         tables with `--table`); then {steps}; restore NEWER only if the table starts empty after these steps, or \
-         instead of an advised FILE that has a lower log index: take the NEWER with the highest log index, and give \
-         `--table OLD --into OLD={table}`, where OLD is the table's name in NEWER",
+        "a newer copy may be in the memory of {}: (1) on each such node that still runs, first run `store-admin backup \
+         NEWER --read local`, before you reconnect or restart that node; (2) {steps}; (3) restore NEWER only if the \
+         table then starts empty, or instead of a backup that has a lower log index: take the NEWER with the highest log \
+         index, and give `--table OLD --into OLD={table}`, where OLD is the table's name in NEWER",
         joined(silent, " or ")
     )
 }

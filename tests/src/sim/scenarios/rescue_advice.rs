@@ -1,6 +1,7 @@
-//! The advice to restore an outdated last copy never names a healthy table.
+//! The advice on a table that waits overwrites no healthy table, and saves a node's memory before that node stops.
 
-use tabularaft::{CopyMode, Node, Record};
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::{BackupOptions, CopyMode, Node, Record};
 
 use super::dropped_calls::in_time;
 use super::last_copies::{
@@ -110,6 +111,58 @@ fn without_a_leader_the_status_advises_the_backup_and_no_replacement() {
     assert_eq!(status.leader, None);
     assert!(status.warnings.iter().any(|text| text.contains("`store-admin backup FILE")), "{status:#?}");
     assert!(!status.warnings.iter().any(|text| text.contains("--replace")), "{:#?}", status.warnings);
+
+    let (earlier_steps, _) =
+        status.warnings.iter().find_map(|text| text.split_once("stop one voter")).unwrap();
+    assert!(earlier_steps.contains("save the ram tables of each running node"), "{earlier_steps}");
+
+    let note = note_on(&mut world, LAGGING, 0);
+    let (earlier_steps, _) = note.split_once("then stop").unwrap();
+    assert!(earlier_steps.contains("at each other running node"), "{earlier_steps}");
+}
+
+fn note_on(world: &mut World, asked: Host, member: Host) -> String {
+    let mut nodes = status(world, asked).nodes.into_iter();
+    nodes.find(|node| node.name == name(member)).unwrap().note.unwrap()
+}
+
+/// Only the first of three voters answers. That voter has restarted, so it lacks the ram table.
+fn voter_restarted_without_quorum() -> World {
+    let mut world = cluster(3, short_log());
+    outrun_holder(&mut world);
+    for host in [1, 2] {
+        world.machine(host).kill();
+    }
+    assert!(!note_on(&mut world, 0, 2).contains("backup NEWER"), "the voter still has every table");
+
+    world.machine(0).kill();
+    world.start(0, None);
+    world.wait(5_000, |_| false);
+    world
+}
+
+#[test]
+fn a_voter_that_lacks_a_table_advises_a_backup_before_the_restart_of_a_silent_voter() {
+    let mut world = voter_restarted_without_quorum();
+
+    let note = note_on(&mut world, 0, 2);
+    let (earlier_steps, _) = note.split_once("start this member").unwrap();
+
+    assert!(earlier_steps.contains("ram_word") && earlier_steps.contains("backup NEWER"), "{note}");
+}
+
+#[test]
+fn a_backup_that_is_refused_for_a_waiting_table_says_how_to_save_the_other_tables() {
+    let mut world = voter_restarted_without_quorum();
+
+    let [of_all, of_named] = [vec![], vec![table()]].map(|tables| {
+        let options = BackupOptions { tables, read: ReadMode::Local };
+        in_time(&mut world, 0, |node| async move { node.backup_to(Vec::new(), &options).await })
+    });
+
+    let refusal = of_all.unwrap_err().to_string();
+    assert!(refusal.contains("ram_word") && refusal.contains("`--table`"), "{refusal}");
+    assert_eq!(of_named.unwrap().1.records, 1);
 }
 
 /// An operator follows a warning in reading order, and the holder's disk may be newer than every backup.
@@ -141,7 +194,7 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     for host in 0..LAGGING {
         world.start(host, None);
     }
-    let saving = "in the memory of n4@localhost: on each such node that still runs, first run `store-admin backup NEWER";
+    let saving = "in the memory of n4@localhost: (1) on each such node that still runs, first run `store-admin backup NEWER";
 
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the table has not waited");
     assert_warns(&mut world, "waits for its copy on the disk of n5@localhost");
