@@ -57,6 +57,8 @@ pub(super) enum ObstacleCause {
         holder: NodeName,
         /// The table's name there. The member may have missed a renaming.
         known_as: String,
+        /// Whether the member has tables only in memory that this node lacks. A snapshot would discard those tables.
+        has_ram_tables: bool,
     },
     /// The copy would fill this node's volume.
     NoRoom(String),

@@ -71,7 +71,7 @@ impl AdviserStanding {
             ObstacleCause::InterruptedJoin(node) => {
                 let steps = format!(
                     "start {node}; if it does not rejoin, {}; if that was its first join, or its disk is lost, {}",
-                    self.how_to_rescue(node, table.as_str(), table),
+                    self.how_to_rescue(node, table.as_str(), table, false),
                     self.how_to_give_up(node)
                 );
 
@@ -80,9 +80,9 @@ impl AdviserStanding {
                     sparing_newer_copies(table, silent, steps)
                 )
             }
-            ObstacleCause::OutdatedCopy { holder, known_as } => {
-                let steps =
-                    format!("if {holder} does not catch up, {}", self.how_to_rescue(holder, known_as, table));
+            ObstacleCause::OutdatedCopy { holder, known_as, has_ram_tables } => {
+                let rescue = self.how_to_rescue(holder, known_as, table, *has_ram_tables);
+                let steps = format!("if {holder} does not catch up, {rescue}");
 
                 format!(
                     "table {table} waits for {holder}, whose copy may lack the newest writes; {}",
@@ -107,10 +107,18 @@ impl AdviserStanding {
     ///
     /// Only the leader advises `--replace`. Another node may have missed that the table was replaced or renamed, or
     /// that the leader has the records. Its advice would then overwrite a healthy table with an outdated copy.
-    fn how_to_rescue(self, holder: &NodeName, known_as: &str, table: &TableName) -> String {
+    fn how_to_rescue(
+        self,
+        holder: &NodeName,
+        known_as: &str,
+        table: &TableName,
+        has_ram_tables: bool,
+    ) -> String {
+        // The first restore may let the holder take a snapshot, so the first backup must have its ram tables too.
+        let selection = if has_ram_tables { String::new() } else { format!(" --table {known_as}") };
         // The node of a newer backup may have reconnected since, and lost its copy, so that no other advice names it.
         let backup = format!(
-            "run `store-admin backup FILE --table {known_as} --read local` there (if your backup of another node has \
+            "run `store-admin backup FILE{selection} --read local` there (if your backup of another node has \
              a higher log index, use that backup as FILE in the next steps)"
         );
         let into =
@@ -119,6 +127,10 @@ impl AdviserStanding {
         let restore = format!("store-admin restore FILE --table {known_as}{into}");
 
         match self {
+            Self::Leading if has_ram_tables => format!(
+                "{backup}; if the table then still waits, run `{restore} --replace` at the leader; the ram tables that \
+                 wait for {holder} may then start empty, so restore each from the same FILE, without `--replace`"
+            ),
             Self::Leading => {
                 format!("{backup}; if the table then still waits, run `{restore} --replace` at the leader")
             }

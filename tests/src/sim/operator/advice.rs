@@ -33,11 +33,15 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
         return Ok(());
     }
     let table = warning.split(' ').nth(1).ok_or("the warning names no table")?;
-    let known_as =
-        warning.split(' ').skip_while(|word| *word != "--table").nth(1).ok_or("the backup has no table")?;
+    let (_, restored) = warning.split_once("restore FILE --table ").ok_or("the restore has no table")?;
+    let known_as = restored.split([' ', '`']).next().unwrap_or_default();
     let saved = session.file.with_file_name(table);
     if warning.contains(&format!("waits for {},", session.node.name())) {
-        session.save(vec![known_as.parse()?], ReadMode::Local).await?;
+        // A node that lacks a table refuses the backup of all tables, and advises `--table`.
+        let takes_all = warning.contains("backup FILE --read local");
+        if !takes_all || session.save(Vec::new(), ReadMode::Local).await.is_err() {
+            session.save(vec![known_as.parse()?], ReadMode::Local).await?;
+        }
         std::fs::rename(&session.file, saved)?;
     } else if session.node.is_leader() && !saved.try_exists()? {
         let half_joined =

@@ -1,11 +1,14 @@
 //! The advice on a table that waits overwrites no healthy table, and saves a node's memory before that node stops.
 
-use tabularaft::admin::protocol::ReadMode;
-use tabularaft::{BackupOptions, CopyMode, Node, Record};
+use std::path::Path;
 
-use super::dropped_calls::in_time;
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::{BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptions};
+
+use super::dropped_calls::{in_time, node};
 use super::last_copies::{
-    assert_warns, cluster, copy, name, outrun_holder, records, short_log, status, stop, table, write,
+    assert_warns, cluster, copy, fill_log, name, outrun_holder, records, short_log, status, stop, table,
+    write,
 };
 use crate::sim::network::Host;
 use crate::sim::world::World;
@@ -213,4 +216,65 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     let warnings = status(&mut world, 0).warnings;
     let (earlier_steps, _) = warnings.iter().find_map(|text| text.split_once("restore FILE")).unwrap();
     assert!(earlier_steps.contains("higher log index"), "{earlier_steps}");
+}
+
+/// The third voter misses writes to both tables, and alone keeps running. Only that voter has a table on disk.
+fn cluster_whose_holder_has_a_ram_table() -> World {
+    let mut world = cluster(3, short_log());
+    fill_log(&mut world, 0, 1);
+    for host in [0, 1] {
+        copy(&mut world, host, CopyMode::Ram);
+    }
+    assert!(world.wait(5_000, |world| ram_records(world, 2) == Some(1)));
+
+    world.machine(2).stop();
+    // The socket of a paused process would still take the next entries.
+    world.network.wires().break_between(0, 2);
+    write(&mut world, 0, "missed");
+    fill_log(&mut world, 0, 20);
+    world.wait(5_000, |_| false);
+
+    for host in [0, 1] {
+        world.machine(host).kill();
+    }
+    world.machine(2).resume();
+    for host in [0, 1] {
+        world.start(host, None);
+    }
+    assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
+    world
+}
+
+fn ram_records(world: &World, host: Host) -> Option<u64> {
+    node(world, host)?.table::<RamWord>().ok()?.count().ok()
+}
+
+fn restore(world: &mut World, file: &Path, table: &str, on_existing: OnExisting) {
+    let file = file.to_owned();
+    let options =
+        RestoreOptions { tables: vec![table.parse().unwrap()], on_existing, ..RestoreOptions::default() };
+    in_time(world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
+}
+
+#[test]
+fn the_first_advised_backup_has_the_ram_tables_that_the_first_restore_empties() {
+    let mut world = cluster_whose_holder_has_a_ram_table();
+    let warnings = status(&mut world, 0).warnings;
+    let warning = warnings.iter().find(|text| text.starts_with("table disc_word waits")).unwrap();
+    assert!(warning.contains("restore each from the same FILE"), "{warning}");
+
+    let command = warning.split('`').find(|part| part.starts_with("store-admin backup FILE")).unwrap();
+    let named =
+        command.split("--table ").skip(1).map(|rest| rest.split(' ').next().unwrap().parse().unwrap());
+    let options = BackupOptions { tables: named.collect(), read: ReadMode::Local };
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("backup");
+    let target = file.clone();
+    in_time(&mut world, 2, |node| async move { node.backup(target, &options).await }).unwrap();
+
+    restore(&mut world, &file, DiscWord::TABLE, OnExisting::Replace);
+    assert!(world.wait(30_000, |world| (0..3).all(|host| ram_records(world, host) == Some(0))));
+
+    restore(&mut world, &file, RamWord::TABLE, OnExisting::default());
+    assert!(world.wait(5_000, |world| (0..3).all(|host| ram_records(world, host) == Some(1))));
 }
