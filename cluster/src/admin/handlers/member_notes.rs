@@ -74,13 +74,18 @@ impl<'a> MemberNotes<'a> {
             };
             return Some(format!("it runs without the data of this member; {next}"));
         }
-        if votes && !self.running.contains(&node) && !self.has_majority() {
-            let saving = self.saving_cut_off_copies(&member.name).unwrap_or_default();
-            let recovery = self.recovery();
-            return Some(format!(
-                "no majority of the voters answers; {saving}start this member on an intact data directory, if it has \
-                 one; {recovery}"
-            ));
+        if !self.running.contains(&node) && !self.has_majority() {
+            let saving = self.saving_cut_off_copies(&member.name);
+            if votes {
+                return Some(format!(
+                    "no majority of the voters answers; {}start this member on an intact data directory, if it has one; {}",
+                    saving.map(|steps| steps + "; if this member has stopped, ").unwrap_or_default(),
+                    self.recovery()
+                ));
+            }
+            if saving.is_some() {
+                return saving;
+            }
         }
         (member.status == MemberStatus::Down).then(|| self.of_down(&member.name))
     }
@@ -96,7 +101,8 @@ impl<'a> MemberNotes<'a> {
 
         Some(format!(
             "if this member still runs, it may have the last copy of tables such as {} in memory, so run `store-admin \
-             backup NEWER --read local` there, and then reconnect this member without a restart; otherwise ",
+             backup NEWER --read local` there, reconnect this member without a restart, and restore from NEWER, with \
+             `--table`, each table that then starts empty",
             lacking.def.name
         ))
     }

@@ -95,8 +95,8 @@ pub(super) fn why_waiting(
     // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
     let holder = newest?.description.as_ref()?;
     let known_as = holder.tables.iter().find(|held| held.id == table.id)?.name.clone();
-    let mut in_memory = holder.tables.iter().filter(|held| !held.loading && !held.mode.is_on_disk());
-    let has_ram_tables = in_memory.any(|held| view.table(held.id).is_some_and(|copy| !copy.is_ready()));
+    let has_ram_tables =
+        holder.tables.iter().any(|held| !held.loading && !held.mode.is_on_disk() && held.records > 0);
 
     let cause = ObstacleCause::OutdatedCopy { holder: holder.name.clone(), known_as, has_ram_tables };
     Some(Obstacle { cause, absent, silent })

@@ -57,7 +57,7 @@ pub(super) enum ObstacleCause {
         holder: NodeName,
         /// The table's name there. The member may have missed a renaming.
         known_as: String,
-        /// Whether the member has tables only in memory that this node lacks. A snapshot would discard those tables.
+        /// Whether the member has records only in memory, which a snapshot would discard.
         has_ram_tables: bool,
     },
     /// The copy would fill this node's volume.

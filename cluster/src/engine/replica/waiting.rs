@@ -118,8 +118,9 @@ impl AdviserStanding {
         let selection = if has_ram_tables { String::new() } else { format!(" --table {known_as}") };
         // The node of a newer backup may have reconnected since, and lost its copy, so that no other advice names it.
         let backup = format!(
-            "run `store-admin backup FILE{selection} --read local` there (if your backup of another node has \
-             a higher log index, use that backup as FILE in the next steps)"
+            "run `store-admin backup FILE{selection} --read local` there (if your backup of another node has this \
+             table at a higher log index, use that backup instead of FILE in the next steps, {})",
+            naming_in_backup(table)
         );
         let into =
             if known_as == table.as_str() { String::new() } else { format!(" --into {known_as}={table}") };
@@ -128,8 +129,9 @@ impl AdviserStanding {
 
         match self {
             Self::Leading if has_ram_tables => format!(
-                "{backup}; if the table then still waits, run `{restore} --replace` at the leader; the ram tables that \
-                 wait for {holder} may then start empty, so restore each from the same FILE, without `--replace`"
+                "{backup}; if the table then still waits, run `{restore} --replace` at the leader; ram tables of \
+                 {holder} may then be empty: once such a table is ready, restore that table from the backup of {holder}, \
+                 without `--replace`"
             ),
             Self::Leading => {
                 format!("{backup}; if the table then still waits, run `{restore} --replace` at the leader")
@@ -148,8 +150,7 @@ impl AdviserStanding {
 /// Adds to `steps` how to save and use the copies of `table` that the `silent` members may have in memory.
 ///
 /// The backup comes first: a member that reconnects too late for the log gets a snapshot, which discards its copies in
-/// memory. The restore comes last, because the disk that the table waits for may be newer than the backup. The member
-/// may know the table by a name that another table has now, so the backup takes every table and the restore has `--into`.
+/// memory. The restore comes last, because the disk that the table waits for may be newer than the backup.
 fn sparing_newer_copies(table: &TableName, silent: &[NodeName], steps: String) -> String {
     if silent.is_empty() {
         return steps;
@@ -159,7 +160,13 @@ fn sparing_newer_copies(table: &TableName, silent: &[NodeName], steps: String) -
         "a newer copy may be in the memory of {}: (1) on each such node that still runs, first run `store-admin backup \
          NEWER --read local`, before you reconnect or restart that node; (2) {steps}; (3) restore NEWER only if the \
          table then starts empty, or instead of a backup that has a lower log index: take the NEWER with the highest log \
-         index, and give `--table OLD --into OLD={table}`, where OLD is the table's name in NEWER",
-        joined(silent, " or ")
+         index, {}",
+        joined(silent, " or "),
+        naming_in_backup(table)
     )
+}
+
+/// The node of a backup may know `table` by another name, even by a name that another table has now.
+fn naming_in_backup(table: &TableName) -> String {
+    format!("with `--table OLD --into OLD={table}`, where OLD is the table's name in that backup")
 }

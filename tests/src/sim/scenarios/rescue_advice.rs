@@ -129,9 +129,10 @@ fn note_on(world: &mut World, asked: Host, member: Host) -> String {
     nodes.find(|node| node.name == name(member)).unwrap().note.unwrap()
 }
 
-/// Only the first of three voters answers. That voter has restarted, so it lacks the ram table.
+/// Of two voters and a learner, only the first voter answers. That voter has restarted, so it lacks the ram table.
 fn voter_restarted_without_quorum() -> World {
     let mut world = cluster(3, short_log());
+    in_time(&mut world, 0, |node| async move { node.demote(&name(1)).await }).unwrap();
     outrun_holder(&mut world);
     for host in [1, 2] {
         world.machine(host).kill();
@@ -145,13 +146,19 @@ fn voter_restarted_without_quorum() -> World {
 }
 
 #[test]
-fn a_voter_that_lacks_a_table_advises_a_backup_before_the_restart_of_a_silent_voter() {
+fn a_voter_that_lacks_a_table_advises_a_backup_before_the_restart_of_a_silent_member() {
     let mut world = voter_restarted_without_quorum();
 
-    let note = note_on(&mut world, 0, 2);
-    let (earlier_steps, _) = note.split_once("start this member").unwrap();
+    let on_learner = note_on(&mut world, 0, 1);
+    let on_voter = note_on(&mut world, 0, 2);
+    let (before_restart, _) = on_voter.split_once("start this member").unwrap();
 
-    assert!(earlier_steps.contains("ram_word") && earlier_steps.contains("backup NEWER"), "{note}");
+    for steps in [on_learner.as_str(), before_restart] {
+        assert!(
+            ["ram_word", "backup NEWER", "restore from NEWER"].iter().all(|part| steps.contains(part)),
+            "{steps}"
+        );
+    }
 }
 
 #[test]
@@ -215,11 +222,12 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
     let warnings = status(&mut world, 0).warnings;
     let (earlier_steps, _) = warnings.iter().find_map(|text| text.split_once("restore FILE")).unwrap();
-    assert!(earlier_steps.contains("higher log index"), "{earlier_steps}");
+    assert!(earlier_steps.contains("has this table at a higher log index"), "{earlier_steps}");
+    assert!(earlier_steps.contains("--into OLD=disc_word`"), "{earlier_steps}");
 }
 
 /// The third voter misses writes to both tables, and alone keeps running. Only that voter has a table on disk.
-fn cluster_whose_holder_has_a_ram_table() -> World {
+fn cluster_whose_holder_has_a_ram_table(returns_late: bool) -> World {
     let mut world = cluster(3, short_log());
     fill_log(&mut world, 0, 1);
     for host in [0, 1] {
@@ -237,10 +245,13 @@ fn cluster_whose_holder_has_a_ram_table() -> World {
     for host in [0, 1] {
         world.machine(host).kill();
     }
-    world.machine(2).resume();
     for host in [0, 1] {
         world.start(host, None);
     }
+    if returns_late {
+        assert!(world.wait(60_000, |world| ram_records(world, 0) == Some(0)), "the ram table still waits");
+    }
+    world.machine(2).resume();
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
     world
 }
@@ -258,10 +269,15 @@ fn restore(world: &mut World, file: &Path, table: &str, on_existing: OnExisting)
 
 #[test]
 fn the_first_advised_backup_has_the_ram_tables_that_the_first_restore_empties() {
-    let mut world = cluster_whose_holder_has_a_ram_table();
+    for returns_late in [false, true] {
+        assert_advice_rescues_ram_table(cluster_whose_holder_has_a_ram_table(returns_late));
+    }
+}
+
+fn assert_advice_rescues_ram_table(mut world: World) {
     let warnings = status(&mut world, 0).warnings;
     let warning = warnings.iter().find(|text| text.starts_with("table disc_word waits")).unwrap();
-    assert!(warning.contains("restore each from the same FILE"), "{warning}");
+    assert!(warning.contains("restore that table from the backup of n3@localhost"), "{warning}");
 
     let command = warning.split('`').find(|part| part.starts_with("store-admin backup FILE")).unwrap();
     let named =
