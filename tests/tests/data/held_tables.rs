@@ -1,7 +1,7 @@
 //! Learners with a `hold_only` list.
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::AdminRequest;
+use tabularaft::admin::protocol::{AdminReply, AdminRequest, ReadMode};
 use tabularaft::store::RESTORING_PREFIX;
 use tabularaft::{
     BackupOptions, CopyMode, Node, NodeBuilder, NodeConfig, OnExisting, Record, RestoreOptions, TableDef,
@@ -218,4 +218,22 @@ async fn the_status_warns_of_a_listed_name_until_a_table_has_it() {
 
     learner.create(def("itme")).await.unwrap();
     assert!(!warnings().await.contains("hold-only"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_learner_that_lacks_a_table_says_how_to_back_up_its_other_tables() {
+    let voter = voter_at(4).await;
+    fill(&voter, "item").await;
+    fill(&voter, "unlisted").await;
+    let learner = learner_of(&voter, &["item"]).diskless().start().await.unwrap();
+    await_record(&learner, "item").await;
+
+    let of_all = AdminRequest::BackupBegin { tables: Vec::new(), read: ReadMode::Local };
+    let refusal = learner.administer(&of_all).await.unwrap_err().to_string();
+    assert!(refusal.contains("no copy of table unlisted"), "{refusal}");
+    assert!(refusal.contains("name each table with `--table`"), "{refusal}");
+
+    let of_listed = AdminRequest::BackupBegin { tables: vec![name("item")], read: ReadMode::Local };
+    let reply = learner.administer(&of_listed).await.unwrap();
+    assert!(matches!(reply, AdminReply::BackupBegun { records_total: 1, .. }), "{reply:?}");
 }

@@ -26,6 +26,9 @@ use crate::node::shared::NodeShared;
 pub(crate) const PART_BYTES: usize = 1 << 20;
 /// How long the leader may take to read a table for its digest.
 const DIGEST_TIMEOUT: Duration = Duration::from_secs(600);
+/// The way out when a backup is refused because this node lacks the records of a table.
+const SAVING_OTHER_TABLES: &str = "to save the other tables now, name each table with `--table`; `store-admin cluster \
+                                   status` shows which tables are ready at this node";
 
 /// A backup of the newest view.
 pub(crate) async fn source(
@@ -53,7 +56,7 @@ pub(crate) async fn source(
         BackupError::Store(StoreError::NotHeld { table }) => {
             let name = schema.table_by_id(table).map_or("", |table| table.def.name.as_str());
             AdminError::refused(format!(
-                "this node holds no copy of table {name}; ask a voter, or leave the table out"
+                "this node holds no copy of table {name}; ask a voter, or leave the table out; {SAVING_OTHER_TABLES}"
             ))
         }
         other => refused(other),
@@ -135,10 +138,9 @@ fn refused(error: BackupError) -> AdminError {
     let message = error.to_string();
     match error {
         BackupError::NoSuchTable { .. } => AdminError::not_found(message),
-        BackupError::Store(StoreError::TableLoading { .. }) => AdminError::not_ready(format!(
-            "{message}; to save the other tables now, name each table with `--table`; `store-admin cluster status` \
-             shows which tables are ready at this node"
-        )),
+        BackupError::Store(StoreError::TableLoading { .. }) => {
+            AdminError::not_ready(format!("{message}; {SAVING_OTHER_TABLES}"))
+        }
         _ => AdminError::internal(message),
     }
 }
