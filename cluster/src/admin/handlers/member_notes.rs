@@ -102,7 +102,8 @@ impl<'a> MemberNotes<'a> {
         Some(format!(
             "if this member still runs, it may have the last copy of tables such as {} in memory, so run `store-admin \
              backup NEWER --read local` there, reconnect this member without a restart, and restore from NEWER, with \
-             `--table`, each table that then starts empty",
+             `--table`, each table that then starts empty; of several backups that have a table, take the backup with the \
+             highest log index",
             lacking.def.name
         ))
     }

@@ -159,8 +159,8 @@ fn sparing_newer_copies(table: &TableName, silent: &[NodeName], steps: String) -
     format!(
         "a newer copy may be in the memory of {}: (1) on each such node that still runs, first run `store-admin backup \
          NEWER --read local`, before you reconnect or restart that node; (2) {steps}; (3) restore NEWER only if the \
-         table then starts empty, or instead of a backup that has a lower log index: take the NEWER with the highest log \
-         index, {}",
+         table then starts empty, or instead of a backup that has a lower log index: take the NEWER that has the table \
+         at the highest log index, {}",
         joined(silent, " or "),
         naming_in_backup(table)
     )
