@@ -12,13 +12,13 @@ pub const FIRST: u8 = 1;
 pub const LAYOUTS: u8 = 2;
 
 /// Layouts remember declarations, describe tagged enums, and mark fields, such as that at which a record expires.
-///
-/// Release 0.1.2 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const DECLARATIONS: u8 = 3;
 
 /// The cluster has an epoch, and its versions begin at the time of its founding or recovery. A contraction or a
 /// transformation logs the resulting definition, and a table remembers the record versions that it has passed without a
 /// migration.
+///
+/// Release 0.1.3 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const EPOCHS: u8 = 4;
 
 /// The cluster stores the `hold_only` lists of its learners. This came with the same level as [`EPOCHS`].

@@ -105,6 +105,14 @@ const SHARDS: &str = "
     shards remove b
     shards drop-table w --yes";
 
+/// The commands that release 0.1.3 has added. They run at a new home, which takes over the shards `FIRST` and `b`.
+const LOST_SHARDS: &str = "
+    shards rebuild a=FIRST
+    shards reconcile
+    shards remove b --force --yes
+    shards assign 1000-1023 --to a --yes
+    shards refill shards.backup --to a";
+
 #[derive(Default)]
 pub(crate) struct Session {
     /// Further command lines, for a release that has them.
@@ -162,6 +170,27 @@ impl Session {
         }
         home.until_done("backup-info scheduled");
         self.done(&home, "backup-list scheduled --json", "");
+    }
+
+    /// Uses the commands for the loss of a shard and of the home.
+    pub(crate) fn run_since_level_four(&mut self, store_admin: &Path) {
+        let [mut home, kept, mut lost, new_home] = [0, 1, 2, 3].map(|number| {
+            let mut node = NodeProcess::of_program(number, store_admin);
+            node.restart(&[]);
+            node
+        });
+        home.done(&format!("shards create a={} b={}", kept.address, lost.address));
+        home.done("table create w --kind set --copy disc --field k:u64 --key k");
+        home.done("shards create-table w --partition-key k");
+        home.done(&format!("shards backup {}", new_home.dir().join("shards.backup").display()));
+        home.stop();
+        lost.stop();
+
+        for line in LOST_SHARDS.trim().lines().map(str::trim) {
+            // The commands wait for the lost clusters until their timeout.
+            let output = new_home.done(&format!("{} --timeout 5", line.replace("FIRST", &kept.address)));
+            self.note(line, &output);
+        }
     }
 
     /// Shows the contacts of the discovery. A member lists contacts only until its next refresh, so this node waits

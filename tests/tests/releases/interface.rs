@@ -142,6 +142,9 @@ fn every_json_field_of_store_admin_is_kept() {
             if all.contains("command shards") {
                 session.run_since_level_three(&store_admin);
             }
+            if all.contains("command shards reconcile") {
+                session.run_since_level_four(&store_admin);
+            }
             session.run_with_absent_seed(&store_admin);
             session.run(&nodes[0], &program(application));
             session

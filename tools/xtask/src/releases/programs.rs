@@ -8,7 +8,7 @@ use std::sync::Mutex;
 
 use serde_json::Value;
 
-use super::build::{Build, library_name, text};
+use super::build::{Build, items, library_name, text};
 use super::history;
 use super::list::Release;
 use crate::{step, unlocked};
@@ -38,7 +38,17 @@ pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(),
         return Err(failures.join("\n"));
     }
     eprintln!("{} further programs of {} work", programs.len(), release.name());
-    if release.needs_migration { Ok(()) } else { check_tools(old, today, &folder) }
+    if release.needs_migration || pins_its_library(old.package("store-admin")?) {
+        return Ok(());
+    }
+
+    check_tools(old, today, &folder)
+}
+
+/// A tool that names the exact version of `tabularaft` is never built with a later library, and may use hidden API.
+fn pins_its_library(tool: &Value) -> bool {
+    let mut dependencies = items(tool, "/dependencies");
+    dependencies.any(|it| text(it, "/name") == "tabularaft" && text(it, "/req").starts_with('='))
 }
 
 /// False for a program of one file that an earlier release has too, with the same text.
