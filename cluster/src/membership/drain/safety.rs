@@ -135,6 +135,7 @@ async fn why_unfit(
         Some(presence) if presence.last.is_none_or(|last| last.index < index.0) => "is behind",
         Some(_) => match once_synced(replica, id, member, index).await {
             Err(()) => "waits for an fsync",
+            Ok(its) if its.details.version.is_none() => "sends no report; its link may drop large packets",
             Ok(its) if member.draining && its.drained_at.is_none_or(|at| (at, id) < own_order) => "drains",
             Ok(its) => match replica
                 .peers

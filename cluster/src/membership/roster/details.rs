@@ -26,6 +26,9 @@ use tabularaft_schema::{NodeName, TableName};
 const FIRST_RELEASE: &str = "0.1.0";
 const WAITING_TABLES_MAX: usize = 10;
 const CLOCK_SKEW_MAX_MS: u64 = 60_000;
+/// A report is padded to more than one packet of a usual link. A link that drops large packets, as with a wrong MTU,
+/// carries no log entries, so a member behind such a link must not seem to be in good health.
+const REPORT_BYTES_MIN: usize = 2_048;
 
 /// A member's answer. It travels as JSON: add fields, never change one.
 #[derive(Serialize, Deserialize)]
@@ -233,7 +236,9 @@ pub(crate) fn drain_order(node: &NodeShared, replica: &Replica) -> Option<u64> {
 
 pub(crate) fn answer(node: &NodeShared, replica: Option<&Replica>) -> Answer {
     let own = own(node, replica);
-    Answer::Details { of: own.of, json: serde_json::to_string(&own).expect("details are plain values") }
+    let json = serde_json::to_string(&own).expect("details are plain values");
+
+    Answer::Details { of: own.of, json: format!("{json:REPORT_BYTES_MIN$}") }
 }
 
 /// Asks every member, and waits at most `within_ms` for each.

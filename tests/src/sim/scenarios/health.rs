@@ -123,6 +123,26 @@ fn followers_that_reach_only_the_leader_do_not_let_it_stop() {
     assert_none_may_fail(&mut world, 0);
 }
 
+/// The voter would win the election, and then could neither replicate nor find a successor with an equal log.
+#[test]
+fn a_voter_that_sends_no_large_packets_does_not_let_another_voter_stop() {
+    let mut world = cluster(3, fast());
+    let ask = |world: &mut World| {
+        in_time(world, 0, |node| async move { node.await_safe_to_stop(Duration::from_secs(20)).await })
+    };
+    for to in [0, 2] {
+        world.network.wires().drop_large_packets(1, to);
+    }
+    write(&mut world, 0, "second");
+
+    let why = ask(&mut world).unwrap_err().to_string();
+    assert!(why.contains("n2@localhost"), "{why}");
+    assert_eq!(status(&mut world, 0).may_fail, Some(0));
+
+    world.network.wires().heal();
+    ask(&mut world).unwrap();
+}
+
 fn slow_link(world: &mut World) {
     world.network.wires().paces.set(0, 2, Some(Pace { bytes_per_ms: 200, delay_ms: 0 }));
 }
