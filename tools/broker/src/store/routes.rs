@@ -1,7 +1,7 @@
 //! Who wants a topic. A look-up reads one view of the local copies.
 
 use tabularaft::schema::CompoundKey;
-use tabularaft::{Node, ReadError, ReadTable, ReadView, Record, Table, TransactionError};
+use tabularaft::{Node, ReadError, ReadTable, ReadView, Record, Table, TransactionError, TxError, TxTable};
 
 use super::tables::{FilterRoute, Route, Subscription};
 use crate::mqtt::topic::{self, Interest, hash};
@@ -42,7 +42,7 @@ impl Routes {
                 changes.iter().try_for_each(|(interest, is_wanted)| {
                     let Interest { pattern, group, client } = interest.clone();
                     match (interest.is_plain(), is_wanted) {
-                        (true, true) => exact.insert(&plain(pattern)),
+                        (true, true) => take_over(&exact, &plain(pattern)),
                         (true, false) => exact.delete_object(&plain(pattern)),
                         (false, true) => filters.insert(&FilterRoute { pattern, node, group, client }),
                         (false, false) => filters.delete((pattern, node, group, client)),
@@ -56,6 +56,15 @@ impl Routes {
     pub(crate) async fn catch_up(&self) -> Result<(), ReadError> {
         self.exact.linearize().await.map(drop)
     }
+}
+
+/// Makes this incarnation the owner of the route, which the node's former incarnation may have left behind.
+///
+/// A leader of a release up to 0.1.3 writes nothing for a record that a bag has already, and then deletes the record
+/// with its former owner. So the route is deleted first.
+fn take_over(table: &TxTable<'_, Route>, route: &Route) -> Result<(), TxError> {
+    table.delete_object(route)?;
+    table.insert(route)
 }
 
 pub(crate) fn exact_routes(table: &ReadTable<'_, Route>, topic: &str) -> Result<Vec<Route>, ReadError> {

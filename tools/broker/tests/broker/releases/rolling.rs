@@ -6,6 +6,7 @@ use tabularaft_tests::retry;
 
 use crate::commands::shell::ctl;
 use crate::harness::{Broker, Cluster, PATIENCE};
+use crate::scenarios::restarted_routes::subscribers_hear_after_restarts;
 use crate::scenarios::traffic::{self, Traffic};
 
 const MESSAGES_PER_SECOND: u32 = 20;
@@ -33,4 +34,10 @@ async fn no_message_is_lost_on_the_way_to_todays_broker_and_back() {
         }
     }
     traffic.finish(&cluster).await;
+}
+
+#[tokio::test]
+#[ignore = "`cargo xtask upgrade` runs it"]
+async fn a_restarted_broker_keeps_its_routes_while_the_release_leads() {
+    subscribers_hear_after_restarts(&mut Cluster::start_of(&program("RELEASE_BROKER"), "").await).await;
 }

@@ -9,6 +9,7 @@
 //! | 10 drain and leave, 12 join, 13 rolling restart; learners | `membership` |
 //! | 11 partitions | `partitions` |
 //! | wills without a quorum | `wills` |
+//! | subscribers that return right after a restart | `restarted_routes` |
 //! | members of shared subscriptions that go | `jobs` |
 //! | the order of the messages of a topic | `order` |
 //! | a broker that has left, was removed, or lacks a table | `readiness` |
@@ -26,6 +27,7 @@ mod order;
 mod other_clients;
 mod partitions;
 mod readiness;
+pub(crate) mod restarted_routes;
 mod restored_packet_ids;
 mod restores;
 mod routing;
