@@ -19,7 +19,7 @@ impl Schema {
     pub fn drift(&self, table: &Table, own: &Declaration) -> Vec<String> {
         let layout = self.layout(table);
         let def = &table.def;
-        let all = match own.layout.version.cmp(&layout.version) {
+        let mut all = match own.layout.version.cmp(&layout.version) {
             Ordering::Greater => Vec::new(),
             Ordering::Less => superseded(def, &layout, own),
             Ordering::Equal => {
@@ -27,6 +27,10 @@ impl Schema {
                     .concat()
             }
         };
+        if own.layout.version <= layout.version && all.iter().all(|what| !what.starts_with("copy ")) {
+            all.extend(missing_disk(table, own));
+        }
+
         let of_table = format!("table {}: record version {} declares", def.name, own.layout.version);
         let warnings = all.into_iter().map(|what| format!("{of_table} {what}"));
         warnings.chain(self.unknown_expiry(table, own)).collect()
@@ -60,6 +64,19 @@ impl Schema {
         });
         version != layout.version || (is_remembered && layout.history.declared.len() > 1)
     }
+}
+
+/// A table that the program believes to be on disk loses its records at a restart, also if an operator has chosen that.
+fn missing_disk(table: &Table, own: &Declaration) -> Option<String> {
+    let mut modes = table.copies.values().flatten().chain([&table.def.copy]);
+    if !own.def.copy.is_on_disk() || modes.any(|mode| mode.is_on_disk()) {
+        return None;
+    }
+    Some(format!(
+        "copy {0}, and no node has the table on disk, so a restart of all nodes empties it; run `store-admin table set {1} \
+         --copy {0}`, or change the declaration",
+        own.def.copy, table.def.name
+    ))
 }
 
 fn at_contraction(def: &TableDef) -> String {
@@ -184,6 +201,14 @@ fn fields(def: &TableDef, layout: &Layout, program: &Layout) -> Vec<String> {
                 field.name
             ));
         }
+    }
+    for (field, alias) in layout.ignored_aliases(program) {
+        warnings.push(format!(
+            "the alias {alias} for the field {field}, which the table has added beside {alias}, so {field} does not have the \
+             values of {alias}; before any contraction, start the former program again, run `store-admin table contract {} \
+             --to-version {}`, and then deploy this program",
+            def.name, layout.oldest
+        ));
     }
     warnings
 }

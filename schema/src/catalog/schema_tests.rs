@@ -55,7 +55,7 @@ fn creating_an_existing_table_changes_nothing_and_another_definition_is_refused(
     other.kind = TableKind::Bag;
     assert_eq!(
         schema.apply(&other.into()).unwrap_err().to_string(),
-        "table `a` exists with another definition: kind is bag here and set there; \
+        "table `a` exists with another definition: kind is bag in the new definition and set in the table; \
          use the same definition, or change the table with `store-admin table set` and `table transform`"
     );
 }

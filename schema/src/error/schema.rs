@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use super::{TableDefError, listed};
+use super::TableDefError;
 use crate::name::{NodeName, TableName};
 use crate::table::difference::Difference;
 
@@ -26,7 +26,7 @@ pub enum SchemaError {
     /// The table exists with another definition.
     #[error(
         "table `{table}` exists with another definition: {}; use the same definition, or change the table with `store-admin table set` and `table transform`",
-        listed(differences)
+        Difference::from_table(differences, "the new definition")
     )]
     DefinitionDiffers {
         /// The table.
@@ -35,7 +35,10 @@ pub enum SchemaError {
         differences: Vec<Difference>,
     },
     /// The table cannot hold the records of a program without a migration.
-    #[error("table `{table}` exists with another definition: {}; {why}", listed(differences))]
+    #[error(
+        "table `{table}` exists with another definition: {}; {why}",
+        Difference::from_table(differences, "the program")
+    )]
     #[non_exhaustive]
     NotExpandable {
         /// The table.

@@ -193,6 +193,12 @@ impl<R, T> Field<R, Option<T>> {
     pub fn is_none(self) -> Filter {
         self.operand().is_none()
     }
+
+    /// It has a value.
+    #[must_use]
+    pub fn is_some(self) -> Filter {
+        self.operand().is_some()
+    }
 }
 
 impl<R, T> From<Field<R, T>> for String {

@@ -143,6 +143,12 @@ impl Operand {
         self.eq(Value::Null)
     }
 
+    /// It has a value.
+    #[must_use]
+    pub fn is_some(self) -> Filter {
+        self.ne(Value::Null)
+    }
+
     fn test(self, condition: Condition) -> Filter {
         Filter::Test(self.0, condition)
     }

@@ -27,14 +27,25 @@ pub trait ValueFor<T> {
 #[non_exhaustive]
 pub struct Untyped;
 
-/// A value that no field can hold, such as NaN, becomes one that the query refuses.
+/// A value that no field can hold is a bound beyond all stored values, or else becomes a value that the query refuses.
 fn readable<T: Stored + Serialize>(value: &T) -> Value {
     let of = T::logical_type();
     let readable = of.value_of(value).and_then(|value| of.readable(value)).ok();
     let is_time = || of.is_time() || *of.required() == LogicalType::Date;
     readable
         .or_else(|| is_time().then(|| beyond(serde_json::to_value(value).ok()))?)
+        .or_else(|| float_of(&of, value).map(Value::F64))
         .unwrap_or(Value::List(vec![Value::F64(f64::NAN)]))
+}
+
+/// The number in a value of a floating-point type, also if the number is not finite.
+fn float_of(of: &LogicalType, value: &impl Serialize) -> Option<f64> {
+    let bytes = postcard::to_stdvec(value).ok()?;
+    match of.required() {
+        LogicalType::F64 => bytes.last_chunk().map(|bytes| f64::from_le_bytes(*bytes)),
+        LogicalType::F32 => bytes.last_chunk().map(|bytes| f32::from_le_bytes(*bytes).into()),
+        _ => None,
+    }
 }
 
 /// On which side of all stored times one lies that cannot be stored, given what serde makes of it.

@@ -149,7 +149,7 @@ impl IndexKeys {
         let mut key = Vec::new();
         for (place, value) in values.iter().enumerate() {
             let of = self.parts.get(place)?;
-            codec::put_value(&mut key, &of.stored(), &of.operand(value)?).ok()?;
+            codec::put_bound(&mut key, &of.stored(), &of.operand(value)?).ok()?;
         }
         Some(self.bound(key))
     }

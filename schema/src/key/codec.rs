@@ -75,6 +75,19 @@ pub(crate) fn put_value(out: &mut Vec<u8>, field_type: &FieldType, value: &Value
     Ok(())
 }
 
+/// As [`put_value`], for a bound of a range, which may be infinite.
+pub(crate) fn put_bound(out: &mut Vec<u8>, field_type: &FieldType, value: &Value) -> Result<(), RecordError> {
+    match (field_type, value) {
+        (FieldType::F64, Value::F64(number)) if number.is_infinite() => put_f64(out, *number),
+        (FieldType::Optional(inner), Value::F64(_)) => {
+            put_some(out);
+            put_bound(out, inner, value)?;
+        }
+        _ => put_value(out, field_type, value)?,
+    }
+    Ok(())
+}
+
 /// Reads one field of a record and appends its key encoding, without making a [`Value`] of it: this runs for every
 /// write that arrives as bytes.
 pub(crate) fn put_field(

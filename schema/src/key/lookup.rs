@@ -29,7 +29,9 @@ use crate::record::stored::StoredKey as _;
 /// ```
 #[diagnostic::on_unimplemented(
     message = "`{Self}` does not identify a record whose key is `{K}`",
-    label = "not a key of this table"
+    label = "not a key of this table",
+    note = "a key consists of numbers, text, bytes, times, addresses, UUIDs and enums without data; flatten a struct, a tuple or a list into several #[key] fields",
+    note = "generic code passes an `R::Key` by value, the result of `record.key()`, or an `impl KeyFor<R::Key>`"
 )]
 pub trait KeyFor<K: ?Sized> {
     /// Appends the encoded key.
@@ -55,6 +57,19 @@ impl<K: KeyField> KeyFor<K> for K {
 impl<K: KeyField> KeyFor<K> for &K {
     fn append_key(&self, key: &mut Vec<u8>) {
         self.append_to_key(key);
+    }
+}
+
+/// What [`Record::key`](crate::Record::key) returns. The key must be that of a record of the same table.
+impl<K> KeyFor<K> for Key {
+    fn append_key(&self, key: &mut Vec<u8>) {
+        key.extend_from_slice(self);
+    }
+}
+
+impl<K> KeyFor<K> for &Key {
+    fn append_key(&self, key: &mut Vec<u8>) {
+        key.extend_from_slice(self);
     }
 }
 

@@ -26,6 +26,14 @@ impl FieldType {
         Ok(Key::from_bytes(key))
     }
 
+    /// As [`key_of_value`](Self::key_of_value), for a bound of a range, which may be infinite.
+    #[doc(hidden)]
+    pub fn key_of_bound(&self, value: &Value) -> Result<Key, RecordError> {
+        let mut key = Vec::new();
+        codec::put_bound(&mut key, self, value)?;
+        Ok(Key::from_bytes(key))
+    }
+
     /// The value as one of this type, if it is a whole number written as one of another numeric type; else itself.
     ///
     /// ```

@@ -233,7 +233,9 @@ mod tests {
         let exactly = by_room.key_prefix(r#"["ki"]"#).unwrap();
         assert!(!key("kitchen").starts_with(&exactly) && key("ki").starts_with(&exactly));
         assert!(by_room.key_prefix(r#"["a", 1, 2]"#).is_err());
-        assert!(by_room.key_prefix("[").is_err());
+        for text in ["[", "[]", "[::1]"] {
+            assert_eq!(by_room.key_prefix(text).unwrap().as_bytes(), text.as_bytes());
+        }
         assert_eq!(table(&["note"]).key_prefix("n").unwrap().as_bytes(), b"\x01n");
         assert_eq!(table(&["hash"]).key_prefix("AAE=").unwrap().as_bytes(), b"\x00\xff\x01");
         assert!(table(&["hash"]).key_prefix("?").is_err());

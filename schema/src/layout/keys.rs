@@ -57,8 +57,12 @@ impl Layout {
             return self.text_prefix(def, text);
         }
         match read_json(text.as_bytes()) {
-            Ok(Json::Array(parts)) => self.key_of_json(def, &parts),
-            _ => Err(self.invalid_key(def, "the text is not a JSON array".to_owned())),
+            Ok(Json::Array(parts)) if !parts.is_empty() => self.key_of_json(def, &parts),
+            // Text may begin with a bracket too, as an IPv6 address does.
+            Ok(Json::Array(_)) => self.text_prefix(def, text).or_else(|_| self.key_of_json(def, &[])),
+            _ => self
+                .text_prefix(def, text)
+                .map_err(|_| self.invalid_key(def, "the text is not a JSON array".to_owned())),
         }
     }
 

@@ -4,6 +4,7 @@ use super::table_layout::Layout;
 use crate::logical::expansion::{lacked_fields, lists_without_key};
 use crate::logical::logical_type::Named;
 use crate::logical::merge::{Merge, Relation};
+use crate::logical::renames;
 use crate::record::declaration::Fit;
 use crate::record::migration::Migration;
 use crate::table::definition::TableDef;
@@ -24,6 +25,18 @@ impl Layout {
         let mut paths = Vec::new();
         lists_without_key(&program.root, &self.root, "", &mut paths);
         paths
+    }
+
+    /// Where the program drops fields and adds others, in words. It may have meant to rename them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn exchanged_fields(&self, program: &Self) -> Vec<String> {
+        renames::exchanged(&program.root, &self.root)
+    }
+
+    /// The paths of the program's fields whose aliases have no effect, each with its alias.
+    pub(crate) fn ignored_aliases(&self, program: &Self) -> Vec<(String, String)> {
+        renames::ignored_aliases(&program.root, &self.root)
     }
 
     /// How a program's records relate to those of the table with this layout, or why it cannot hold them.
@@ -87,8 +100,13 @@ impl Layout {
             true if theirs < ours => Relation::Older,
             true => Relation::Beside,
         });
-        let fields =
-            merge.fields(self.fields(), program.fields(), "").map_err(|why| format!("{why}; {MIGRATE}"))?;
+        let higher_version = if theirs > ours { "" } else { "a higher record version, " };
+        let fields = merge.fields(self.fields(), program.fields(), "").map_err(|why| {
+            format!(
+                "{why}; such a change needs {higher_version}a migration (`register_migration!`) and `Node::transform`; if \
+                 the records may be lost, drop the table with `store-admin table drop` while the former program runs"
+            )
+        })?;
         let record = program.record.clone().or_else(|| self.record.clone());
         let expanded = Self::from_parts(ours.max(theirs), self.oldest, record, fields, true);
         match theirs >= ours || expanded.encodes_as(self) {
@@ -126,6 +144,11 @@ impl Layout {
     pub fn differences(&self, def: &TableDef, program: &Self, declared: &TableDef) -> Vec<Difference> {
         let mut all =
             declared.record_differences(&TableDef { shape: self.shape(self.version), ..def.clone() });
+        for Difference { field, ours, theirs } in &mut all {
+            let Some(name) = field.strip_prefix("field ") else { continue };
+            with_logical_type(ours, program.field(name));
+            with_logical_type(theirs, self.field(name));
+        }
         for ours in program.fields() {
             let field = format!("field {}", ours.name);
             let theirs = self.fields().iter().find(|theirs| theirs.name == ours.name);
@@ -139,5 +162,9 @@ impl Layout {
     }
 }
 
-const MIGRATE: &str = "such a change needs a higher record version, a migration (`register_migration!`) and \
-                       `Node::transform`";
+/// Replaces a stored type in the text of a difference, such as `u64 (field 3)`, by the type that the program has written.
+fn with_logical_type(text: &mut String, field: Option<(usize, &Named)>) {
+    if let Some((place, field)) = field {
+        *text = format!("{} (field {})", field.of, place + 1);
+    }
+}

@@ -217,7 +217,7 @@ pub(crate) fn lacked_fields(
 }
 
 /// The types directly inside two versions of a type that belong together, with their names if they have any.
-fn pairs<'t>(
+pub(super) fn pairs<'t>(
     program: &'t LogicalType,
     table: &'t LogicalType,
 ) -> Vec<(Option<&'t str>, &'t LogicalType, &'t LogicalType)> {

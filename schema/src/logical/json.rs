@@ -261,6 +261,7 @@ impl LogicalType {
         let stored = self.stored();
         let fitted = stored.fitted(given.clone());
         match (self, given) {
+            (_, Value::F64(number)) if number.is_nan() => None,
             (Self::Optional(_), Value::Null) => Some(Value::Null),
             (Self::Optional(inner), _) => inner.operand(given),
             (_, Value::String(text)) if self.is_time() && text == BEFORE_ALL_TIMES => {

@@ -2,6 +2,7 @@
 
 use super::logical_type::{LogicalType, Named};
 use super::marks::Mark;
+use super::renames;
 
 /// How a program's type relates to the table's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,8 +50,12 @@ impl Merge {
         }
         if let Some(field) = added.iter().find(|field| !field.may_be_new()) {
             let Named { name, of, .. } = field;
+            let gone = renames::unmatched(stored, declared).min_by_key(|old| old.of != *of);
+            let alias = gone.map_or_else(String::new, |Named { name, .. }| {
+                format!(" (if it is `{within}{name}` under a new name, #[serde(alias = \"{name}\")] is all that it needs)")
+            });
             return Err(format!(
-                "the field `{within}{name}` of type {of} is new, and is neither optional nor has #[serde(default)]"
+                "the field `{within}{name}` of type {of} is new, and is neither optional nor has #[serde(default)]{alias}"
             ));
         }
         // In the order of the newest program its records need no conversion, unless it has removed a field.

@@ -16,6 +16,7 @@ pub(crate) mod merge;
 pub(crate) mod moves;
 pub(crate) mod overwrite;
 pub(crate) mod parts;
+pub(crate) mod renames;
 pub(crate) mod scalars;
 pub(crate) mod serializer;
 pub(crate) mod serializer_parts;

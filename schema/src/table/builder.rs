@@ -101,8 +101,15 @@ impl TableDefBuilder {
         self
     }
 
-    /// Sets all options at once.
+    /// Sets all options at once, also [`owned`](Self::owned) and [`local_content`](Self::local_content).
     pub fn options(mut self, options: TableOptions) -> Self {
+        let TableOptions { owned, local_content, .. } = self.0.options;
+        if (owned && !options.owned) || (local_content && !options.local_content) {
+            tracing::warn!(
+                table = %self.0.name,
+                "`options` replaces an earlier `owned` or `local_content`; call `options` first"
+            );
+        }
         self.0.options = options;
         self
     }

@@ -22,6 +22,16 @@ impl Difference {
     pub fn is_of_index(&self) -> bool {
         self.field.starts_with("index ")
     }
+
+    /// All differences in words, where *ours* is what `asker` names, and *theirs* an existing table.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_table(all: &[Self], asker: &str) -> String {
+        let text = |Self { field, ours, theirs }: &Self| {
+            format!("{field} is {ours} in {asker} and {theirs} in the table")
+        };
+        all.iter().map(text).collect::<Vec<_>>().join("; ")
+    }
 }
 
 impl fmt::Display for Difference {
