@@ -32,6 +32,8 @@ use crate::transport::{
     Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
 };
 
+const STARTING: &str = "the node is starting";
+
 /// Listens first, so that a port in use is known before anything on disk is touched.
 pub(crate) async fn listen(
     builder: &NodeBuilder,
@@ -146,9 +148,19 @@ impl Admission for PeerAdmission {
         self.node().map_or(feature_level::NEWEST, |node| node.transport.feature_level).into()
     }
 
+    fn why_not_started_as(&self, wanted: u64) -> Option<String> {
+        let Some(node) = self.node() else { return Some(STARTING.to_owned()) };
+        let identity = node.storage.identity().filter(|identity| identity.removed.is_none())?;
+
+        // This also covers a replica that has started since `identity` was called.
+        let is_removed = node.replica().is_some_and(|replica| replica.removal().is_some());
+        let why = node.reopening_failure.lock().clone().unwrap_or_else(|| STARTING.to_owned());
+        (identity.node_id == wanted && !is_removed).then_some(why)
+    }
+
     fn admit(&self, hello: &Hello) -> Result<(), Refusal> {
         let Some(node) = self.node() else {
-            return Err(Refusal::NotReady { why: "the node is starting".to_owned() });
+            return Err(Refusal::NotReady { why: STARTING.to_owned() });
         };
         if hello.role == Role::Client {
             return Ok(());

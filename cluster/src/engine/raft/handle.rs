@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::{ClientWriteError, RaftError as OpenraftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::{ClientWriteResult, ReadPolicy, TransferLeaderRequest};
-use openraft::{ChangeMembers, Instant, Raft};
+use openraft::{Instant, Raft};
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Position};
@@ -18,23 +17,17 @@ use super::commit_lag::CommitLag;
 use super::disk_times::DiskTimes;
 use super::divergence::DivergenceCheck;
 use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
+use super::log_filter::LogFilter;
 use super::network::Network;
 use super::pacing::Pacing;
 use super::restored_log::RestoredLogCheck;
 use super::stall::StallWatch;
 use super::state_machine::StateMachine;
-use super::types::{Applied, Metrics, MetricsReceiver, Payload, Peer, TypeConfig, Vote, position};
+use super::types::{Applied, Metrics, MetricsReceiver, Payload, TypeConfig, Vote, position};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
-use crate::engine::config::node::NodeConfig;
 use crate::engine::error::ReadError;
 
-/// How long a majority may take to agree to a membership change.
-const CHANGE_MS: u64 = 10_000;
-/// How long a node may take to acknowledge the newest entry. A slower one gets no vote and no leadership for now.
-const NEWEST_ENTRY_MS: u64 = 1_000;
-/// How long metrics may be behind.
-const METRICS_MS: u64 = 1_000;
 /// How long a purge waits for a follower that still receives the entries.
 const PURGE_WAIT_MS: u64 = 1_000;
 
@@ -68,6 +61,8 @@ impl RaftError {
 #[derive(Clone)]
 pub(crate) struct RaftHandle {
     pub(super) raft: Raft<TypeConfig, StateMachine>,
+    /// Goes around each call of `raft`, which logs in its caller's task too.
+    pub(super) log: LogFilter,
     pub(super) metrics: MetricsReceiver,
     pub(super) heard: HeardLeaders,
     pub(super) divergence: Arc<DivergenceCheck>,
@@ -145,91 +140,20 @@ impl RaftHandle {
     /// Proposes one entry. Exactly one task may call this, so that entries keep the order of their decisions.
     pub(crate) async fn propose(&self, batch: Bytes) -> Result<Proposal, RaftError> {
         let (responder, outcome) = ProgressResponder::complete_only();
-        self.raft.client_write_ff(Payload(batch), Some(responder)).await.map_err(failed)?;
+        self.log.around(self.raft.client_write_ff(Payload(batch), Some(responder))).await.map_err(failed)?;
         Ok(Proposal { outcome })
     }
 
     /// Confirms with a majority that this node still leads, and returns the read index: what a linearizable read
     /// must have applied. It is at least an entry of the leader's own term.
     pub(crate) async fn read_index(&self) -> Result<Position, ReadError> {
-        let linearizer = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await.map_err(|error| {
-            tracing::debug!(%error, "no read index");
-            ReadError::NoLeader
-        })?;
+        let linearizer =
+            self.log.around(self.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await.map_err(|error| {
+                tracing::debug!(%error, "no read index");
+                ReadError::NoLeader
+            })?;
 
         Ok(position(linearizer.read_log_id().log_id()))
-    }
-
-    /// Initializes a cluster of one node; done exactly once per cluster.
-    pub(crate) async fn bootstrap(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
-        self.raft.initialize(BTreeMap::from([(node, peer)])).await.map_err(failed)
-    }
-
-    /// Adds the node as a learner: it receives the log and has no vote.
-    pub(crate) async fn add_learner(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
-        if self.membership().has(node) {
-            return Ok(());
-        }
-        self.change(ChangeMembers::AddNodes(BTreeMap::from([(node, peer)]))).await
-    }
-
-    /// Waits until a node has acknowledged the newest entry that this leader has now.
-    pub(crate) async fn wait_for_log_on(&self, node: NodeId, within_ms: u64) -> Result<(), RaftError> {
-        // The metrics may lag behind the reply that confirmed the new node.
-        let is_in = move |metrics: &Metrics| metrics.membership_config.membership().get_node(&node).is_some();
-        let _ = self.raft.wait(Some(runtime::ms(METRICS_MS))).metrics(is_in, "the node that was added").await;
-        let newest = self.metrics.borrow_watched().last_log_index;
-        self.pacing.hurry(node, newest.unwrap_or(0));
-        let acknowledged = move |metrics: &Metrics| {
-            let replicated = metrics.replication.as_ref();
-            replicated.and_then(|replicated| replicated.get(&node).copied().flatten()).map(|at| at.index)
-        };
-        let is_over = move |metrics: &Metrics| {
-            !metrics.state.is_leader() || !is_in(metrics) || acknowledged(metrics) >= newest
-        };
-        let waited = self.raft.wait(Some(runtime::ms(within_ms))).metrics(is_over, "the newest entry").await;
-        match waited {
-            Ok(metrics) if !metrics.state.is_leader() => Err(RaftError::NotLeader),
-            Ok(metrics) if acknowledged(&metrics) >= newest => Ok(()),
-            Ok(_) => Err(RaftError::Failed("it was taken out of the Raft group meanwhile".to_owned())),
-            Err(_) => Err(RaftError::Failed(format!(
-                "it has not acknowledged the newest log entry within {within_ms} ms"
-            ))),
-        }
-    }
-
-    pub(crate) async fn has_newest_log(&self, node: NodeId, config: &NodeConfig) -> bool {
-        self.wait_for_log_on(node, config.patience_ms(NEWEST_ENTRY_MS)).await.is_ok()
-    }
-
-    /// Makes these the voters, with at most one joint-consensus change. Removed voters remain as learners. This
-    /// also completes or reverts a change that stopped in the joint configuration, which needs a majority of the
-    /// old voters and one of the new ones.
-    pub(crate) async fn set_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), RaftError> {
-        let membership = self.membership();
-        if membership.voters == voters && !membership.is_changing {
-            return Ok(());
-        }
-        self.change(ChangeMembers::ReplaceAllVoters(voters)).await
-    }
-
-    /// Removes a learner, which then receives no more entries.
-    pub(crate) async fn drop_learner(&self, node: NodeId) -> Result<(), RaftError> {
-        if !self.membership().learners.contains(&node) {
-            return Ok(());
-        }
-        self.change(ChangeMembers::RemoveNodes(BTreeSet::from([node]))).await
-    }
-
-    /// openraft may never answer a leader that has been deposed.
-    async fn change(&self, change: ChangeMembers<u64, Peer>) -> Result<(), RaftError> {
-        let changed = self.raft.change_membership(change, true);
-        match runtime::within(runtime::ms(CHANGE_MS), changed).await {
-            Some(changed) => changed.map(|_| ()).map_err(write_failed),
-            None => {
-                Err(RaftError::Unknown("a majority did not agree to the change of voters in time".to_owned()))
-            }
-        }
     }
 
     /// The address in the Raft membership, for a node that is no longer a member of the cluster.
@@ -266,7 +190,7 @@ impl RaftHandle {
 
     pub(crate) async fn hand_over_to(&self, node: NodeId) -> Result<(), RaftError> {
         self.times.note_hand_over();
-        self.raft.trigger().transfer_leader(node).await.map_err(failed)
+        self.log.around(self.raft.trigger().transfer_leader(node)).await.map_err(failed)
     }
 
     /// Starts an election now, because the leader's process is known to be gone.
@@ -276,14 +200,14 @@ impl RaftHandle {
     /// on the lease: they ask a majority.
     pub(crate) async fn elect_in_place_of_dead_leader(&self) -> Result<(), RaftError> {
         let request = TransferLeaderRequest::new(self.vote(), self.node(), None);
-        self.raft.handle_transfer_leader(request).await.map_err(failed)?.map_err(failed)
+        self.log.around(self.raft.handle_transfer_leader(request)).await.map_err(failed)?.map_err(failed)
     }
 
     /// Starts an election at once if this node is the only voter.
     pub(crate) async fn lead_if_alone(&self) -> Result<(), RaftError> {
         let node = self.node();
         if self.membership().voters.iter().eq([&node]) {
-            self.raft.trigger().elect(true).await.map_err(failed)?;
+            self.log.around(self.raft.trigger().elect(true)).await.map_err(failed)?;
         }
         Ok(())
     }
@@ -296,13 +220,19 @@ impl RaftHandle {
     /// Purges the log up to `index`, which a checkpoint on disk covers.
     pub(crate) async fn purge_behind(&self, index: u64) -> Result<(), RaftError> {
         // openraft purges only what a snapshot covers; ours is a held view, so taking one costs nothing.
-        self.raft.trigger().snapshot().await.map_err(failed)?;
+        self.log.around(self.raft.trigger().snapshot()).await.map_err(failed)?;
         let covers = |metrics: &Metrics| metrics.snapshot.is_some_and(|snapshot| snapshot.index >= index);
-        self.raft.wait(Some(runtime::ms(5_000))).metrics(covers, "a snapshot").await.map_err(failed)?;
-        self.raft.trigger().purge_log(index).await.map_err(failed)?;
+        self.log
+            .around(self.raft.wait(Some(runtime::ms(5_000))).metrics(covers, "a snapshot"))
+            .await
+            .map_err(failed)?;
+        self.log.around(self.raft.trigger().purge_log(index)).await.map_err(failed)?;
         // openraft postpones the purge for as long as any stream needs the entries. Such a follower gets a snapshot.
         let is_purged = |metrics: &Metrics| metrics.purged.is_some_and(|purged| purged.index >= index);
-        let purged = self.raft.wait(Some(runtime::ms(PURGE_WAIT_MS))).metrics(is_purged, "the purge").await;
+        let purged = self
+            .log
+            .around(self.raft.wait(Some(runtime::ms(PURGE_WAIT_MS))).metrics(is_purged, "the purge"))
+            .await;
         if purged.is_err() && !simulation::has(Mutation::LogPinned) {
             self.network
                 .streams
@@ -402,7 +332,7 @@ impl RaftHandle {
 
     pub(crate) async fn stop(&self) {
         self.pacing.close();
-        if let Err(error) = self.raft.shutdown().await {
+        if let Err(error) = self.log.around(self.raft.shutdown()).await {
             tracing::warn!(%error, "raft did not stop cleanly");
         }
         // openraft would wait for the answers to the last appends.
@@ -412,34 +342,4 @@ impl RaftHandle {
 
 pub(super) fn failed(error: impl std::fmt::Display) -> RaftError {
     RaftError::Failed(error.to_string())
-}
-
-/// Replaces openraft's messages for a rejected change, which contain log ids in a form for its own developers.
-fn write_failed(error: OpenraftError<TypeConfig, ClientWriteError<TypeConfig>>) -> RaftError {
-    use openraft::errors::ChangeMembershipError as Refused;
-    let refused = match error {
-        // The next leader may still commit a discarded entry, so only that leader can tell the outcome.
-        OpenraftError::APIError(
-            ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_),
-        ) => return RaftError::NotLeader,
-        OpenraftError::APIError(ClientWriteError::ChangeMembershipError(refused)) => refused,
-        OpenraftError::APIError(_) => {
-            return RaftError::Failed(
-                "the entry was not written, because this node lost the leadership".to_owned(),
-            );
-        }
-        OpenraftError::Fatal(_) => {
-            return RaftError::Unknown("the Raft of this leader has stopped".to_owned());
-        }
-    };
-    match refused {
-        Refused::InProgress(_) => RaftError::InProgress,
-        Refused::EmptyMembership(_) => {
-            RaftError::Failed("the last voter cannot be demoted or removed".to_owned())
-        }
-        Refused::LearnerNotFound(missing) => {
-            RaftError::Failed(format!("node id {} is not in the Raft group", missing.node_id))
-        }
-        _ => RaftError::Failed("the leader is not ready yet; try again".to_owned()),
-    }
 }

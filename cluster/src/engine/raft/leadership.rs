@@ -113,7 +113,11 @@ pub(super) async fn watch(
         if changed.is_err() {
             leadership.send_replace(Leadership::UNKNOWN);
             // openraft owns the task of its core, so this task reports the panic in its place. An orderly end is in the metrics.
-            let has_vanished = metrics.borrow_watched().running_state.is_ok();
+            let failure = metrics.borrow_watched().running_state.clone().err();
+            let has_vanished = failure.is_none();
+            if let Some(error) = failure.filter(|failure| *failure != Fatal::Stopped) {
+                tracing::error!(%error, "raft has failed");
+            }
             if has_vanished && matches!(raft.is_initialized().await, Err(Fatal::Panicked)) {
                 panic!("the task of Raft has panicked");
             }

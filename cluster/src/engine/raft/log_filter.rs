@@ -1,64 +1,50 @@
-//! Filters openraft's log output: drops its warnings about unreachable peers, and its line for each heartbeat.
+//! Keeps openraft's log output out of the program's log, unless the program enables `openraft=debug`.
 //!
-//! openraft warns about every message that does not arrive: with one dead peer that is a line for each heartbeat,
-//! each append and each vote, none of which names the peer's address. A library cannot set the filters of the
-//! program that it is part of, so openraft's tasks log through a subscriber of their own, which forwards
-//! everything but these warnings to the program's. [`Peers`](crate::engine::rpc::client::Peers) reports an unreachable
-//! peer once, with its name and address.
-//!
-//! It also logs each command that it receives, and it receives one for each heartbeat.
-
-use std::fmt::Debug;
+//! openraft logs each of its steps, warns about every message that does not arrive, and reports an orderly stop as an
+//! error. A library cannot set the filters of the program that it is part of. So openraft's tasks, and our calls of
+//! openraft, log through a subscriber of their own, which forwards everything else to the program's.
+//! [`Peers`](crate::engine::rpc::client::Peers) reports an unreachable peer, and `leadership.rs` a failure of Raft.
 
 use futures::FutureExt as _;
 use tracing::dispatcher::{self, Dispatch};
-use tracing::field::{Field, Visit};
 use tracing::instrument::WithSubscriber as _;
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// Forwards to `inner` everything but openraft's warnings and heartbeat lines.
+/// The subscriber for openraft's futures. A program without a subscriber gets none: setting any turns off tracing's bridge
+/// to `log` for the whole process.
+#[derive(Clone)]
+pub(super) struct LogFilter(Option<Dispatch>);
+
+/// Forwards to `inner` everything but openraft's lines and spans.
 struct Quiet {
     inner: Dispatch,
 }
 
-/// Lets a future of openraft log through the filter. A program without a subscriber gets none: setting any turns off
-/// tracing's bridge to `log` for the whole process. If `openraft=debug` is enabled, nothing is dropped.
-pub(super) fn filtered<F: Future>(future: F) -> impl Future<Output = F::Output> {
-    match subscriber() {
-        Some(subscriber) => future.with_subscriber(subscriber).left_future(),
-        None => future.right_future(),
+impl LogFilter {
+    /// The filter for the present subscriber. Outside of openraft's tasks this is slow, so the result is kept.
+    pub(super) fn of_this_task() -> Self {
+        let inner = dispatcher::get_default(Dispatch::clone);
+        if inner.is::<NoSubscriber>() {
+            return Self(None);
+        }
+        let is_kept = inner.is::<Quiet>() || tracing::enabled!(target: "openraft", Level::DEBUG);
+        Self(Some(if is_kept { inner } else { Dispatch::new(Quiet { inner }) }))
     }
-}
 
-fn subscriber() -> Option<Dispatch> {
-    let inner = dispatcher::get_default(Dispatch::clone);
-    if inner.is::<NoSubscriber>() {
-        return None;
+    /// Lets a future of openraft log through the filter.
+    pub(super) fn around<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
+        match self.0.clone() {
+            Some(subscriber) => future.with_subscriber(subscriber).left_future(),
+            None => future.right_future(),
+        }
     }
-    let is_kept = inner.is::<Quiet>() || tracing::enabled!(target: "openraft", Level::DEBUG);
-    Some(if is_kept { inner } else { Dispatch::new(Quiet { inner }) })
 }
 
 fn is_dropped(metadata: &Metadata<'_>) -> bool {
-    *metadata.level() == Level::WARN && metadata.target().starts_with("openraft")
-}
-
-/// Whether this is openraft's line about a command to send a heartbeat.
-fn is_heartbeat(event: &Event<'_>) -> bool {
-    struct Message(bool);
-    impl Visit for Message {
-        fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-            self.0 |= field.name() == "message" && format!("{value:?}").ends_with("cmd: Heartbeat");
-        }
-    }
-    let (metadata, mut message) = (event.metadata(), Message(false));
-    if *metadata.level() == Level::INFO && metadata.target() == "openraft::core::raft_core" {
-        event.record(&mut message);
-    }
-    message.0
+    metadata.target().starts_with("openraft")
 }
 
 impl Subscriber for Quiet {
@@ -91,9 +77,7 @@ impl Subscriber for Quiet {
     }
 
     fn event(&self, event: &Event<'_>) {
-        if !is_heartbeat(event) {
-            self.inner.event(event);
-        }
+        self.inner.event(event);
     }
 
     fn enter(&self, span: &Id) {
@@ -147,22 +131,16 @@ mod tests {
     }
 
     #[test]
-    fn only_the_warnings_and_heartbeats_of_openraft_are_left_out() {
+    fn only_the_lines_of_openraft_are_left_out() {
         let kept = Kept::default();
-        let quiet = dispatcher::with_default(&Dispatch::new(kept.clone()), subscriber).unwrap();
-        dispatcher::with_default(&quiet, || {
+        let LogFilter(quiet) =
+            dispatcher::with_default(&Dispatch::new(kept.clone()), LogFilter::of_this_task);
+        dispatcher::with_default(&quiet.unwrap(), || {
             tracing::warn!(target: "openraft::replication", "a peer is unreachable");
-            tracing::error!(target: "openraft::core", "the disk failed");
-            tracing::info!(target: "openraft::core::raft_core", "received a command, cmd: {}", "Heartbeat");
-            tracing::info!(target: "openraft::core::raft_core", "received a command, cmd: {}", "Elect");
+            tracing::error!(target: "openraft::core", "raft stopped");
+            tracing::info!(target: "openraft::core::raft_core", "received a command");
             tracing::warn!(target: "tabularaft::peers", "a peer is unreachable");
         });
-        let notified = [
-            ("openraft::core", Level::ERROR),
-            ("openraft::core::raft_core", Level::INFO),
-            ("tabularaft::peers", Level::WARN),
-        ];
-        let notified: Vec<_> = notified.map(|(target, level)| (target.to_owned(), level)).into();
-        assert_eq!(*kept.0.lock().unwrap(), notified);
+        assert_eq!(*kept.0.lock().unwrap(), [("tabularaft::peers".to_owned(), Level::WARN)]);
     }
 }

@@ -37,6 +37,7 @@ mod step_down;
 mod storage_suite;
 mod streams;
 mod types;
+mod voter_changes;
 mod watch;
 mod wire;
 

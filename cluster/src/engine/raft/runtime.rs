@@ -12,7 +12,7 @@ use futures::future::{BoxFuture, Either, Ready, ready};
 use openraft::{AsyncRuntime, OptionalSend};
 use openraft_rt_tokio::TokioRuntime;
 
-use super::log_filter;
+use super::log_filter::LogFilter;
 use crate::base::{handover, runtime};
 
 /// As [`TokioRuntime`], but randomness and blocking work come from sources that a simulation owns.
@@ -58,7 +58,7 @@ impl AsyncRuntime for RaftRuntime {
         });
         // openraft gives no context here. It spawns from the start of Raft and from its own tasks, so on the node's runtime.
         // openraft's tasks log to the subscriber of the task that starts them.
-        TokioRuntime::spawn(handover::chained(log_filter::filtered(future)));
+        TokioRuntime::spawn(handover::chained(LogFilter::of_this_task().around(future)));
         outcome.map(|outcome| outcome.unwrap_or(Err(JoinError::Dropped))).boxed()
     }
 

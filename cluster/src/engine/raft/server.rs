@@ -68,7 +68,10 @@ async fn serve(
             message = waiting.recv(), if answering.len() < ANSWERING_MAX => {
                 let Some((payload, reply)) = message else { return };
                 let mut answer: BoxFuture<'static, ()> = match (raft(), decode(&payload, &faults)) {
-                    (Some(handle), Some(message)) => Box::pin(answer(handle, lane, message, reply)),
+                    (Some(handle), Some(message)) => {
+                        let log = handle.log.clone();
+                        Box::pin(log.around(answer(handle, lane, message, reply)))
+                    }
                     (None, Some(_)) => Box::pin(async move { reply.send_encoded(&RaftAnswer::Stopped) }),
                     (_, None) => continue,
                 };
@@ -99,7 +102,6 @@ fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
 async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Reply) {
     let raft = &handle.raft;
     let answer = match message {
-        // openraft would log an error for each message.
         _ if handle.metrics.borrow_watched().running_state.is_err() => None,
         RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.

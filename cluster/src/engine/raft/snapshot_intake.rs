@@ -68,7 +68,7 @@ impl RaftHandle {
             meta: SnapshotMeta { last_log_id, last_membership: offer.last_membership.into() },
             snapshot: SnapshotData::Received(Box::new(staging)),
         };
-        let installed = self.raft.install_full_snapshot(vote, snapshot).await;
+        let installed = self.log.around(self.raft.install_full_snapshot(vote, snapshot)).await;
         installed.map(|answer| answer.vote).map_err(|error| error.to_string())
     }
 }

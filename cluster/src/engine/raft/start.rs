@@ -16,7 +16,7 @@ use super::divergence::DivergenceCheck;
 use super::handle::{RaftError, RaftHandle, failed};
 use super::hearing::{HeardLeaders, MajorityWatch};
 use super::leadership::{self, Leadership};
-use super::log_filter;
+use super::log_filter::LogFilter;
 use super::log_store::{LogStore, saved_vote};
 use super::network::Network;
 use super::pacing::Pacing;
@@ -80,7 +80,8 @@ pub(crate) async fn start(
     let applying = Arc::clone(&state_machine.activity);
 
     let starting = Raft::new(parts.node, Arc::new(config), network.clone(), log_store, state_machine);
-    let raft = log_filter::filtered(starting).await.map_err(failed)?;
+    let log = LogFilter::of_this_task();
+    let raft = log.around(starting).await.map_err(failed)?;
     let metrics = raft.metrics();
     majority.begin(metrics.clone());
     let stalls = StallWatch {
@@ -98,6 +99,7 @@ pub(crate) async fn start(
     let handle = RaftHandle {
         busy_core: Arc::new(BusyCore::new(parts.log, parts.config.hung_after())),
         raft,
+        log,
         metrics,
         heard: HeardLeaders::default(),
         lag: Arc::new(Mutex::new(CommitLag::new(lag_window))),

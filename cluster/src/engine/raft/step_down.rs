@@ -69,7 +69,7 @@ async fn lead(
     let mut missed_before = false;
     loop {
         raft.pacing.beat();
-        raft.raft.trigger().heartbeat().await?;
+        raft.log.around(raft.raft.trigger().heartbeat()).await?;
         runtime::sleep(look_every).await;
         let Some(ago) = raft.majority_heard_ago(term, began) else { return Ok(()) };
         let misses = ago >= timeout;
@@ -116,6 +116,6 @@ impl RaftHandle {
         // this node has no newer entry.
         let last = log_id(Position::new(term, u64::MAX));
         let request = VoteRequest::<TypeConfig>::new(vote, Some(last));
-        self.raft.vote(request).await.map(|_| ()).map_err(super::handle::failed)
+        self.log.around(self.raft.vote(request)).await.map(|_| ()).map_err(super::handle::failed)
     }
 }

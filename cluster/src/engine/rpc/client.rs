@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tabularaft_schema::NodeId;
 use tabularaft_schema::NodeName;
-use tabularaft_store::{Incarnation, Store, SystemState, View};
+use tabularaft_store::{Incarnation, MemberStatus, Store, SystemState, View};
 use tokio::sync::watch;
 
 use crate::base::counters::Counters;
@@ -282,10 +282,29 @@ fn observer(faults: Arc<FaultLog>, store: Arc<Store>) -> Observer {
         Err(error) => {
             if let Some(Report { times, .. }) = faults.note(address, error.cause()) {
                 let peer = name_at(&store, address);
-                tracing::warn!(peer, address, times, %error, "a peer is unreachable");
+                // A restart is over before the second report, which comes a minute later.
+                if times == 1 && is_restarting(&store, address, error) {
+                    tracing::info!(peer, address, "a peer has stopped, or is starting");
+                } else {
+                    tracing::warn!(peer, address, times, %error, "a peer is unreachable");
+                }
             }
         }
     })
+}
+
+/// Whether the peer says that it is starting, or has told the cluster that it stops.
+fn is_restarting(store: &Store, address: &str, error: &ConnectError) -> bool {
+    let view = store.view();
+    let member = view.system().members.values().find(|member| member.address == address);
+
+    matches!(error.refusal(), Some(Refusal::NotReady { .. }))
+        || member.is_some_and(|member| has_said_goodbye(member.status))
+}
+
+/// Whether a member with this status has stopped in an orderly way, or is about to.
+pub(crate) fn has_said_goodbye(status: MemberStatus) -> bool {
+    matches!(status, MemberStatus::Down | MemberStatus::ReadyForShutdown)
 }
 
 fn name_at(store: &Store, address: &str) -> String {

@@ -18,6 +18,11 @@ pub(crate) trait Admission: Send + Sync + 'static {
     /// The newest set of features the local node understands.
     fn feature_level(&self) -> u32;
 
+    /// Why the local node does not run yet, if its data is that of the member with this id.
+    fn why_not_started_as(&self, _node: u64) -> Option<String> {
+        None
+    }
+
     /// Decides whether a dialer that has proven the secret may connect. The transport has already checked protocol
     /// version, secret and `wants`. An open connection is checked again at each
     /// [`check_admissions`](crate::transport::Listener::check_admissions).

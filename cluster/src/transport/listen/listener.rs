@@ -12,6 +12,7 @@ use tracing::{Instrument, debug, debug_span, info_span, warn};
 use crate::base::backoff::Backoff;
 use crate::base::executor::OwnedTask;
 use crate::transport::fault_log::{FaultLog, Report};
+use crate::transport::handshake::refusal::Refusal;
 use futures::FutureExt;
 
 use super::newcomers::{Displaced, Newcomers, Slot};
@@ -241,6 +242,9 @@ fn report(rejected: &FaultLog, remote: SocketAddr, why: &HandshakeError) {
         // Health checks and port scans connect and leave without sending anything.
         HandshakeError::Broken(Closed::Vanished) => {
             return debug!(%remote, "a dialer left before the handshake");
+        }
+        HandshakeError::Refused(Refusal::NotReady { .. }) => {
+            return debug!(%remote, "a dialer came before this node was ready");
         }
         HandshakeError::Refused(refusal) => refusal.kind(),
         HandshakeError::TimedOut { .. } => "timed out",

@@ -1,13 +1,16 @@
-//! How much a node logs when something stays broken.
+//! How much a node logs when all is well, and when something stays broken.
 
 use std::io;
 use std::sync::{Arc, Mutex};
 
+use tabularaft::NodeConfig;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
 use super::basics::form_of;
+use super::dropped_calls::in_time;
+use super::last_copies::{cluster, is_ready, write};
 
 /// Keeps what is logged.
 #[derive(Clone, Default)]
@@ -67,4 +70,26 @@ fn a_dead_peer_is_logged_at_once_and_then_once_a_minute_with_its_name_and_addres
     assert!(warnings as u64 <= 3 * (minutes + 1), "{warnings} warnings in {minutes} minutes: {lines:#?}");
     assert!(lines.len() as u64 <= 20 * minutes, "{} lines in {minutes} minutes: {lines:#?}", lines.len());
     assert!(lines.iter().filter(names_peer).count() >= 2, "it is still said who is missing: {lines:#?}");
+}
+
+#[test]
+fn a_start_a_join_and_a_rolling_restart_log_no_warning_and_nothing_of_openraft() {
+    let kept = Kept::default();
+    let _here = tracing_subscriber::fmt().with_ansi(false).with_writer(kept.clone()).set_default();
+    let mut world = cluster(3, NodeConfig::default());
+
+    for host in [0, 1, 2, 0] {
+        in_time(&mut world, host, |node| async move { node.shutdown().await });
+        world.machine(host).kill();
+        world.wait(10_000, |_| false);
+        world.start(host, None);
+        assert!(world.wait(20_000, |world| (0..3).all(|host| is_ready(world, host))));
+        write(&mut world, host, "second");
+        world.wait(10_000, |_| false);
+    }
+
+    let lines = kept.lines();
+    assert!(lines.iter().any(|line| line.contains("leadership changed")), "{lines:#?}");
+    let is_noise = |line: &&String| ["WARN", "ERROR", "openraft"].iter().any(|word| line.contains(word));
+    assert_eq!(lines.iter().filter(is_noise).collect::<Vec<_>>(), Vec::<&String>::new());
 }
