@@ -162,6 +162,31 @@ fn a_job_runs_once_in_each_period_and_makes_up_for_a_crash_as_set() {
 }
 
 #[test]
+fn a_run_that_gives_up_for_a_drain_is_repeated_by_the_successor() {
+    let schedule = Schedule::every(ms(1_000)).missed(MissedRuns::RunAll).repeat_interrupted();
+    let mut cluster = cluster(3);
+    let runs = Ledger::default();
+    for at in 0..3 {
+        let runs = runs.clone();
+        let job = cluster.with_node(at, |node| {
+            node.job("j", schedule, move |run| {
+                runs.push((at, run.due_unix_ms));
+                async move {
+                    run.context.stopping().await;
+                    Err("interrupted".into())
+                }
+            })
+        });
+        job.unwrap().keep();
+    }
+
+    cluster.wait_until("the first run is under way", |_| runs.all().len() == 1);
+    cluster.run(runs.all()[0].0, async |node| node.drain().await).unwrap();
+    cluster.wait_until("the successor runs", |_| runs.all().len() == 2);
+    assert_eq!(runs.all()[1].1, runs.all()[0].1);
+}
+
+#[test]
 fn the_calls_of_an_instance_finish_before_its_hand_over_and_end_with_its_lock() {
     let mut cluster = cluster(3);
     let _handles = everywhere(&mut cluster, &"s".into());

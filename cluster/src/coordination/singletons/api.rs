@@ -40,9 +40,13 @@ impl Singleton {
         Self { name: name.into(), role: None, on_leader: false }
     }
 
-    /// It runs only on nodes with this role.
+    /// It runs only on nodes with this role. A singleton has one role, so the call replaces an earlier role.
     pub fn role(self, role: impl Into<String>) -> Self {
-        Self { role: Some(role.into()), ..self }
+        let role = role.into();
+        if let Some(former) = self.role.as_ref().filter(|former| **former != role) {
+            tracing::warn!(singleton = self.name, former, role, "a second `role` replaces the first");
+        }
+        Self { role: Some(role), ..self }
     }
 
     /// It runs on the leader, and nowhere while the leader is not eligible.

@@ -161,6 +161,11 @@ fn run(
             }
             let run = async { task(JobRun { due_unix_ms, context: context.clone() }).await };
             if let Err(why) = contained(run).await {
+                // The task has given up for the hand-over, so the run stays due for the successor.
+                if schedule.repeats_interrupted && context.stopping().now_or_never().is_some() {
+                    tracing::info!(job = context.name, due_unix_ms, why, "a run of a job was interrupted");
+                    return Ok(());
+                }
                 tracing::warn!(job = context.name, due_unix_ms, why, "a run of a job has failed");
             }
             if schedule.repeats_interrupted {
