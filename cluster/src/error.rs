@@ -9,7 +9,7 @@ pub use crate::coordination::calls::book::BookError;
 pub use crate::coordination::error::{CallError, LockError, RegisterError};
 pub use crate::coordination::needs::declaration::NeedsNotMet;
 pub use crate::data::events::{InvalidPosition, SubscribeError};
-pub use crate::data::table::{BulkError, InvalidCursor};
+pub use crate::data::table::{BulkError, InvalidCursor, SumOutOfRange};
 pub use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::fate::{Applied, Classified, Fate, Retry};
 pub use crate::engine::error::{
@@ -193,6 +193,7 @@ impl_others!(
     crate::membership::recover::RecoverError,
     crate::data::table::BulkError,
     crate::data::table::InvalidCursor,
+    crate::data::table::SumOutOfRange,
     crate::transport::Closed,
     crate::transport::ConnectError,
     crate::transport::Refusal,

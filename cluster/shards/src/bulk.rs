@@ -107,6 +107,18 @@ impl<R: Record> ShardedTable<R> {
         })
     }
 
+    /// As [`bulk_insert`](Self::bulk_insert), with a future that is known to be `Send`. See
+    /// [`Table::insert_all`](tabularaft::Table::insert_all).
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the steps that were already sent may have happened.
+    pub fn insert_all(
+        &self,
+        records: impl IntoIterator<Item: Borrow<R> + Send + Sync, IntoIter: Send>,
+    ) -> impl Future<Output = Result<u64, ShardedBulkError>> + Send {
+        self.bulk_insert(records.into_iter())
+    }
+
     /// Notes in `written` the place of each record that a shard has written.
     async fn insert_step(
         &self,

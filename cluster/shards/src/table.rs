@@ -378,4 +378,12 @@ impl<R: Record> ShardedTable<R> {
         })
         .await
     }
+
+    /// As [`RemoteTable::take`].
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the record may be deleted although no caller gets it.
+    pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TransactionError> {
+        self.at(key.to_key(), |table, key, _| async move { table.take(key).await }).await
+    }
 }

@@ -71,6 +71,9 @@ impl Node {
     /// Waits until these tables can be read here, also through their active indexes, and writes have a leader. An empty
     /// list means all tables that this node holds.
     ///
+    /// For owned tables, the call also waits up to 3 s until the records of this node's former incarnation are deleted.
+    /// The call never fails for that reason.
+    ///
     #[doc = example!("node.wait_for_tables(&[User::TABLE], std::time::Duration::from_secs(30)).await?;")]
     ///
     /// # Errors
@@ -82,6 +85,25 @@ impl Node {
     /// Safe: dropping the future changes nothing.
     pub async fn wait_for_tables(&self, tables: &[&str], timeout: Duration) -> Result<(), NotReady> {
         readiness::wait(&self.inner, tables, timeout).await
+    }
+
+    /// Waits until this node has applied everything that was acknowledged anywhere before the call. The reads of all
+    /// tables after the call are then linearizable.
+    ///
+    #[doc = example!(
+        "node.linearize().await?;"
+        r#"assert!(users.contains(1)?, "it sees every write that any node has acknowledged");"#
+    )]
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::NoLeader`] when no leader with a majority answers within the write timeout.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
+        self.inner.linearize(self.inner.config.write_timeout()).await
     }
 
     /// The names of all members, as this node knows them.
@@ -141,6 +163,15 @@ impl Node {
 pub(crate) const LAST_ATTEMPT: Duration = Duration::from_millis(100);
 
 impl NodeShared {
+    pub(crate) async fn linearize(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
+        let replica = self.replica().ok_or(ReadError::Stopped)?;
+        if let Some(reason) = replica.removal() {
+            return Err(ReadError::NotMember { reason: reason.to_owned() });
+        }
+        let read_index = replica.read_index().ok_or(ReadError::NoLeader)?;
+        read_index.wait(runtime::after(timeout)).await
+    }
+
     pub(crate) async fn create(&self, def: TableDef) -> Result<bool, TableError> {
         def.name.check_not_reserved()?;
         self.create_reserved(def).await

@@ -51,6 +51,10 @@ pub(crate) fn wait<'a>(
             }
             runtime::sleep(runtime::ms(POLL_MS)).await;
         }
+
+        if let Some(replica) = node.replica() {
+            replica.await_owner_cleanup(tables, deadline).await;
+        }
         Ok(())
     })
 }

@@ -29,6 +29,8 @@ mod transaction;
 #[doc(hidden)]
 pub mod tunnel;
 mod tx_table;
+
+mod tx_conditions;
 mod untyped;
 mod watcher;
 

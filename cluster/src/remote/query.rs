@@ -14,6 +14,7 @@ use super::source::{Fetched, Source};
 use super::untyped::UntypedTable;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
+use crate::data::query::then_by;
 use crate::data::table::{Cursor, Page, key_bounds};
 use crate::engine::error::ReadError;
 
@@ -33,6 +34,8 @@ pub struct RemoteScan<R> {
     path: Path,
     keys: IndexBounds,
     reverse: bool,
+    /// This handle skips the records itself, so that it works with nodes of every release.
+    offset: usize,
     limit: usize,
     record: PhantomData<fn() -> R>,
 }
@@ -42,7 +45,7 @@ impl<R: Record> RemoteScan<R> {
     fn new(source: Scanned, path: Path) -> Self {
         let partition = if let Scanned::Table(table) = &source { table.within.as_deref() } else { None };
         let keys = partition.map_or(IndexBounds::ALL, IndexBounds::prefix);
-        Self { source, path, keys, reverse: false, limit: usize::MAX, record: PhantomData }
+        Self { source, path, keys, reverse: false, offset: 0, limit: usize::MAX, record: PhantomData }
     }
 
     /// In reverse order.
@@ -53,6 +56,15 @@ impl<R: Record> RemoteScan<R> {
     /// At most this many records.
     pub fn limit(self, limit: usize) -> Self {
         Self { limit, ..self }
+    }
+
+    /// Only records that have a value in each field of the scanned index. See
+    /// [`IndexScan::without_none`](crate::IndexScan::without_none). A node of a release up to 0.1.3 refuses the scan.
+    pub fn without_none(mut self) -> Self {
+        if let Path::Index { values, .. } = &mut self.path {
+            *values = Values::WithoutNone(Box::new(values.clone()));
+        }
+        self
     }
 
     /// Reads all records of the scan, in as many requests as that takes.
@@ -79,12 +91,22 @@ impl<R: Record> RemoteScan<R> {
 
     /// Up to `limit` records after `cursor`, and the cursor of the next page, which works on every node. A page has at most 10,000
     /// records, and about 1 MiB. A page of a filter that few records pass may also end early, so only a missing cursor marks
-    /// the last page. The scan's own limit is ignored.
+    /// the last page. The scan's own limit is ignored. A query's offset moves the beginning of the page without a cursor.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
-        let mut page = self.fetch(self.selection(limit, false), cursor).await?;
+        let mut page = Page { records: Vec::new(), next: cursor.cloned() };
+        let mut to_skip = if cursor.is_none() { self.offset } else { 0 };
+        while to_skip > 0 {
+            page = self.fetch(self.selection(to_skip, false), page.next.as_ref()).await?;
+            if page.next.is_none() {
+                return Ok(Page { records: Vec::new(), next: None });
+            }
+            to_skip = to_skip.saturating_sub(page.records.len());
+        }
+
+        page = self.fetch(self.selection(limit, false), page.next.as_ref()).await?;
         // A node examines a bounded number of records for one request.
         while page.records.is_empty() && page.next.is_some() {
             page = self.fetch(self.selection(limit, false), page.next.as_ref()).await?;
@@ -97,10 +119,12 @@ impl<R: Record> RemoteScan<R> {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn count(&self) -> Result<u64, ReadError> {
-        match &self.source {
-            Scanned::Table(source) => Ok(source.count(self.selection(self.limit, true)).await?),
-            Scanned::Shards(shards) => shards.count(self.selection(self.limit, true)).await,
-        }
+        let selection = self.selection(self.limit.saturating_add(self.offset), true);
+        let count = match &self.source {
+            Scanned::Table(source) => source.count(selection).await?,
+            Scanned::Shards(shards) => shards.count(selection).await?,
+        };
+        Ok(count.saturating_sub(self.offset as u64))
     }
 
     /// Fails unless the record type can read each record.
@@ -120,18 +144,23 @@ impl<R: Record> RemoteScan<R> {
         let mut records = Vec::new();
         let mut cursor = None;
         let mut restarts = 0;
+        let mut to_skip = self.offset;
         while records.len() < limit {
-            let page = match self.fetch(self.selection(limit - records.len(), true), cursor.as_ref()).await {
+            let missing = (limit - records.len()).saturating_add(to_skip);
+            let page = match self.fetch(self.selection(missing, true), cursor.as_ref()).await {
                 // The caller has seen no record yet, so beginning again repeats none.
                 Err(ReadError::Cursor) if restarts < RESTARTS_MAX => {
                     restarts += 1;
                     records.clear();
                     cursor = None;
+                    to_skip = self.offset;
                     continue;
                 }
                 page => page?,
             };
-            records.extend(page.records);
+            let skipped = to_skip.min(page.records.len());
+            to_skip -= skipped;
+            records.extend(page.records.into_iter().skip(skipped));
             let Some(next) = page.next else { break };
             cursor = Some(next);
         }
@@ -157,6 +186,8 @@ impl<R: Record> RemoteScan<R> {
     ) -> Result<Page<R>, ReadError> {
         let order = match &self.path {
             Path::Planned { order, .. } => format!("by {order:?}"),
+            Path::Ordered { order, .. } if order.len() <= 1 => format!("by {:?}", order.first()),
+            Path::Ordered { order, .. } => format!("by {order:?}"),
             Path::Index { name, .. } => name.clone(),
         };
         let index = Some(format!("{:x}", crc32c::crc32c(format!("{} {order}", R::TABLE).as_bytes())));
@@ -195,7 +226,7 @@ impl<R: Record> RemoteQuery<R> {
 
     /// Only records that meet this filter and those set before.
     pub fn filter(mut self, filter: Filter) -> Self {
-        if let Path::Planned { filters, .. } = &mut self.0.path {
+        if let Path::Planned { filters, .. } | Path::Ordered { filters, .. } = &mut self.0.path {
             filters.push(filter.into());
         }
         self
@@ -216,17 +247,45 @@ impl<R: Record> RemoteQuery<R> {
         Ok(self.within(prefix_bounds::<R>(prefix)?))
     }
 
+    /// As [`prefix`](Self::prefix), for text that is never read as a JSON array of key fields.
+    pub fn text_prefix(self, prefix: &str) -> Result<Self, ReadError> {
+        let own = R::declaration();
+        Ok(self.within(IndexBounds::prefix(&own.layout.text_prefix(&own.def, prefix)?)))
+    }
+
     /// Only records that have this value in an index.
     pub fn by<V>(self, index: IndexHandle<R, V>, value: impl ValueFor<V>) -> Self {
         self.filter(by_index(index.name()).eq(value.into_value()))
     }
 
-    /// In the order of this field, whose type must be one that a key may have.
-    pub fn order_by(mut self, field: impl Into<String>) -> Self {
-        if let Path::Planned { order, .. } = &mut self.0.path {
-            *order = Some(field.into());
+    /// In the order of this field, whose type must be one that a key may have, and then of the key. The call replaces an
+    /// earlier order.
+    pub fn order_by(self, field: impl Into<String>) -> Self {
+        self.ordered_by(vec![field.into()])
+    }
+
+    /// Records that are equal in the order so far come in the order of this field. A node of a release up to 0.1.3 refuses
+    /// an order of several fields.
+    pub fn then_by(self, field: impl Into<String>) -> Self {
+        let so_far = if let Path::Ordered { order, .. } = &self.0.path { Some(order.clone()) } else { None };
+        self.ordered_by(then_by(so_far, &R::declaration().def, field.into()))
+    }
+
+    /// In the order of the keys, as a remote query is without an order. The call replaces an earlier order.
+    pub fn in_key_order(self) -> Self {
+        self.ordered_by(Vec::new())
+    }
+
+    fn ordered_by(mut self, order: Vec<String>) -> Self {
+        if let Path::Planned { filters, .. } | Path::Ordered { filters, .. } = &mut self.0.path {
+            self.0.path = Path::Ordered { filters: std::mem::take(filters), order };
         }
         self
+    }
+
+    /// Without the first records. These records travel too, so use [`page`](RemoteScan::page) with a cursor to go far.
+    pub fn offset(self, records: usize) -> Self {
+        Self(RemoteScan { offset: records, ..self.0 })
     }
 
     /// In reverse order.
@@ -284,7 +343,8 @@ impl<R: Record, V> RemoteIndex<R, V> {
         self.of(Values::Between(bound.clone(), bound))
     }
 
-    /// Begins a scan of the records with values in the range.
+    /// Begins a scan of the records with values in the range. A range without a lower bound includes `None`, unless
+    /// [`RemoteScan::without_none`] follows.
     pub fn range<Q: ValueFor<V> + Clone>(self, range: impl RangeBounds<Q>) -> RemoteScan<R> {
         let term = |value: &Q| Term::from(value.clone().into_value());
         self.of(Values::Between(range.start_bound().map(term), range.end_bound().map(term)))

@@ -305,8 +305,20 @@ impl RawTable {
             let ops = keys.iter().map(|key| Op::Delete { table, key: key.clone() });
             Request { silent: false, ..Request::transaction(Vec::new(), ops.collect(), None) }
         };
-        let results = self.0.write(None, &request).await?.results;
-        Ok(results.iter().map(|result| if let OpResult::Count(count) = result { *count } else { 0 }).sum())
+        Ok(deleted(&self.0.write(None, &request).await?.results))
+    }
+
+    async fn delete_records(&self, shape: Shape, records: Vec<Bytes>) -> Result<u64, WriteError> {
+        let keys = records.iter().map(|record| key_of(&shape, record).map(bytes));
+        let keys = keys.collect::<Result<Vec<_>, _>>()?;
+        let request = |table| {
+            let both = keys.iter().cloned().zip(records.iter().cloned());
+            let ops = both.map(|(key, value)| Op::DeleteObject { table, key, value });
+            Request { silent: false, ..Request::transaction(Vec::new(), ops.collect(), None) }
+        };
+
+        // The leader compares the records in their own shape, whichever shape the table has by now.
+        Ok(deleted(&self.0.write(Some(&shape.declaration()), &request).await?.results))
     }
 
     /// Contracts it for a record type.
@@ -400,6 +412,11 @@ impl UntypedTable for RawTable {
         match writes {
             Writes::Put(shape, records) => Box::pin(self.put(shape, records)),
             Writes::Delete(keys) => Box::pin(self.delete(keys)),
+            Writes::DeleteRecords(shape, records) => Box::pin(self.delete_records(shape, records)),
         }
     }
+}
+
+fn deleted(results: &[OpResult]) -> u64 {
+    results.iter().map(|result| if let OpResult::Count(count) = result { *count } else { 0 }).sum()
 }

@@ -10,7 +10,7 @@ use tabularaft_store::IndexBounds;
 use super::shape::Shape;
 use super::slots::Slotted;
 use crate::admin::protocol::{Comparison, FieldFilter};
-use crate::data::indexes::walk::Narrowing;
+use crate::data::indexes::walk::{IndexWalk, Narrowing};
 use crate::engine::error::ReadError;
 
 /// The records of a scan, and their order.
@@ -52,7 +52,11 @@ impl Selection {
 
     fn new(own: Shape, path: &Path, keys: IndexBounds, paging: Paging) -> Self {
         let path = match path {
-            Path::Planned { filters, order } => SentPath::Planned { filters, order, paging },
+            Path::Planned { filters, order } => SentPath::Planned { filters, order: order.as_ref(), paging },
+            Path::Ordered { filters, order } if order.len() <= 1 => {
+                SentPath::Planned { filters, order: order.first(), paging }
+            }
+            Path::Ordered { filters, order } => SentPath::Ordered { filters, order, paging },
             Path::Index { name, values } => SentPath::Index { name, values, paging },
         };
         let path = serde_json::to_string(&path).expect("it has plain values");
@@ -70,7 +74,11 @@ impl Selection {
     /// How the sender reads pages.
     pub(super) fn paging(&self) -> Paging {
         match serde_json::from_str(&self.path) {
-            Ok(ReceivedPaging::Planned { paging } | ReceivedPaging::Index { paging }) => paging,
+            Ok(
+                ReceivedPaging::Planned { paging }
+                | ReceivedPaging::Index { paging }
+                | ReceivedPaging::Ordered { paging },
+            ) => paging,
             Err(_) => Paging::default(),
         }
     }
@@ -93,8 +101,9 @@ pub(super) struct Paging {
 /// A [`Path`] with its [`Paging`].
 #[derive(Serialize)]
 enum SentPath<'p> {
-    Planned { filters: &'p [Test], order: &'p Option<String>, paging: Paging },
+    Planned { filters: &'p [Test], order: Option<&'p String>, paging: Paging },
     Index { name: &'p str, values: &'p Values, paging: Paging },
+    Ordered { filters: &'p [Test], order: &'p [String], paging: Paging },
 }
 
 /// What a [`SentPath`] has beside its [`Path`].
@@ -102,22 +111,38 @@ enum SentPath<'p> {
 enum ReceivedPaging {
     Planned { paging: Paging },
     Index { paging: Paging },
+    Ordered { paging: Paging },
 }
 
 impl Path {
     pub(super) const ALL: Self = Self::Planned { filters: Vec::new(), order: None };
 }
 
+/// Wire format. An older node ignores a field that it does not know, so whatever changes the answer needs a new variant,
+/// which that node refuses.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Path {
-    Planned { filters: Vec<Test>, order: Option<String> },
-    Index { name: String, values: Values },
+    Planned {
+        filters: Vec<Test>,
+        order: Option<String>,
+    },
+    Index {
+        name: String,
+        values: Values,
+    },
+    /// Since release 0.1.4. It travels as `Planned` unless it has several fields.
+    Ordered {
+        filters: Vec<Test>,
+        order: Vec<String>,
+    },
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Values {
     Between(Bound<Term>, Bound<Term>),
     Prefix(String),
+    /// Since release 0.1.4.
+    WithoutNone(Box<Values>),
 }
 
 /// A [`Filter`].
@@ -227,11 +252,17 @@ impl From<Test> for Filter {
     }
 }
 
-impl From<Values> for Narrowing {
-    fn from(values: Values) -> Self {
-        match values {
-            Values::Between(low, high) => Self::Values(low.map(Value::from), high.map(Value::from)),
-            Values::Prefix(prefix) => Self::Prefix(prefix),
+impl Values {
+    pub(super) fn narrow(self, walk: &mut IndexWalk) {
+        match self {
+            Self::Between(low, high) => {
+                walk.wanted.push(Narrowing::Values(low.map(Value::from), high.map(Value::from)));
+            }
+            Self::Prefix(prefix) => walk.wanted.push(Narrowing::Prefix(prefix)),
+            Self::WithoutNone(values) => {
+                walk.skips_none = true;
+                values.narrow(walk);
+            }
         }
     }
 }

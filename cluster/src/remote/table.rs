@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tabularaft_schema::{FieldUpdate, KeyFor, Record, TableKind};
+use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::{LogIndex, OpResult};
 
 use super::message::Ask;
@@ -29,7 +29,7 @@ use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::system::lock_token::FencingToken;
 use crate::engine::write::functions::Function;
-use crate::engine::write::{Committed, Durability, Guard, Op, Request, Update, not_applicable};
+use crate::engine::write::{Committed, Durability, Guard, Op, Request, Update};
 
 /// A table of records of type `R` on whichever node holds it, from [`Node::remote_table`](crate::Node::remote_table) or
 /// [`Client::table`](super::Client::table). Clones are cheap.
@@ -81,7 +81,7 @@ impl<R: Record> RemoteTable<R> {
     /// [`Table::with_token`](crate::Table::with_token).
     #[must_use]
     pub fn with_token(&self, token: &FencingToken) -> Self {
-        self.with(|source| source.guards.push(Guard::Token(token.clone())))
+        self.with(|source| Guard::require_token(&mut source.guards, token))
     }
 
     /// The record under the key, with its version.
@@ -183,6 +183,18 @@ impl<R: Record> RemoteTable<R> {
         }
     }
 
+    /// As [`insert_many`](Self::insert_many), with a future that is known to be `Send`. See
+    /// [`Table::insert_all`](crate::Table::insert_all).
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the steps that were already sent may have happened.
+    pub fn insert_all(
+        &self,
+        records: impl IntoIterator<Item: Borrow<R> + Send, IntoIter: Send>,
+    ) -> impl Future<Output = Result<u64, BulkError>> + Send {
+        self.insert_many(records.into_iter())
+    }
+
     /// Deletes the record under the key (of a bag: all records under the key), and returns how many there were.
     ///
     /// # Cancel safety
@@ -200,7 +212,7 @@ impl<R: Record> RemoteTable<R> {
         expected: u64,
         key: impl KeyFor<R::Key>,
     ) -> Result<u64, WriteError> {
-        self.write(requests::compare_and_delete(expected, key.to_key())).await.map(count)
+        self.write(requests::compare_and_delete::<R>(expected, key.to_key())?).await.map(count)
     }
 
     /// Deletes exactly this record of a bag or a set, and returns whether the record was there.
@@ -263,30 +275,24 @@ impl<R: Record> RemoteTable<R> {
         key: impl KeyFor<R::Key>,
         mut change: impl FnMut(&mut R),
     ) -> Result<Option<R>, TransactionError> {
-        let key = bytes(key.to_key());
-        let refused = |why| Err(not_applicable(&R::declaration().def, why).into());
+        let key = key.to_key();
         let mut run = Run::on(&self.source);
         loop {
             let tx = run.begin();
-            let changed = async {
-                if R::declaration().def.kind == TableKind::Bag {
-                    return refused("a bag has several records under a key; change them in a transaction");
-                }
-                let table = tx.open(self)?;
-                let Some(Versioned { mut record, .. }) = table.versioned(key.clone()).await? else {
-                    return Ok(None);
-                };
-                change(&mut record);
-                if record.key().as_bytes() != &key[..] {
-                    return refused("an update must not change the key");
-                }
-                table.insert(&record).await?;
-                Ok(Some(record))
-            };
+            let changed = async { tx.open(self)?.modify(&key, &mut change).await };
             if let Some(changed) = run.end(&tx, changed.await).await? {
                 return Ok(changed);
             }
         }
+    }
+
+    /// Deletes the record under the key in a transaction, and returns the record. A bag is refused.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the record may be deleted although no caller gets it.
+    pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TransactionError> {
+        let key = &key.to_key();
+        Run::on(&self.source).repeat(|tx| async move { tx.open(self)?.take(key).await }).await
     }
 
     pub(super) async fn change(&self, key: Bytes, change: Update) -> Result<Option<OpResult>, WriteError> {

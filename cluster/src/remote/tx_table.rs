@@ -1,5 +1,6 @@
 //! Writing to a remote table in a transaction.
 
+use std::borrow::Borrow;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -25,8 +26,8 @@ use crate::engine::write::{Op, Rejection, Update};
 /// if the table has fields that the record type does not know, so that these are kept.
 pub struct RemoteTxTable<R> {
     reader: RemoteReader<R>,
-    table: Arc<Opened>,
-    attempt: Arc<Attempt>,
+    pub(super) table: Arc<Opened>,
+    pub(super) attempt: Arc<Attempt>,
 }
 impl_debug!(RemoteTxTable<R>);
 
@@ -51,8 +52,13 @@ impl<R: Record> RemoteTxTable<R> {
         let key = bytes(record.key());
         let mut value = record.encode()?;
         if self.converts() {
-            if self.is_bag() && !self.stored_as(&key, &value).await?.is_empty() {
-                return Ok(());
+            let equal = if self.is_bag() { self.stored_as(&key, &value).await? } else { Vec::new() };
+            if !equal.is_empty() {
+                // Written as they are stored, they keep the fields that the type does not have.
+                let table = self.table.known.id;
+                return equal
+                    .into_iter()
+                    .try_for_each(|value| self.push(Op::Put { table, key: key.clone(), value }));
             }
             let replaced = if self.is_bag() { None } else { self.stored(&key).await? };
             value = self.table.shape.layout.written(&value, Layout::of::<R>(), replaced.as_deref())?;
@@ -123,6 +129,34 @@ impl<R: Record> RemoteTxTable<R> {
     #[deprecated(since = "0.1.3", note = "use `insert_or_fail`, or `insert_if_absent`")]
     pub async fn insert_new(&self, record: &R) -> Result<bool, TxError> {
         self.insert_if_absent(record).await
+    }
+
+    /// Inserts records in their order, and returns their number.
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, the transaction may have the first records.
+    pub async fn insert_many(
+        &self,
+        records: impl IntoIterator<Item = impl Borrow<R>>,
+    ) -> Result<u64, TxError> {
+        let mut count = 0;
+        for record in records {
+            self.insert(record.borrow()).await?;
+            count += 1;
+        }
+        Ok(count)
+    }
+
+    /// Deletes every record at the commit, and returns how many there were. Each record is read first. In a transaction of
+    /// a sharded table, these are the records of the transaction's partition.
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the writes.
+    pub async fn clear(&self) -> Result<u64, TxError> {
+        let records = self.query().records().await?;
+        let table = self.table.known.id;
+        records.iter().try_for_each(|record| self.push(Op::Delete { table, key: bytes(record.key()) }))?;
+        Ok(records.len() as u64)
     }
 
     /// Deletes the record under the key (of a bag: all records under the key) at the commit.
@@ -203,7 +237,7 @@ impl<R: Record> RemoteTxTable<R> {
         self.table.shape.def.kind == TableKind::Bag
     }
 
-    async fn row(&self, key: &Bytes) -> Result<Row, ReadError> {
+    pub(super) async fn row(&self, key: &Bytes) -> Result<Row, ReadError> {
         Ok(self.source.rows(std::slice::from_ref(key)).await?.found.pop().flatten())
     }
 
@@ -212,7 +246,7 @@ impl<R: Record> RemoteTxTable<R> {
     }
 
     /// The stored records that the type reads as this one.
-    async fn stored_as(&self, key: &Bytes, encoded: &[u8]) -> Result<Vec<Bytes>, ReadError> {
+    pub(super) async fn stored_as(&self, key: &Bytes, encoded: &[u8]) -> Result<Vec<Bytes>, ReadError> {
         let is_it = |stored: &Bytes| {
             Layout::of::<R>().convert(stored, &self.table.shape.layout).is_ok_and(|read| read == encoded)
         };

@@ -37,6 +37,8 @@ pub enum Writes {
     Put(Shape, Vec<Bytes>),
     /// Deletes all records under these keys.
     Delete(Vec<Bytes>),
+    /// Deletes exactly these records, which have this shape.
+    DeleteRecords(Shape, Vec<Bytes>),
 }
 
 /// A table without a record type. Its reads fail with `R`, and its writes with `W`.

@@ -128,7 +128,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Keeps nothing on disk: disc tables are held in memory here, and each start is a new node to the cluster.
+    /// Keeps nothing on disk: disc tables are held in memory here, and each start is a new node to the cluster. A
+    /// [`data_dir`](Self::data_dir) stays unused.
     pub fn diskless(mut self) -> Self {
         self.diskless = true;
         self
@@ -176,14 +177,23 @@ impl NodeBuilder {
         "# second.shutdown().await;"
     )]
     pub fn join(mut self, peer: impl Into<String>) -> Self {
-        self.join = Some(peer.into());
+        let peer = peer.into();
+        if let Some(former) = self.join.replace(peer.clone()).filter(|former| *former != peer) {
+            tracing::warn!(
+                former,
+                peer,
+                "a second `join` replaces the first; give several peers as a static discovery"
+            );
+        }
         self
     }
 
     /// The node is a learner that holds only these tables, those that a copy hook asks for, and those with local content.
     /// [`Node::remote_table`] reads the others. A name that no table has causes a warning in the log and in the status.
     pub fn hold_only(mut self, tables: impl IntoIterator<Item = TableName>) -> Self {
-        self.held_tables = Some(tables.into_iter().collect());
+        if self.held_tables.replace(tables.into_iter().collect()).is_some() {
+            tracing::warn!("a second `hold_only` replaces the first; name all tables in one call");
+        }
         self
     }
 
@@ -242,7 +252,9 @@ impl NodeBuilder {
 
     /// The application's own discovery, in place of the strategy in [`NodeConfig::discovery`].
     pub fn discovery(mut self, discovery: impl Discovery) -> Self {
-        self.discovery = Some(Arc::new(discovery));
+        if self.discovery.replace(Arc::new(discovery)).is_some() {
+            tracing::warn!("a second `discovery` replaces the first; a node has one discovery");
+        }
         self
     }
 
@@ -306,6 +318,10 @@ impl NodeBuilder {
     /// The body of an `async fn` is compiled again in each crate that awaits it, and this one reaches the whole
     /// node. Behind a box it is compiled once; see decision 0030.
     fn start_boxed(mut self) -> BoxFuture<'static, Result<Node, StartError>> {
+        if let Some(dir) = self.data_dir.as_ref().filter(|_| self.diskless) {
+            tracing::warn!(dir = %dir.display(), "the node is diskless, so it keeps nothing in its `data_dir`");
+        }
+
         Box::pin(async move {
             let runtimes = self.start_runtimes().map_err(StartError::Configuration)?;
             let opening = Box::pin(self.open());

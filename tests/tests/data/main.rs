@@ -3,11 +3,13 @@
 
 mod backup;
 mod callers;
+mod cautions;
 mod classic_workloads;
 mod durability;
 mod entry_space;
 mod epochs;
 mod events;
+mod everyday;
 mod expiry;
 mod founding;
 mod held_tables;

@@ -71,6 +71,20 @@ fn a_request_that_is_dropped_at_any_time_leaves_the_lock_and_the_name_free() {
     });
 }
 
+#[test]
+fn a_new_token_of_a_lock_replaces_its_former_token() {
+    cluster(1).run(0, async |node| {
+        node.create_table::<DiscWord>().await.unwrap();
+        let mut words = node.table::<DiscWord>().unwrap();
+        for _ in 0..2 {
+            let guard = node.lock("l").acquire(MINUTE).await.unwrap();
+            words = words.with_token(guard.token());
+            words.insert(&DiscWord::new("k", "v")).await.unwrap();
+            guard.release().await;
+        }
+    });
+}
+
 /// LK-1
 #[test]
 fn each_kind_of_write_is_rejected_once_its_lock_is_revoked() {

@@ -97,7 +97,9 @@ fn of_layouts(request: &LayoutRequest) -> Action<'_> {
         LayoutRequest::Scan(scan, _) | LayoutRequest::Explain(scan, _) => {
             return Action::Reads(Some(&scan.table));
         }
-        LayoutRequest::Put { table, .. } | LayoutRequest::Delete { table, .. } => {
+        LayoutRequest::Put { table, .. }
+        | LayoutRequest::Delete { table, .. }
+        | LayoutRequest::DeleteRecords { table, .. } => {
             return Action::Writes(Some(table));
         }
         LayoutRequest::Create { def, .. } => format!("table create {}", def.name),

@@ -91,6 +91,12 @@ pub(super) async fn add_later_indexes(
 
 /// Drops a hidden table if it is there.
 pub(super) async fn remove(endpoint: Endpoint<'_>, name: &TableName) -> Result<(), AdminError> {
+    // Asked first, because the audit log would list the drop of a missing table as a failed command.
+    let found = endpoint.ask(AdminRequest::TableInfo { table: name.clone() }).await;
+    if found.is_err_and(|error| error.kind == AdminErrorKind::NotFound) {
+        return Ok(());
+    }
+
     match endpoint.ask(AdminRequest::TableDrop { table: name.clone() }).await {
         Err(error) if !matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => Err(error),
         _ => Ok(()),

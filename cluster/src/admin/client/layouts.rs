@@ -248,4 +248,24 @@ impl AdminClient {
             outcome => Ok(outcome?.records),
         }
     }
+
+    /// Deletes exactly these encoded records, and returns how many of them the table still had.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped the node may carry the request out all the same.
+    #[doc(hidden)]
+    pub async fn delete_records(&self, table: &TableInfo, records: Vec<Bytes>) -> Result<u64, AdminError> {
+        let stored_version = table.def.shape.version;
+        let table = TableRef { name: table.def.name.clone(), id: table.id };
+        let request = LayoutRequest::DeleteRecords { table, stored_version, records };
+
+        match self.write(&AdminRequest::Layouts(request)).await {
+            // Deleting the keys instead could take a record that no longer meets the caller's conditions.
+            Err(error) if is_unknown_request(&error) => Err(AdminError::refused(
+                "the node runs a release before 0.1.4, which cannot delete by a condition; upgrade the node, or ask another node",
+            )),
+            outcome => Ok(outcome?.records),
+        }
+    }
 }

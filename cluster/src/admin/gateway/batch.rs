@@ -80,17 +80,16 @@ impl Session {
         let (Parsed { request, guarded, checks }, mut share) =
             self.parse(body, move |body| parse(&session, &view, body)).await?;
         share.try_resize(request.bytes());
-        let error =
-            match self.node.write(request.clone(), runtime::after(self.node.config.write_timeout())).await {
-                Ok(committed) => {
-                    let mut changed: Vec<_> = committed.results.iter().map(Changed::of).collect();
-                    checks
-                        .into_iter()
-                        .for_each(|place| changed.insert(place.min(changed.len()), Changed::Nothing));
-                    return Ok(changed);
-                }
-                Err(error) => error,
-            };
+        let error = match self.send(&request, runtime::after(self.node.config.write_timeout())).await {
+            Ok(committed) => {
+                let mut changed: Vec<_> = committed.results.iter().map(Changed::of).collect();
+                checks
+                    .into_iter()
+                    .for_each(|place| changed.insert(place.min(changed.len()), Changed::Nothing));
+                return Ok(changed);
+            }
+            Err(error) => error,
+        };
         let WriteError::Rejected(Rejection::Conflict { table, key: Some(changed), version: found, .. }) =
             &error
         else {

@@ -53,7 +53,7 @@ impl Session {
             if runtime::now() > last_attempt {
                 return Err(keeps_changing());
             }
-            match self.node.write(request.clone(), deadline).await {
+            match self.send(&request, deadline).await {
                 Ok(committed) => return Ok(committed.results.first().map_or(Changed::Nothing, Changed::of)),
                 Err(WriteError::Rejected(
                     Rejection::VersionDiffers { .. } | Rejection::RecordVersion { .. },

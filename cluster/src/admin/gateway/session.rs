@@ -1,7 +1,7 @@
 //! A caller in the node's own process.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use tabularaft_schema::TableName;
@@ -17,6 +17,8 @@ use crate::admin::protocol::token_role::TokenRole;
 use crate::admin::protocol::{AdminReply, AdminRequest, ScopedToken};
 use crate::base::budget::{Part, Share};
 use crate::base::debug::impl_debug;
+use crate::engine::error::WriteError;
+use crate::engine::write::{Committed, Request};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -83,6 +85,14 @@ impl Session {
     pub(super) async fn admit_write(&self, table: Option<&TableName>) -> Result<Admitted, AdminError> {
         let rights = vec![(TokenRole::Write, table.cloned().map_or(Target::SomeTable, Target::Table))];
         admit(&self.node, &self.caller, Demand::new("write", RequestKind::Write, rights, Part::Pages)).await
+    }
+
+    /// Sends a write of this caller. The request stays, so that the caller can explain or repeat a rejection.
+    pub(super) async fn send(&self, request: &Request, deadline: Instant) -> Result<Committed, WriteError> {
+        if let Some(replica) = self.node.replica() {
+            self.node.record_types.cautions.note_outside_write(&replica, request);
+        }
+        self.node.write(request.clone(), deadline).await
     }
 
     /// An empty share of the node's budget.

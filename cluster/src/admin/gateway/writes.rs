@@ -104,7 +104,7 @@ impl Session {
             .with_record_version(id, shape_version);
         let deadline = runtime::after(self.node.config.write_timeout());
         loop {
-            let found = match self.node.write(request.clone(), deadline).await {
+            let found = match self.send(&request, deadline).await {
                 Ok(committed) => return Ok(committed.results.first().map_or(Changed::Nothing, Changed::of)),
                 Err(WriteError::Rejected(Rejection::VersionDiffers { found, .. })) => found,
                 Err(WriteError::Rejected(Rejection::NoSuchRecord { .. })) => 0,

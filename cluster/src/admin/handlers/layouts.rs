@@ -57,6 +57,9 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share
             records::put_many(node, &table, Some(stored_version), records).await
         }
         LayoutRequest::Delete { table, keys } => records::delete(node, &table, keys).await,
+        LayoutRequest::DeleteRecords { table, stored_version, records } => {
+            records::delete_exactly(node, &table, stored_version, records).await
+        }
         LayoutRequest::Scan(scan, comparisons) => scans::scan(node, scan, comparisons, share).await,
         LayoutRequest::Explain(scan, comparisons) => scans::explain(node, scan, comparisons).await,
     }

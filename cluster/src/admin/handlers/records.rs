@@ -44,6 +44,7 @@ pub(crate) async fn put_many(
     // window, and no caller needs them.
     let request = Request::transaction(Vec::new(), ops, None);
     let request = request.with_record_version(found.id, found.def.shape.version);
+    node.record_types.cautions.note_outside_write(&replica, &request);
     let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
     Ok(AdminReply::Written { records: written, log_index: committed.index.0 })
 }
@@ -60,6 +61,29 @@ pub(crate) async fn delete(node: &Arc<NodeShared>, table: &TableRef, keys: Vec<B
     same_table(&*replica(node)?, table)?;
     let ops = keys.into_iter().map(|key| Op::Delete { table: table.id, key }).collect();
     let request = Request { silent: false, ..Request::transaction(Vec::new(), ops, None) };
+    Ok(written(&node.write(request, runtime::after(node.config.write_timeout())).await?))
+}
+
+/// `version` is that of the shape for which the records are encoded.
+pub(crate) async fn delete_exactly(
+    node: &Arc<NodeShared>,
+    table: &TableRef,
+    version: u32,
+    records: Vec<Bytes>,
+) -> AdminResult {
+    check_count(records.len())?;
+    let found = same_table(&*replica(node)?, table)?;
+    if version != found.def.shape.version {
+        return Err(AdminError::not_ready(reshaped(&table.name)));
+    }
+
+    let mut ops = Vec::with_capacity(records.len());
+    for value in records {
+        let key = found.def.key_of_record(&value).map_err(AdminError::invalid)?.into_bytes().into();
+        ops.push(Op::DeleteObject { table: table.id, key, value });
+    }
+    let request = Request { silent: false, ..Request::transaction(Vec::new(), ops, None) };
+    let request = request.with_record_version(found.id, version);
     Ok(written(&node.write(request, runtime::after(node.config.write_timeout())).await?))
 }
 

@@ -81,6 +81,16 @@ pub enum LayoutRequest {
         /// The `what` of each loss that [`LayoutRequest::Check`] has named.
         accepted: Vec<String>,
     },
+    /// Exactly these records are deleted, at one log index. A record that has changed stays. Since release 0.1.4.
+    DeleteRecords {
+        /// The table.
+        table: TableRef,
+        /// The [`TableLayout::stored_version`] for which the records are encoded.
+        stored_version: u32,
+        /// Encoded records.
+        #[serde(deserialize_with = "super::batch::bounded")]
+        records: Vec<Bytes>,
+    },
 }
 
 /// A change of a table that may lose something.

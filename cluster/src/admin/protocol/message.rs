@@ -28,7 +28,8 @@ impl AdminRequest {
     /// Whether these bytes begin as a write of records does. Other requests take many times their size once they are decoded.
     pub(crate) fn is_batch(bytes: &[u8]) -> bool {
         // After the version: the name with its length, and the numbers of the variants.
-        const HEADS: [&[u8]; 3] = [b"\x08put-many\x0c", b"\x07layouts\x29\x05", b"\x07layouts\x29\x06"];
+        const HEADS: [&[u8]; 4] =
+            [b"\x08put-many\x0c", b"\x07layouts\x29\x05", b"\x07layouts\x29\x06", b"\x07layouts\x29\x0e"];
         bytes.get(1..).is_some_and(|rest| HEADS.iter().any(|head| rest.starts_with(head)))
     }
 
@@ -178,8 +179,13 @@ mod tests {
                 records: Vec::new(),
             }),
             AdminRequest::Layouts(LayoutRequest::Delete { table: table(), keys: Vec::new() }),
+            AdminRequest::Layouts(LayoutRequest::DeleteRecords {
+                table: table(),
+                stored_version: 1,
+                records: Vec::new(),
+            }),
             AdminRequest::Layouts(LayoutRequest::Contract(table().name)),
         ];
-        assert_eq!(requests.map(|it| AdminRequest::is_batch(&it.encode())), [true, true, true, false]);
+        assert_eq!(requests.map(|it| AdminRequest::is_batch(&it.encode())), [true, true, true, true, false]);
     }
 }

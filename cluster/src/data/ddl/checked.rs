@@ -18,7 +18,7 @@ use crate::base::progress::OnProgress;
 use crate::base::text::joined;
 use crate::engine::error::{TableError, WriteError};
 use crate::engine::write::as_checked::{is_redefined, redefined};
-use crate::engine::write::{Op, Request};
+use crate::engine::write::{Op, Rejection, Request};
 use crate::node::shared::NodeShared;
 
 /// How often a change begins again because its table has changed, as when all members start at once.
@@ -81,7 +81,9 @@ impl<'a> CheckedChange<'a> {
 
         let ops = effects.into_iter().map(|effect| op_for(effect, checked)).collect();
         let request = Request::transaction(Vec::new(), ops, None).if_defined_as(id, digest);
-        let committed = self.node.replica().ok_or(WriteError::Stopped)?.write_when_checked(request).await?;
+        let written = self.node.replica().ok_or(WriteError::Stopped)?.write_when_checked(request).await;
+        let committed =
+            written.map_err(|error| naming_former_programs(error, &basis.members, &basis.layout))?;
 
         let losses = joined(plan.losses.iter().map(|loss| &loss.what), ", ");
         tracing::info!(table = %self.table, losses, "a table has another definition");
@@ -170,4 +172,20 @@ fn op_for(effect: Effect, checked: u64) -> Op {
         Effect::Layout(change) => Op::Reshape { change, checked },
         _ => Op::Nothing,
     }
+}
+
+/// If the leader lacks a migration that this node has, the error names the members that still run a former program.
+fn naming_former_programs(error: WriteError, members: &[MemberVersions], present: &Layout) -> WriteError {
+    let WriteError::Rejected(Rejection::Schema(why)) = &error else { return error };
+    let is_former = |member: &&MemberVersions| {
+        member
+            .versions()
+            .and_then(|versions| versions.last().copied())
+            .is_some_and(|it| it <= present.version())
+    };
+    let former = joined(members.iter().filter(is_former).map(|member| &member.node), ", ");
+    if former.is_empty() || !why.contains("there is no migration") {
+        return error;
+    }
+    refused(format!("{why}; these members still run a program of the former record version: {former}"))
 }

@@ -107,8 +107,18 @@ async fn declare(node: &Arc<NodeShared>, wanted: &Wanted<'_>, own: &Declaration)
     let Some((before, after)) = schema.table(name.as_str()).zip(next.table(name.as_str())) else {
         return Ok(());
     };
+    let present = schema.layout(before);
+    let is_expanded = present.is_declared() && own.layout.version() >= present.version();
+    for change in present.exchanged_fields(&own.layout).into_iter().filter(|_| is_expanded) {
+        tracing::warn!(
+            table = %name, change,
+            "a new field does not get the values of a dropped field; a renamed field needs #[serde(alias = \"…\")] from its \
+             first deployment on"
+        );
+    }
+
     let expanded = next.layout(after);
-    let versions = [&schema.layout(before), &own.layout];
+    let versions = [&present, &own.layout];
     let lists: BTreeSet<String> =
         versions.into_iter().flat_map(|version| expanded.lists_without_key(version)).collect();
     for list in lists {

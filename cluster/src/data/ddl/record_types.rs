@@ -12,6 +12,7 @@ use tabularaft_store::{TableView, View};
 
 use super::sharded::declared_for;
 use super::wanted::{Attempt, Wanted, unmigrated_version};
+use crate::data::cautions::Cautions;
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
 
@@ -29,6 +30,7 @@ pub(crate) struct RecordTypes {
     /// The last result of [`RecordTypes::warnings`], and the schema for which it holds.
     warnings: Mutex<(Weak<Schema>, Vec<String>)>,
     notes: AtomicU64,
+    pub(crate) cautions: Cautions,
 }
 
 #[derive(Default)]

@@ -10,7 +10,6 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS, STORED_INDEXES};
 
 use super::sharded::declared_for;
 use crate::base::simulation::{self, Mutation};
-use crate::base::text::joined;
 
 /// A table that a program wants.
 #[derive(Clone)]
@@ -124,9 +123,10 @@ pub(crate) fn missing(view: &View, def: &TableDef, layout: Option<&Arc<Layout>>)
         return match table.map(|table| def.missing_in(&table.def)) {
             None => Ok(Missing::Table),
             Some(differences) if differences.is_empty() => Ok(Missing::Nothing),
-            Some(differences) => {
-                Err(format!("it exists with another definition: {}", joined(differences, "; ")))
-            }
+            Some(differences) => Err(format!(
+                "it exists with another definition: {}",
+                Difference::from_table(&differences, "the program")
+            )),
         };
     };
     check_level(view, &def.name, layout)?;

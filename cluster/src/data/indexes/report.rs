@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeName, TableId};
-use tabularaft_store::IndexState;
+use tabularaft_store::{IndexState, IndexView, TableView};
 
 use crate::base::progress::Progress;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, IndexReport, ReportedState};
+use crate::engine::write::{DUPLICATES_LISTED_MAX, refuse_duplicates};
 
 const ANSWER_MS: u64 = 1_000;
 
@@ -16,10 +17,13 @@ const ANSWER_MS: u64 = 1_000;
 pub(crate) fn reports(replica: &Replica, table: TableId) -> Vec<IndexReport> {
     let view = replica.store.view();
     let Some(copy) = view.table(table).filter(|copy| copy.is_ready()) else { return Vec::new() };
-    let report = |index: &tabularaft_store::IndexView| IndexReport {
+    let report = |index: &IndexView| IndexReport {
         name: index.def().name.clone(),
         state: match index.state() {
-            IndexState::Ready => ReportedState::Ready,
+            IndexState::Ready => match local_duplicates(copy, index) {
+                Some(why) => ReportedState::Unavailable { why },
+                None => ReportedState::Ready,
+            },
             IndexState::Unavailable { why } => ReportedState::Unavailable { why: why.to_string() },
             IndexState::Building { records, records_total } => {
                 ReportedState::Building(Progress::of_records(records, records_total))
@@ -28,6 +32,19 @@ pub(crate) fn reports(replica: &Replica, table: TableId) -> Vec<IndexReport> {
         },
     };
     copy.indexes().iter().map(report).collect()
+}
+
+/// Why a new unique index cannot hold this node's local content, which the leader does not see.
+fn local_duplicates(copy: &TableView, index: &IndexView) -> Option<String> {
+    if !copy.def().options.local_content || !index.def().unique || index.is_active() {
+        return None;
+    }
+    match index.try_duplicates(DUPLICATES_LISTED_MAX) {
+        Ok(found) => {
+            refuse_duplicates(copy, index.def(), index.keys(), &found).err().map(|why| why.to_string())
+        }
+        Err(error) => Some(error.to_string()),
+    }
 }
 
 /// The state of an index on the live members that hold its table. A node that does not answer, or is still loading

@@ -76,7 +76,8 @@ impl<'t, R: Record> IndexScan<'t, R> {
         self
     }
 
-    /// Only records with values in the range.
+    /// Only records with values in the range. As in Rust, `None` comes before all values, so a range without a lower
+    /// bound includes the records that lack the value. [`without_none`](Self::without_none) leaves them out.
     pub fn range<V: Into<Value> + Clone>(mut self, range: impl RangeBounds<V>) -> Self {
         let value = |bound: Bound<&V>| bound.map(|value| value.clone().into());
         self.walk.wanted.push(Narrowing::Values(value(range.start_bound()), value(range.end_bound())));
@@ -86,6 +87,13 @@ impl<'t, R: Record> IndexScan<'t, R> {
     /// Only records with text values that start with `prefix`.
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         self.walk.wanted.push(Narrowing::Prefix(prefix.into()));
+        self
+    }
+
+    /// Only records that have a value in each field of the index. For example, `range(..=now).without_none()` finds the
+    /// records whose optional due time has come.
+    pub fn without_none(mut self) -> Self {
+        self.walk.skips_none = true;
         self
     }
 
@@ -122,7 +130,8 @@ impl<'t, R: Record> IndexScan<'t, R> {
     ///
     /// As [`IndexScan::records`].
     pub fn first(self) -> Result<Option<R>, ReadError> {
-        Ok(self.limit(1).records()?.pop())
+        let limit = self.walk.limit.min(1);
+        Ok(self.limit(limit).records()?.pop())
     }
 
     /// The encoded keys of the records. The records themselves are not decoded.

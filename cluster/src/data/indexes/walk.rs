@@ -3,8 +3,8 @@
 use std::ops::{Bound, ControlFlow};
 
 use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{IndexKeys, Value};
-use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, TableView};
+use tabularaft_schema::{IndexKeys, IndexValues, Value};
+use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView};
 
 use super::declared::entries;
 use crate::base::text::joined;
@@ -17,6 +17,8 @@ use crate::engine::error::ReadError;
 pub(crate) struct IndexWalk {
     pub(crate) index: String,
     pub(crate) wanted: Vec<Narrowing>,
+    /// Records that have `None` in a field of the index are left out.
+    pub(crate) skips_none: bool,
     pub(crate) reverse: bool,
     pub(crate) limit: usize,
 }
@@ -33,7 +35,13 @@ pub(crate) type Visit<'v> = &'v mut dyn FnMut(&TableView, IndexEntry<'_>, &[u8])
 
 impl IndexWalk {
     pub(crate) fn all(index: &str) -> Self {
-        Self { index: index.to_owned(), wanted: Vec::new(), reverse: false, limit: usize::MAX }
+        Self {
+            index: index.to_owned(),
+            wanted: Vec::new(),
+            skips_none: false,
+            reverse: false,
+            limit: usize::MAX,
+        }
     }
 
     pub(crate) fn for_each(
@@ -90,7 +98,9 @@ impl IndexWalk {
 
         let span = Span { bounds: bounds.and(pager.seek_entries()), reverse: reversed };
         entries.read(copy, &span, limits.records, |index, part| {
-            pager.read_index(index, part.bounds.clone(), passes)?;
+            let passes =
+                |key: &[u8], record: &[u8]| Ok(!self.skips(copy, index, record) && passes(key, record)?);
+            pager.read_index(index, part.bounds.clone(), &passes)?;
             Ok(if pager.is_run_over() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
         Ok(pager.finish().with_cursor(copy.id(), reversed, Some(self.index.clone())))
@@ -107,7 +117,9 @@ impl IndexWalk {
         entries.read(reading.copy, &span, self.limit, |index, part| {
             let mut next = ControlFlow::Continue(());
             reading.scan_index(index, part, &mut |entry, record| {
-                next = visit(entry, record)?;
+                if !self.skips(reading.copy, index, record) {
+                    next = visit(entry, record)?;
+                }
                 Ok(next)
             })?;
             Ok(next)
@@ -153,6 +165,61 @@ impl IndexWalk {
                 )))
             }
         };
-        self.wanted.iter().try_fold(IndexBounds::ALL, narrowed)
+        self.wanted.iter().try_fold(self.bounds_without_none(keys), narrowed)
+    }
+
+    /// Begins behind the entries that lack the first value which varies within the walk.
+    fn bounds_without_none(&self, keys: &IndexKeys) -> IndexBounds {
+        if !self.skips_none {
+            return IndexBounds::ALL;
+        }
+
+        let first_none = match keys.parts().len() {
+            1 => Value::Null,
+            _ => {
+                let fixed = self.wanted.iter().map(Narrowing::fixed_values).max_by_key(Vec::len);
+                Value::List(fixed.into_iter().flatten().chain([Value::Null]).collect())
+            }
+        };
+        // A field that is not optional has no encoding of `None`.
+        let Some(first_none) = keys.encode(&first_none) else { return IndexBounds::ALL };
+        IndexBounds::values(Bound::Excluded(&first_none), Bound::Unbounded)
+    }
+
+    /// Whether a record has `None` in a field of a compound index, where the bounds cannot exclude all such records.
+    fn skips(&self, copy: &TableView, index: &IndexView, record: &[u8]) -> bool {
+        let Some(keys) = index.keys().filter(|keys| self.skips_none && keys.parts().len() > 1) else {
+            return false;
+        };
+
+        let mut values = IndexValues::default();
+        // A record that cannot be read stays, so that the reader gets its error.
+        let _ = keys.values(&copy.def().shape, record, &mut values);
+        let mut parts = values.iter().filter_map(|value| keys.readable(value));
+        parts.any(|parts| matches!(parts, Value::List(parts) if parts.iter().any(Value::is_null)))
+    }
+}
+
+impl Narrowing {
+    /// The values of the first fields of a compound index that all wanted entries have in common.
+    fn fixed_values(&self) -> Vec<Value> {
+        let Self::Values(
+            Bound::Included(low) | Bound::Excluded(low),
+            Bound::Included(high) | Bound::Excluded(high),
+        ) = self
+        else {
+            return Vec::new();
+        };
+
+        let common = as_list(low).iter().zip(as_list(high)).take_while(|(low, high)| low == high);
+        common.map(|(value, _)| value.clone()).collect()
+    }
+}
+
+/// A bound of a compound index may be the bare value of its first field.
+fn as_list(bound: &Value) -> &[Value] {
+    match bound {
+        Value::List(values) => values,
+        first => std::slice::from_ref(first),
     }
 }

@@ -45,8 +45,10 @@ impl PageLimits {
 pub(crate) enum Arrival {
     /// By their values, and then by their storage keys.
     ByPlace,
-    /// By their values only.
-    ByValue,
+    /// By the first bytes of their values only; the offered record has this many.
+    ByLead {
+        bytes: usize,
+    },
     Unordered,
 }
 
@@ -198,7 +200,7 @@ impl<'t> Pager<'t> {
         let (lead, _) = place.split_at(match arrival {
             Arrival::ByPlace if is_moving => place.len() - DIGEST_BYTES,
             Arrival::ByPlace => place.len(),
-            Arrival::ByValue => value.len(),
+            Arrival::ByLead { bytes } => bytes,
             Arrival::Unordered => 0,
         });
         if self.run.examined >= self.limits.examined && !self.run.furthest.starts_with(lead) {

@@ -94,11 +94,11 @@ impl Resume {
         Self { value: Vec::new(), storage_key: storage_key.to_vec(), reverse, is_in_rewrite: false }
     }
 
-    /// Reads what a cursor holds. `value_type` is that of the values by which the records are ordered. Fails with
+    /// Reads what a cursor holds. `value_types` are those of the values by which the records are ordered. Fails with
     /// [`ReadError::Cursor`] if the table can no longer tell which records come after the cursor.
-    pub(crate) fn parse(
+    pub(crate) fn parse<'t>(
         copy: &TableView,
-        value_type: Option<&FieldType>,
+        value_types: impl IntoIterator<Item = &'t FieldType>,
         cursor: &[u8],
         reverse: bool,
     ) -> Result<Self, ReadError> {
@@ -106,14 +106,15 @@ impl Resume {
         let (place, stamp) = if is_bag { Stamp::split(cursor).unzip() } else { (None, None) };
         let place = place.as_deref().unwrap_or(cursor);
 
-        let (value, storage_key) = match value_type {
-            // A field that has become optional, for example, encodes its values otherwise.
-            Some(value_type) => value_type
-                .split_key(place)
-                .filter(|(_, storage_key)| is_storage_key(copy.def(), storage_key))
-                .ok_or(ReadError::Cursor)?,
-            None => (&[][..], place),
-        };
+        let mut storage_key = place;
+        for value_type in value_types {
+            (_, storage_key) = value_type.split_key(storage_key).ok_or(ReadError::Cursor)?;
+        }
+        let (value, _) = place.split_at(place.len() - storage_key.len());
+        // A field that has become optional, for example, encodes its values otherwise.
+        if !value.is_empty() && !is_storage_key(copy.def(), storage_key) {
+            return Err(ReadError::Cursor);
+        }
 
         let mut resume = Self {
             value: value.to_vec(),

@@ -2,7 +2,7 @@
 
 use tabularaft_schema::Record;
 
-use super::run::Wanted;
+use super::wanted::Wanted;
 use crate::base::debug::impl_debug;
 use crate::base::progress::{OnProgress, Progress};
 use crate::data::table::Table;
@@ -52,7 +52,7 @@ impl_debug!(Query<'t, R>);
 /// read: a query that needs a scan conflicts with any change of the table.
 #[must_use]
 pub struct ReadQuery<'t, R> {
-    reading: Reading<'t>,
+    pub(super) reading: Reading<'t>,
     pub(super) wanted: Wanted<'static>,
     pub(super) tests: Vec<Test<'t, R>>,
 }

@@ -5,31 +5,38 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::{Record, TableKind};
-use tabularaft_store::{bag_storage_key, key_of_storage_key};
+use tabularaft_store::{TableView, bag_storage_key, key_of_storage_key};
 
-use super::builder::Query;
+use super::builder::{Query, ReadQuery};
 use super::compiled::Compiled;
 use super::targets::Targets;
+use crate::base::example::example;
 use crate::base::progress::Progress;
+use crate::base::runtime;
 use crate::data::table::BulkError;
+use crate::data::table::write::write_error;
 use crate::data::transaction::{Reading, TransactionError, TxError, TxTable};
-use crate::engine::error::TableError;
+use crate::engine::error::{ReadError, TableError, WriteError};
 use crate::engine::replica::readable::decode;
+use crate::engine::write::{check_writable, not_applicable};
 use crate::node::handle::Node;
 
 /// The most records of one step, unless an update finds more under one key of a bag. A step that is too large for a
 /// transaction, or loses to other writers, is halved.
 const STEP_RECORDS: usize = 256;
 
-/// Changes one record, which is given with its key in the table's shape.
-type Change<'c, R> = dyn Fn(&TxTable<'_, R>, Bytes, Vec<u8>) -> Result<(), TxError> + Sync + 'c;
+/// What an update does to each record. Without a change, the records are deleted.
+type Change<'c, R> = Option<&'c (dyn Fn(&mut R) + Sync)>;
 
 impl<R: Record> Query<'_, R> {
     /// Deletes the records, and returns how many they were.
     ///
-    /// The query runs once, on the newest view, and keeps the keys that it finds. Each step is then a transaction over at
-    /// most 256 of them, which leaves a record alone if it no longer meets the conditions. Other writers come between
-    /// the steps. Tables with local content have no transactions, and are refused.
+    /// The query sees every write that was acknowledged before the call, and keeps the keys that it finds within its
+    /// order, offset and limit. Each step is then a transaction over at most 256 of them, which leaves a record alone if it
+    /// no longer meets the conditions. Other writers come between the steps. If they have taken all records first, the query
+    /// runs again, so 0 means that no record matches.
+    ///
+    /// The call needs a quorum, even if nothing matches. Tables with local content have no transactions, and are refused.
     ///
     /// ```
     /// # tokio::runtime::Runtime::new().unwrap().block_on(async {
@@ -64,6 +71,8 @@ impl<R: Record> Query<'_, R> {
     /// Changes the records, and returns how many they were. `change` may be called again for a record when its step is
     /// repeated, and must leave the key as it is. Otherwise as [`Query::delete`].
     ///
+    /// Each changed record is written by this node. So its time to live restarts, and in an owned table it becomes this node's.
+    ///
     /// In a bag, all records that the query finds under one key change in one step, even if they are more than 256.
     ///
     /// # Errors
@@ -75,18 +84,48 @@ impl<R: Record> Query<'_, R> {
     ///
     /// As [`Query::delete`].
     pub async fn update(&self, change: impl Fn(&mut R) + Sync) -> Result<u64, BulkError> {
-        self.in_steps(Some(&|table, key, stored| {
-            let mut record = decode(table.copy(), &stored)?;
-            change(&mut record);
-            table.check_key(&key, &record)?;
-            table.replace_stored(&stored, &record)
-        }))
-        .await
+        self.in_steps(Some(&change)).await
     }
 
-    async fn in_steps(&self, change: Option<&Change<'_, R>>) -> Result<u64, BulkError> {
-        let node = Node { inner: Arc::clone(self.table.node()) };
-        let mut targets = self.targets(&node).await.map_err(|cause| BulkError { done: 0, cause })?;
+    async fn in_steps(&self, change: Change<'_, R>) -> Result<u64, BulkError> {
+        let before_any_step = |cause| BulkError { done: 0, cause };
+        let deadline = runtime::after(self.table.timeout());
+        self.catch_up().await.map_err(before_any_step)?;
+
+        let mut attempts = 0;
+        loop {
+            let targets = self.targets().await.map_err(before_any_step)?;
+            if targets.storage_keys.is_empty() {
+                return Ok(0);
+            }
+            let done = self.change_targets(targets, change).await?;
+            if done > 0 {
+                return Ok(done);
+            }
+
+            attempts += 1;
+            if runtime::now() >= deadline {
+                let table = self.table.name().to_string();
+                return Err(before_any_step(TransactionError::Conflict {
+                    table,
+                    key: "*".to_owned(),
+                    attempts,
+                }));
+            }
+        }
+    }
+
+    /// Brings this node up to date, and refuses whatever a step would refuse, even if no record matches.
+    async fn catch_up(&self) -> Result<(), TransactionError> {
+        // This checks the handle's tokens, and refuses local content before a quorum is needed.
+        self.table.transact(None, |_| Ok(())).await?;
+        self.table.linearize().await.map_err(write_error)?;
+
+        let copy = self.table.newest_copy().map_err(TxError::from)?;
+        Ok(check_writable(&copy).map_err(WriteError::Rejected)?)
+    }
+
+    async fn change_targets(&self, mut targets: Targets, change: Change<'_, R>) -> Result<u64, BulkError> {
         if change.is_some() {
             targets.keep_keys_whole();
         }
@@ -123,7 +162,8 @@ impl<R: Record> Query<'_, R> {
     }
 
     /// The records that the query finds in the newest view.
-    async fn targets(&self, node: &Node) -> Result<Targets, TransactionError> {
+    async fn targets(&self) -> Result<Targets, TransactionError> {
+        let node = Node { inner: Arc::clone(self.table.node()) };
         let newest = || self.table.newest_copy().map_err(TxError::from);
         let mut copy = newest()?;
         // The storage keys of a bag change while its records are rewritten.
@@ -135,55 +175,116 @@ impl<R: Record> Query<'_, R> {
             }
             copy = newest()?;
         }
-        let (mut keys, limit) = (Vec::new(), self.wanted.limit.unwrap_or(usize::MAX));
-        let found = self.wanted.prepare(&copy).and_then(|prepared| {
-            prepared.visit(
-                Reading::of(&copy),
-                limit,
-                &|record| self.passes_tests(&copy, record),
-                &mut |record| {
-                    if keys.len() < limit {
-                        let key = copy.def().key_of_record(record)?;
-                        let is_bag = copy.def().kind == TableKind::Bag;
-                        keys.push(if is_bag {
-                            bag_storage_key(&key, record)
-                        } else {
-                            key.into_bytes().into()
-                        });
-                    }
-                    Ok(if keys.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
-                },
-            )
+
+        let mut keys = Vec::new();
+        let prepared = self.wanted.prepare(&copy).map_err(TxError::from)?;
+        let passes = |record: &[u8]| self.passes_tests(&copy, record);
+        let found = self.wanted.visit(&prepared, Reading::of(&copy), &passes, &mut |record| {
+            keys.push(storage_key_of(&copy, record)?);
+            Ok(ControlFlow::Continue(()))
         });
         found.map_err(TxError::from)?;
         Ok(Targets::new(&copy, keys))
     }
 
-    /// Without a change the records are deleted. The storage key of a bag's record depends on its content, and one may
-    /// become equal to another, so all of a step are deleted before the first is written.
+    /// Changes those of the records that still meet the conditions.
     fn step(
         &self,
         table: &TxTable<'_, R>,
         keys: &[Bytes],
-        change: Option<&Change<'_, R>>,
+        mut change: Change<'_, R>,
     ) -> Result<u64, TxError> {
-        let (copy, mut found) = (table.copy(), Vec::new());
+        let copy = table.copy();
         let filter = Compiled::new(copy, self.wanted.own, &self.wanted.filter)?;
+        let mut found = Vec::new();
         for key in keys {
             let Some(stored) = table.stored_bytes(key)?.filter(|stored| filter.passes(copy, stored)) else {
                 continue;
             };
             if self.passes_tests(copy, &stored)? {
-                found.push((key.slice_ref(key_of_storage_key(copy.def(), key)), stored));
+                found.push((key.clone(), stored));
             }
         }
-        if change.is_none() || copy.def().kind == TableKind::Bag {
-            found.iter().try_for_each(|(key, stored)| table.delete_stored(key.clone(), stored.clone()))?;
-        }
-        let count = found.len() as u64;
-        if let Some(change) = change {
-            found.into_iter().try_for_each(|(key, stored)| change(table, key, stored))?;
-        }
-        Ok(count)
+        change_found(table, found, change.as_mut().map(|change| change as &mut dyn FnMut(&mut R)))
     }
+}
+
+impl<R: Record> ReadQuery<'_, R> {
+    /// Deletes the records at the commit of the transaction, and returns how many they are.
+    ///
+    #[doc = example!(
+        "let unused = User::fields().visits.eq(0);"
+        "let deleted = node.transaction(|tx| tx.open(&users)?.query().filter(unused.clone()).delete()).await?;"
+        "assert_eq!(deleted, 1);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// As [`Query::records`], or when the transaction has become too large. A query of a view is refused.
+    pub fn delete(&self) -> Result<u64, TxError> {
+        self.change(None)
+    }
+
+    /// Changes the records at the commit of the transaction, and returns how many they are. `change` must leave the key
+    /// as it is.
+    ///
+    /// # Errors
+    ///
+    /// As [`ReadQuery::delete`].
+    pub fn update(&self, mut change: impl FnMut(&mut R)) -> Result<u64, TxError> {
+        self.change(Some(&mut change))
+    }
+
+    fn change(&self, change: Option<&mut dyn FnMut(&mut R)>) -> Result<u64, TxError> {
+        let copy = self.reading.copy;
+        let Some(table) = TxTable::of_reading(self.reading) else {
+            let why = "a view only reads; run the query in a transaction, or on the table's own handle";
+            return Err(not_applicable(copy.def(), why).into());
+        };
+
+        let mut found = Vec::new();
+        let passes = |record: &[u8]| self.passes_tests(copy, record);
+        self.wanted.visit(&self.wanted.prepare(copy)?, self.reading, &passes, &mut |record| {
+            found.push((storage_key_of(copy, record)?, record.to_vec()));
+            Ok(ControlFlow::Continue(()))
+        })?;
+        change_found(&table, found, change)
+    }
+}
+
+/// Changes or deletes records, which are given with their storage keys and in the table's shape. The storage key of a
+/// bag's record depends on its content, and one may become equal to another, so all are deleted before the first is written.
+fn change_found<R: Record>(
+    table: &TxTable<'_, R>,
+    found: Vec<(Bytes, Vec<u8>)>,
+    change: Option<&mut dyn FnMut(&mut R)>,
+) -> Result<u64, TxError> {
+    let def = table.copy().def();
+    if change.is_none() || def.kind == TableKind::Bag {
+        for (storage_key, stored) in &found {
+            table
+                .delete_stored(storage_key.slice_ref(key_of_storage_key(def, storage_key)), stored.clone())?;
+        }
+    }
+
+    if let Some(change) = change {
+        for (storage_key, stored) in &found {
+            let mut record = decode(table.copy(), stored)?;
+            change(&mut record);
+
+            table.check_key(key_of_storage_key(def, storage_key), &record)?;
+            table.note_edit(storage_key);
+            table.replace_stored(stored, &record)?;
+        }
+    }
+    Ok(found.len() as u64)
+}
+
+fn storage_key_of(copy: &TableView, record: &[u8]) -> Result<Bytes, ReadError> {
+    let key = copy.def().key_of_record(record)?;
+    Ok(if copy.def().kind == TableKind::Bag {
+        bag_storage_key(&key, record)
+    } else {
+        key.into_bytes().into()
+    })
 }

@@ -1,7 +1,7 @@
 //! A filter that has been checked against a table, ready to be evaluated on each record.
 
 use tabularaft_schema::__private::{Declaration, FieldPath, LogicalType};
-use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, RecordShape, Subject, Value};
+use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, RecordShape, Subject, Value, field};
 use tabularaft_store::{IndexView, TableView};
 
 use super::as_read::QueriedField;
@@ -45,6 +45,20 @@ impl Compiled {
     fn of_fields(conjuncts: Vec<Filter>, fields: Vec<QueriedField>) -> Self {
         let fields_end = fields.iter().map(|field| field.path.first_field() + 1).max().unwrap_or(0);
         Self { conjuncts, readable: Vec::new(), fields, fields_end }
+    }
+
+    /// With the conditions that the first key fields have these encoded values, as far as the values are readable.
+    pub(super) fn with_key_fields(mut self, copy: &TableView, encoded: &[&[u8]]) -> Self {
+        for (name, encoded) in copy.def().key.iter().zip(encoded) {
+            let Ok(path) = copy.layout().path(name) else { break };
+            let Some(stored) = path.of().stored().value_of_key(encoded) else { break };
+            let Ok(readable) = path.of().readable(stored.clone()) else { break };
+
+            self.conjuncts.push(field(name).eq(stored));
+            self.readable.push(field(name).eq(readable));
+            self.fields.push(QueriedField::stored(path));
+        }
+        self
     }
 
     /// The filter without the conjuncts at these positions.
@@ -230,7 +244,9 @@ fn fitted(
         ))
     };
     let fit_to = |of: &LogicalType, value: &Value| {
-        of.operand(value).ok_or_else(|| unfit(of, &format!("cannot be compared with {}", value.kind_name())))
+        let is_nan = matches!(value, Value::F64(number) if number.is_nan());
+        let given = if is_nan { "NaN" } else { value.kind_name() };
+        of.operand(value).ok_or_else(|| unfit(of, &format!("cannot be compared with {given}")))
     };
     let fit = |value: &Value| fit_to(of, value);
     let limit = |value: &Value| if of.has_order() { fit(value) } else { Err(unfit(of, "has no order")) };

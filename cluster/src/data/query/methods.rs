@@ -6,8 +6,9 @@ use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, ValueFor
 use tabularaft_store::{IndexBounds, TableView};
 
 use super::builder::{Query, ReadQuery};
+use super::order::then_by;
 use super::plan::Plan;
-use super::run::Wanted;
+use super::wanted::Wanted;
 use crate::data::paging::PageLimits;
 use crate::data::table::{Cursor, Page, key_bounds};
 use crate::engine::error::ReadError;
@@ -47,22 +48,42 @@ macro_rules! query_methods {
             self
         }
 
-        /// In the order of this field. Without it the order depends on the access path.
+        /// In the order of this field, and then of the key. `None` comes before all values. The call replaces an earlier
+        /// order; [`then_by`](Self::then_by) adds a field. Without an order, the records come as the access path has them.
         ///
         /// If neither the keys nor an index give this order, the query reads all matching records. It holds up to twice its
         /// [`limit`](Self::limit) of them in memory, and all of them if it has no limit.
         pub fn order_by(mut self, field: impl Into<String>) -> Self {
-            self.wanted.order = Some(field.into());
+            self.wanted.order = Some(vec![field.into()]);
             self
         }
 
-        /// In reverse order.
+        /// Records that are equal in the order so far come in the order of this field.
+        pub fn then_by(mut self, field: impl Into<String>) -> Self {
+            self.wanted.order = Some(then_by(self.wanted.order.take(), &self.wanted.own.def, field.into()));
+            self
+        }
+
+        /// In the order of the keys, whichever access path the query takes. The call replaces an earlier order.
+        pub fn in_key_order(mut self) -> Self {
+            self.wanted.order = Some(Vec::new());
+            self
+        }
+
+        /// In reverse order, for all fields of the order and for the key. A second call changes nothing.
         pub fn reverse(mut self) -> Self {
             self.wanted.reverse = true;
             self
         }
 
-        /// At most this many records.
+        /// Without the first records. A query that has no order gets the order of the keys. The query reads the records that
+        /// it skips, so use [`page`](Self::page) with a cursor to go far.
+        pub fn offset(mut self, records: usize) -> Self {
+            self.wanted.offset = Some(records);
+            self
+        }
+
+        /// At most this many records. The call replaces an earlier limit.
         pub fn limit(mut self, records: usize) -> Self {
             self.wanted.limit = Some(records);
             self
@@ -74,7 +95,7 @@ macro_rules! query_methods {
         ///
         /// As [`Query::records`].
         pub fn explain(&self) -> Result<Plan, ReadError> {
-            self.read(|reading| self.wanted.plan(reading.copy))
+            self.read(|reading| self.wanted.plan(reading.copy, !self.tests.is_empty()))
         }
 
         /// The records.
@@ -106,7 +127,8 @@ macro_rules! query_methods {
         }
 
         /// Up to `limit` records after `cursor`, and the cursor of the next page. They come in the order of
-        /// [`order_by`](Self::order_by), and then of their keys. The query's own limit is ignored.
+        /// [`order_by`](Self::order_by), and then of their keys. The query's own limit is ignored. The
+        /// [`offset`](Self::offset) moves the beginning of the first page, which is the page without a cursor.
         ///
         /// # Errors
         ///
@@ -114,9 +136,11 @@ macro_rules! query_methods {
         pub fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
             self.read(|reading| {
                 let passes = |_: &[u8], record: &[u8]| self.passes_tests(reading.copy, record);
-                let Page { records, next } =
-                    self.wanted.page(reading, cursor, PageLimits::local(limit), &passes)?;
-                let records = records.iter().map(|(_, record)| decode(reading.copy, record));
+                let skipped = self.wanted.offset.filter(|_| cursor.is_none()).unwrap_or(0);
+                let limits = PageLimits::local(limit.max(1).saturating_add(skipped));
+
+                let Page { records, next } = self.wanted.page(reading, cursor, limits, &passes)?;
+                let records = records.iter().skip(skipped).map(|(_, record)| decode(reading.copy, record));
                 Ok(Page { records: records.collect::<Result<_, _>>()?, next })
             })
         }
@@ -168,30 +192,22 @@ macro_rules! query_methods {
             wanted: &Wanted<'_>,
             visit: &mut dyn FnMut(R) -> ControlFlow<()>,
         ) -> Result<(), ReadError> {
-            let limit = wanted.limit.unwrap_or(usize::MAX);
-            if limit == 0 {
-                return Ok(());
-            }
-            let mut left = limit;
-            let mut give = |record: R| {
-                left -= 1;
-                let next = visit(record);
-                if left == 0 { ControlFlow::Break(()) } else { next }
-            };
-
+            let Some(mut window) = wanted.window() else { return Ok(()) };
             self.read(|reading| {
                 let copy = reading.copy;
                 let prepared = wanted.prepare(copy)?;
-                if prepared.sort.is_some() {
+                if prepared.sort.is_some() || self.tests.is_empty() {
                     let passes = |record: &[u8]| self.passes_tests(copy, record);
-                    return prepared
-                        .visit(reading, limit, &passes, &mut |record| Ok(give(decode(copy, record)?)));
+                    return wanted.visit(&prepared, reading, &passes, &mut |it| Ok(visit(decode(copy, it)?)));
                 }
 
                 // Here a record is decoded only once, for the tests and for the caller.
                 prepared.visit_unsorted(reading, &mut |_, record| {
                     let record = decode(copy, record)?;
-                    Ok(if self.passes(&record) { give(record) } else { ControlFlow::Continue(()) })
+                    if !self.passes(&record) {
+                        return Ok(ControlFlow::Continue(()));
+                    }
+                    window.offer(|| Ok(visit(record)))
                 })
             })
         }

@@ -8,7 +8,9 @@
 //! |---|---|
 //! | `compiled.rs` | a filter, checked and ready to be evaluated on each record |
 //! | `ranges.rs` | which conditions are ranges of values |
-//! | `planner.rs` | the choice of the access path |
+//! | `wanted.rs`, `order.rs` | what a query asks for |
+//! | `candidates.rs` | the access paths that a table offers |
+//! | `planner.rs`, `ordered_planner.rs` | the choice of the access path, without and with an order |
 //! | `plan.rs` | the chosen access path, for `explain` |
 //! | `run.rs` | running the query along it |
 //! | `first_records.rs` | sorting up to a limit |
@@ -21,9 +23,12 @@ mod methods;
 
 mod as_read;
 mod builder;
+mod candidates;
 mod change;
 pub(crate) mod compiled;
 mod first_records;
+mod order;
+mod ordered_planner;
 mod page;
 mod page_paths;
 mod parallel;
@@ -34,8 +39,11 @@ mod ranges;
 mod read_error_tests;
 mod run;
 mod targets;
+mod wanted;
 
 pub use builder::{Query, ReadQuery};
+pub(crate) use order::then_by;
 pub use plan::{Access, Plan};
-pub(crate) use run::{Prepared, Wanted};
+pub(crate) use run::Prepared;
 pub use tabularaft_schema::{Condition, Filter, by_index, field};
+pub(crate) use wanted::Wanted;

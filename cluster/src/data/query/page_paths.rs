@@ -6,8 +6,9 @@ use std::ops::Bound;
 use tabularaft_schema::{Condition, Filter, IndexOn, TableKind};
 use tabularaft_store::{IndexBounds, IndexView, TableView};
 
-use super::as_read::QueriedField;
+use super::candidates;
 use super::compiled::{Compiled, index_of};
+use super::order::Order;
 use super::plan::{Chosen, Path};
 use super::planner;
 use super::run::Prepared;
@@ -38,15 +39,15 @@ impl Prepared {
         reverse: bool,
     ) -> Self {
         let copy = reading.copy;
-        let mut chosen = planner::choose_within(copy, &filter, &keys, None);
+        let mut chosen = planner::choose(copy, &filter, &keys);
         if is_too_wide(reading, &chosen) {
             // An equality may have another index.
             let is_equality = |filter: &&Filter| matches!(filter, Filter::Test(_, Condition::Eq(_)));
             let equalities = filter.conjuncts.iter().filter(is_equality).cloned().collect();
             let equalities = Compiled::of_stored(equalities, Vec::new());
-            chosen = Chosen { covered: Vec::new(), ..planner::choose_within(copy, &equalities, &keys, None) };
+            chosen = Chosen { covered: Vec::new(), ..planner::choose(copy, &equalities, &keys) };
             if is_too_wide(reading, &chosen) {
-                chosen = planner::scan(copy);
+                chosen = candidates::scan(copy);
             }
         }
         Self { rest: filter.without(&chosen.covered), chosen, keys, sort: None, reverse }
@@ -86,45 +87,71 @@ impl Prepared {
 
     /// Fills a page in key order.
     pub(crate) fn fill(&self, pager: &mut Pager<'_>, passes: Passes<'_>) -> Result<(), ReadError> {
-        self.fill_ordered(pager, None, passes)
+        let copy = pager.reading().copy;
+        let passes = |key: &[u8], record: &[u8]| self.is_wanted(copy, key, record, passes);
+        match &self.chosen.path {
+            Path::Scan => pager.read_keys(self.keys.clone(), &passes),
+            Path::Keys(keys) if copy.def().kind != TableKind::Bag => {
+                pager.read_listed(keys, self.keys.clone(), &passes)
+            }
+            Path::Keys(keys) => directed(keys, self.reverse).try_for_each(|key| {
+                pager.read_keys(IndexBounds::prefix(key).and(self.keys.clone()), &passes)
+            }),
+            Path::KeyRanges(ranges) => directed(ranges, self.reverse)
+                .try_for_each(|range| pager.read_keys(range.clone().and(self.keys.clone()), &passes)),
+            Path::Index { index, ranges, .. } => {
+                self.fill_by_keys(pager, copy.index(index)?, ranges, &passes)
+            }
+        }
     }
 
-    /// Fills a page in the order of a field, by which the pager must order its records too.
+    /// Fills a page in an order of fields, by which the pager must order its records too.
     pub(super) fn fill_ordered(
         &self,
         pager: &mut Pager<'_>,
-        order: Option<&QueriedField>,
+        order: &Order,
         passes: Passes<'_>,
     ) -> Result<(), ReadError> {
         let reading = pager.reading();
         let copy = reading.copy;
-        if self.sort.is_some() {
-            return self.visit_unsorted(reading, &mut |key, record| {
-                pager.offer(Arrival::Unordered, key, record, passes)
-            });
-        }
-
-        let passes = |key: &[u8], record: &[u8]| {
-            Ok(self.keys.contain(key) && self.rest.passes(copy, record) && passes(key, record)?)
+        let is_wanted = |key: &[u8], record: &[u8]| self.is_wanted(copy, key, record, passes);
+        let index = match &self.chosen.path {
+            Path::Index { index, ranges, .. } => Some((copy.index(index)?, ranges)),
+            _ => None,
         };
-        // A path of keys is in the order of the first key field, so its storage keys are in the order of the places.
-        match (&self.chosen.path, order) {
-            (Path::Scan, _) => pager.read_keys(self.keys.clone(), &passes),
-            (Path::Keys(keys), _) if copy.def().kind != TableKind::Bag => {
-                pager.read_listed(keys, self.keys.clone(), &passes)
-            }
-            (Path::Keys(keys), _) => directed(keys, self.reverse).try_for_each(|key| {
-                pager.read_keys(IndexBounds::prefix(key).and(self.keys.clone()), &passes)
+
+        match (&self.sort, index) {
+            (Some(sort), _) if sort.presorted == 0 => self.visit_unsorted(reading, &mut |key, record| {
+                pager.offer(Arrival::Unordered, key, record, passes)
             }),
-            (Path::KeyRanges(ranges), _) => directed(ranges, self.reverse)
-                .try_for_each(|range| pager.read_keys(range.clone().and(self.keys.clone()), &passes)),
-            (Path::Index { index, ranges, .. }, Some(order)) => {
-                self.fill_by_values(pager, copy.index(index)?, ranges, order, &passes)
+            (Some(sort), _) => self.visit_path(reading, &mut |key, record| {
+                let bytes = order.key_in(copy, record, sort.presorted)?.len();
+                pager.offer(Arrival::ByLead { bytes }, key, record, &is_wanted)
+            }),
+            (None, Some((index, ranges))) if ends_with_order(index, order) => {
+                self.fill_by_values(pager, index, ranges, order, &is_wanted)
             }
-            (Path::Index { index, ranges, .. }, None) => {
-                self.fill_by_keys(pager, copy.index(index)?, ranges, &passes)
+            (None, index)
+                if order.is_key_order(copy.def())
+                    && index.is_none_or(|(index, _)| has_single_values(index, &self.chosen)) =>
+            {
+                self.fill(pager, passes)
             }
+            // The cursor gives no place on this path, so only the filter skips earlier pages.
+            (None, _) => self.visit_path(reading, &mut |key, record| {
+                pager.offer(Arrival::ByPlace, key, record, &is_wanted)
+            }),
         }
+    }
+
+    fn is_wanted(
+        &self,
+        copy: &TableView,
+        key: &[u8],
+        record: &[u8],
+        passes: Passes<'_>,
+    ) -> Result<bool, ReadError> {
+        Ok(self.keys.contain(key) && self.rest.passes(copy, record) && passes(key, record)?)
     }
 
     /// Through an index, for a page in key order.
@@ -135,7 +162,7 @@ impl Prepared {
         ranges: &[IndexBounds],
         passes: Passes<'_>,
     ) -> Result<(), ReadError> {
-        if has_single_values(index, &self.chosen.path) {
+        if has_single_values(index, &self.chosen) {
             // An index lists the records of one value in key order.
             let keys = self.keys.clone().and(pager.seek(&[]));
             for range in directed(ranges, self.reverse) {
@@ -168,25 +195,21 @@ impl Prepared {
         pager.read_listed(&keys, self.keys.clone(), passes)
     }
 
-    /// Through an index that lists the records in the order of the page's field.
+    /// Through an index that lists the records in the order of the page's places.
     fn fill_by_values(
         &self,
         pager: &mut Pager<'_>,
         index: &IndexView,
         ranges: &[IndexBounds],
-        order: &QueriedField,
+        order: &Order,
         passes: Passes<'_>,
     ) -> Result<(), ReadError> {
-        // Further fields of the index would come between the value and the key.
-        let is_by_place = index.def().on.paths().last() == Some(&order.name);
-        let arrival = if is_by_place { Arrival::ByPlace } else { Arrival::ByValue };
-
         for range in directed(ranges, self.reverse) {
             let mut left = range.clone();
-            if is_by_place && let Some(value) = self.entry_value_at_cursor(pager, index, range, order)? {
+            if let Some(value) = self.entry_value_at_cursor(pager, index, range, order)? {
                 left = left.and(pager.seek(&value));
             }
-            pager.read_through_index(index, left, arrival, passes)?;
+            pager.read_through_index(index, left, Arrival::ByPlace, passes)?;
         }
         Ok(())
     }
@@ -197,10 +220,10 @@ impl Prepared {
         pager: &Pager<'_>,
         index: &IndexView,
         range: &IndexBounds,
-        order: &QueriedField,
+        order: &Order,
     ) -> Result<Option<Vec<u8>>, ReadError> {
         let Some(resume) = pager.resume() else { return Ok(None) };
-        if matches!(index.def().on, IndexOn::Field(_)) && index.value_type() == Some(&order.of().stored()) {
+        if matches!(index.def().on, IndexOn::Field(_)) && index.value_type() == order.stored_types().first() {
             return Ok(Some(resume.value().to_vec()));
         }
 
@@ -208,7 +231,7 @@ impl Prepared {
         let copy = pager.reading().copy;
         let Some(first) = index.try_entries(range, self.reverse).next().transpose()? else { return Ok(None) };
         let record = Reading::of(copy).record(&first.storage_key().to_vec().into(), <[u8]>::to_vec)?;
-        let value = record.map(|record| order.key_in(copy, &record)).transpose()?;
+        let value = record.map(|record| order.key_in(copy, &record, usize::MAX)).transpose()?;
         Ok((value.as_deref() == Some(resume.value())).then(|| first.value().to_vec()))
     }
 }
@@ -226,20 +249,23 @@ fn is_too_wide(reading: Reading<'_>, chosen: &Chosen) -> bool {
     let Some(index) = index_of(reading.copy, index) else { return false };
     let sorted_max = if reading.is_in_transaction() { SORTED_IN_TRANSACTION_MAX } else { SORTED_MAX };
     let entries = ranges.iter().flat_map(|range| index.try_entries(range, false));
-    !has_single_values(index, &chosen.path) && planner::count_up_to(entries, sorted_max + 1) > sorted_max
+    !has_single_values(index, chosen) && planner::count_up_to(entries, sorted_max + 1) > sorted_max
+}
+
+/// Whether an entry of the index has the values of the order directly before its storage key.
+fn ends_with_order(index: &IndexView, order: &Order) -> bool {
+    let names: Vec<String> = order.names().cloned().collect();
+    !matches!(index.def().on, IndexOn::Each(_)) && index.def().on.paths().ends_with(&names)
 }
 
 /// Whether each range of the path can hold only one value of the index.
-fn has_single_values(index: &IndexView, path: &Path) -> bool {
-    let Path::Index { ranges, order, .. } = path else { return false };
+fn has_single_values(index: &IndexView, chosen: &Chosen) -> bool {
+    let Path::Index { ranges, .. } = &chosen.path else { return false };
     if matches!(index.def().on, IndexOn::Fields(_)) {
         // No field is left to order the entries if all are equal to values.
-        return order.is_none();
+        return chosen.order.as_ref().is_some_and(|order| order.fields.is_empty());
     }
 
-    ranges.iter().all(|range| {
-        let Bound::Included(low) = &range.low else { return false };
-        let split = index.value_type().and_then(|value_type| value_type.split_key(low));
-        split.is_some_and(|(_, rest)| rest.is_empty()) && IndexBounds::value(low) == *range
-    })
+    let Some(value_type) = index.value_type() else { return false };
+    ranges.iter().all(|range| candidates::only_value(value_type, range).is_some())
 }

@@ -34,7 +34,7 @@ impl<R: Record> Query<'_, R> {
     ///
     /// # Errors
     ///
-    /// As [`Query::records`].
+    /// As [`Query::records`]; [`ReadError::Query`] for a query with an [`offset`](Query::offset).
     ///
     /// # Panics
     ///
@@ -46,6 +46,12 @@ impl<R: Record> Query<'_, R> {
         fold: impl Fn(A, R) -> A + Sync,
         merge: impl Fn(A, A) -> A,
     ) -> Result<A, ReadError> {
+        if self.wanted.offset.is_some_and(|offset| offset > 0) {
+            return Err(ReadError::Query(
+                "`par_fold` reads in no order, so it takes no offset; use `fold`".to_owned(),
+            ));
+        }
+
         let copy = self.table.newest_copy()?;
         let prepared = self.wanted.prepare(&copy)?;
         let threads = threads.max(1) as u64;

@@ -5,6 +5,8 @@ use std::fmt;
 use serde::Serialize;
 use tabularaft_store::IndexBounds;
 
+use super::order::PathOrder;
+
 /// The plan of a query, as [`Query::explain`](super::Query::explain) returns it: as text for people, and as
 /// fields.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -13,13 +15,14 @@ pub struct Plan {
     pub table: String,
     /// How records are found.
     pub access: Access,
-    /// How many records are read; a lower bound if it is not exact.
+    /// How many records are read; a lower bound if it is not exact. A query with an order and a limit stops early if its
+    /// records come in that order.
     pub rows: u64,
     /// Whether `rows` is exact.
     pub rows_exact: bool,
     /// The part of the filter that is checked on each record found, if there is one.
     pub rest: Option<String>,
-    /// The field by which the records have to be sorted afterwards; none if they come in the wanted order.
+    /// The fields by which the records have to be sorted afterwards; none if they come in the wanted order.
     pub sort: Option<String>,
     /// At most this many records are returned.
     pub limit: Option<usize>,
@@ -93,8 +96,6 @@ pub(super) enum Path {
         index: String,
         ranges: Vec<IndexBounds>,
         repeats: bool,
-        /// The field in whose order the records come.
-        order: Option<String>,
     },
     Scan,
 }
@@ -108,4 +109,13 @@ pub(super) struct Chosen {
     pub(super) rows_exact: bool,
     /// The conjuncts of the filter that need no further check on this path, by their positions.
     pub(super) covered: Vec<usize>,
+    /// `None` if the records come in no order of their fields.
+    pub(super) order: Option<PathOrder>,
+}
+
+impl Chosen {
+    /// A path whose records are not counted yet.
+    pub(super) fn new(path: Path, access: Access, covered: Vec<usize>, order: Option<PathOrder>) -> Self {
+        Self { path, access, rows: 0, rows_exact: false, covered, order }
+    }
 }

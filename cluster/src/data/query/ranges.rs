@@ -10,7 +10,7 @@ use tabularaft_schema::Condition;
 /// The ranges of encoded values that meet the condition, in ascending order and apart from each other; `None` if
 /// no range expresses it.
 pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<IndexBounds>> {
-    let key = |value: &Value| value_type.key_of_value(value).ok();
+    let key = |value: &Value| value_type.key_of_bound(value).ok();
     let one = |low: Bound<&Value>, high: Bound<&Value>| {
         let encode = |bound: Bound<&Value>| match bound {
             Bound::Included(value) => key(value).map(Bound::Included),
@@ -26,13 +26,14 @@ pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<In
         FieldType::Optional(_) => Bound::Excluded(&Value::Null),
         _ => Bound::Unbounded,
     };
+    let from = |limit| if Value::is_null(limit) { lowest } else { Bound::Included(limit) };
     match condition {
         Condition::Eq(value) => one(Bound::Included(value), Bound::Included(value)),
         Condition::Lt(limit) => one(lowest, Bound::Excluded(limit)),
         Condition::Le(limit) => one(lowest, Bound::Included(limit)),
         Condition::Gt(limit) => one(Bound::Excluded(limit), Bound::Unbounded),
-        Condition::Ge(limit) => one(Bound::Included(limit), Bound::Unbounded),
-        Condition::Between(low, high) => one(Bound::Included(low), Bound::Included(high)),
+        Condition::Ge(limit) => one(from(limit), Bound::Unbounded),
+        Condition::Between(low, high) => one(from(low), Bound::Included(high)),
         Condition::Prefix(prefix) => {
             value_type.key_prefix_of_text(prefix).map(|prefix| vec![IndexBounds::prefix(&prefix)])
         }

@@ -3,115 +3,51 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{Filter, TableKind};
+use tabularaft_schema::{TableKind, Value};
 use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView};
 
-use super::as_read::QueriedField;
 use super::compiled::Compiled;
 use super::first_records::FirstRecords;
-use super::plan::{Chosen, Path, Plan};
-use super::planner;
+use super::order::Order;
+use super::plan::{Chosen, Path};
 use crate::data::paging::directed;
-use crate::data::transaction::{Passes, Reading, Span};
+use crate::data::transaction::{Next, Reading, Span};
 use crate::engine::error::ReadError;
-
-/// What a query asks of a table, without the caller's closures.
-#[derive(Debug, Clone)]
-pub(crate) struct Wanted<'d> {
-    /// The record type, in whose terms the rest is meant.
-    pub(crate) own: &'d Declaration,
-    pub(crate) filter: Filter,
-    /// Bounds on the storage keys.
-    pub(crate) keys: IndexBounds,
-    pub(crate) order: Option<String>,
-    pub(crate) reverse: bool,
-    pub(crate) limit: Option<usize>,
-}
 
 /// An access path, and the conditions that are still to be checked on each record.
 pub(crate) struct Prepared {
     pub(super) chosen: Chosen,
     pub(super) rest: Compiled,
     pub(super) keys: IndexBounds,
-    /// The field by which the records have to be sorted.
-    pub(super) sort: Option<QueriedField>,
+    /// `None` if the path has the wanted order.
+    pub(super) sort: Option<Sort>,
     pub(super) reverse: bool,
 }
 
-/// Whether the visitor wants more records.
-type Next = Result<ControlFlow<()>, ReadError>;
-/// It gets a storage key and its record.
-type Visit<'v> = &'v mut dyn FnMut(&[u8], &[u8]) -> Next;
-
-impl<'d> Wanted<'d> {
-    pub(super) fn all(own: &'d Declaration) -> Self {
-        Self {
-            own,
-            filter: Filter::All(Vec::new()),
-            keys: IndexBounds::ALL,
-            order: None,
-            reverse: false,
-            limit: None,
-        }
-    }
-
-    pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
-        let filter = Compiled::new(copy, self.own, &self.filter)?;
-        let order = self.order.as_ref().map(|field| order_path(copy, self.own, field)).transpose()?;
-        let ordered = order.as_ref().map(|field| (field.name.as_str(), self.limit));
-        let chosen = planner::choose_within(copy, &filter, &self.keys, ordered);
-        let sort = order.filter(|field| !planner::is_in_order(copy, &chosen.path, &field.name));
-        Ok(Prepared {
-            rest: filter.without(&chosen.covered),
-            chosen,
-            keys: self.keys.clone(),
-            sort,
-            reverse: self.reverse,
-        })
-    }
-
-    /// Counts the records without decoding them.
-    pub(crate) fn count(&self, reading: Reading<'_>, passes: Passes<'_>) -> Result<u64, ReadError> {
-        let limit = self.limit.unwrap_or(usize::MAX) as u64;
-        let mut count = 0;
-        let prepared = self.prepare(reading.copy)?;
-        if limit > 0 {
-            prepared.visit_unsorted(reading, &mut |key, record| {
-                count += u64::from(passes(key, record)?);
-                Ok(if count == limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
-            })?;
-        }
-        Ok(count)
-    }
-
-    pub(super) fn plan(&self, copy: &TableView) -> Result<Plan, ReadError> {
-        let Prepared { chosen, rest, sort, .. } = self.prepare(copy)?;
-        Ok(Plan {
-            table: copy.def().name.to_string(),
-            access: chosen.access,
-            rows: chosen.rows,
-            rows_exact: chosen.rows_exact,
-            rest: (!rest.conjuncts.is_empty()).then(|| rest.text(0..rest.conjuncts.len())),
-            sort: sort.and(self.order.clone()),
-            limit: self.limit,
-        })
-    }
+/// How the records of a path have to be sorted.
+pub(super) struct Sort {
+    pub(super) order: Order,
+    /// The records come in the order of this many of its fields. Each run of records that are equal in these fields is
+    /// sorted by itself.
+    pub(super) presorted: usize,
 }
 
-pub(super) fn order_path(
-    copy: &TableView,
-    own: &Declaration,
-    field: &str,
-) -> Result<QueriedField, ReadError> {
-    let table = &copy.def().name;
-    match QueriedField::new(copy, own, field, None) {
-        Ok(path) if path.of().has_order() => Ok(path),
-        Ok(path) => Err(ReadError::Query(format!(
-            "table {table}: `{field}` is of type {} and has no order",
-            path.of()
-        ))),
-        Err(_) => Err(ReadError::Query(format!("table {table} has no field {field:?} to order by"))),
+/// It gets a storage key and its record.
+type Visit<'v> = &'v mut dyn FnMut(&[u8], &[u8]) -> Next;
+/// Whether the caller wants a record.
+pub(super) type RecordTest<'t> = &'t dyn Fn(&[u8]) -> Result<bool, ReadError>;
+/// A record that the program cannot read fails the query only if the query gets as far.
+type Sorted = FirstRecords<Result<Vec<u8>, Box<ReadError>>>;
+
+impl Sort {
+    /// Whether a record with these values begins another run than `run`, which then becomes the record's run.
+    fn begins_run(&self, run: &mut Vec<Value>, values: &[Value]) -> bool {
+        let (lead, _) = values.split_at(self.presorted);
+        let begins = run != lead;
+        if begins {
+            lead.clone_into(run);
+        }
+        begins
     }
 }
 
@@ -122,36 +58,61 @@ impl Prepared {
         &self,
         reading: Reading<'_>,
         limit: usize,
-        passes: &dyn Fn(&[u8]) -> Result<bool, ReadError>,
+        passes: RecordTest<'_>,
         visit: &mut dyn FnMut(&[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        let Some(field) = &self.sort else {
+        let Some(sort) = &self.sort else {
             return self.visit_unsorted(reading, &mut |_, record| match passes(record)? {
                 true => visit(record),
                 false => Ok(ControlFlow::Continue(())),
             });
         };
 
-        let mut first = FirstRecords::new(limit, self.reverse);
-        self.visit_unsorted(reading, &mut |_, record| {
-            let value = field.value_in(reading.copy, record)?;
-            if first.may_take(&value) {
+        let mut first = Sorted::new(limit, self.reverse);
+        let mut run = Vec::new();
+        self.visit_unsorted(reading, &mut |key, record| {
+            let values = sort.order.values_in(reading.copy, record)?;
+            if sort.begins_run(&mut run, &values) && give_sorted(&mut first, visit)?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+
+            if first.may_take(&values, key) {
                 match passes(record) {
-                    Ok(true) => first.push(value, Ok(record.to_vec())),
+                    Ok(true) => first.push(values, key, Ok(record.to_vec())),
                     Ok(false) => {}
-                    // A record that the program cannot read fails the query only if the query gets as far.
-                    Err(error) => first.push(value, Err(Box::new(error))),
+                    Err(error) => first.push(values, key, Err(Box::new(error))),
                 }
             }
             Ok(ControlFlow::Continue(()))
         })?;
+        give_sorted(&mut first, visit).map(drop)
+    }
 
-        for record in first.into_sorted() {
-            if visit(&record.map_err(|error| *error)?)?.is_break() {
-                break;
-            }
+    /// How many records the query looks at until it has the first `needed`; `None` if they are more than `max`, or if
+    /// the query has to sort all of its records.
+    pub(super) fn records_looked_at(&self, copy: &TableView, needed: usize, max: usize) -> Option<u64> {
+        if self.sort.as_ref().is_some_and(|sort| sort.presorted == 0) {
+            return None;
         }
-        Ok(())
+
+        let mut looked_at = 0;
+        let mut found = 0;
+        let mut run = Vec::new();
+        let walked = self.walk(copy, &IndexBounds::ALL, self.reverse, &mut |key, record| {
+            looked_at += 1;
+            let mut has_enough = false;
+            if self.keys.contain(key) && self.rest.passes(copy, record) {
+                found += 1;
+                has_enough = match &self.sort {
+                    Some(sort) => {
+                        sort.begins_run(&mut run, &sort.order.values_in(copy, record)?) && found > needed
+                    }
+                    None => found >= needed,
+                };
+            }
+            Ok(if has_enough || looked_at > max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        });
+        (walked.is_ok() && looked_at <= max).then_some(looked_at as u64)
     }
 
     /// Gives the records that meet the filter to `visit` in the order of the access path, with their storage keys.
@@ -160,9 +121,14 @@ impl Prepared {
             true => visit(key, record),
             false => Ok(ControlFlow::Continue(())),
         };
+        self.visit_path(reading, &mut filtered)
+    }
+
+    /// As [`visit_unsorted`](Self::visit_unsorted), also with the records that fail the rest of the filter.
+    pub(super) fn visit_path(&self, reading: Reading<'_>, visit: Visit<'_>) -> Result<(), ReadError> {
         match reading.is_in_transaction() {
-            true => self.walk_in_transaction(reading, &mut filtered),
-            false => self.walk(reading.copy, self.reverse, &mut filtered),
+            true => self.walk_in_transaction(reading, visit),
+            false => self.walk(reading.copy, &self.keys, self.reverse, visit),
         }
     }
 
@@ -174,7 +140,7 @@ impl Prepared {
         visit: &mut dyn FnMut(&[u8]) -> Result<(), ReadError>,
     ) -> Result<(), ReadError> {
         let mut number = 0;
-        self.walk(copy, false, &mut |_, record| {
+        self.walk(copy, &self.keys, false, &mut |_, record| {
             let is_mine = share.has(number);
             number += 1;
             if is_mine && self.rest.passes(copy, record) {
@@ -223,10 +189,16 @@ impl Prepared {
         Ok(())
     }
 
-    fn walk(&self, copy: &TableView, reverse: bool, visit: Visit<'_>) -> Result<(), ReadError> {
+    fn walk(
+        &self,
+        copy: &TableView,
+        within: &IndexBounds,
+        reverse: bool,
+        visit: Visit<'_>,
+    ) -> Result<(), ReadError> {
         let mut give = |stored: Result<StoredRecord<'_>, StoreError>| {
             let stored = stored?;
-            if !self.keys.contain(stored.key()) {
+            if !within.contain(stored.key()) {
                 return Ok(ControlFlow::Continue(()));
             }
             visit(stored.key(), &copy.record_bytes(&stored)?)
@@ -251,7 +223,7 @@ impl Prepared {
                 for entry in directed(ranges, reverse).flat_map(|range| index.try_entries(range, reverse)) {
                     let entry = entry?;
                     let key = entry.storage_key();
-                    if !self.keys.contain(key) || (*repeats && !seen.insert(key.to_vec())) {
+                    if !within.contain(key) || (*repeats && !seen.insert(key.to_vec())) {
                         continue;
                     }
                     let next = copy.get_with(key, |row| {
@@ -267,6 +239,16 @@ impl Prepared {
             }
         }
     }
+}
+
+/// Empties `first` into `visit`.
+fn give_sorted(first: &mut Sorted, visit: &mut dyn FnMut(&[u8]) -> Next) -> Next {
+    for record in first.take_sorted() {
+        if visit(&record.map_err(|error| *error)?)?.is_break() {
+            return Ok(ControlFlow::Break(()));
+        }
+    }
+    Ok(ControlFlow::Continue(()))
 }
 
 fn until_enough<'v>(

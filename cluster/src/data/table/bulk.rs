@@ -7,6 +7,7 @@ use tabularaft_schema::Record;
 
 use super::write::parts;
 use super::{Table, requests};
+use crate::base::example::example;
 use crate::data::transaction::TransactionError;
 use crate::engine::error::WriteError;
 use crate::engine::error::fate::{Classified, Fate};
@@ -35,7 +36,8 @@ impl Classified for BulkError {
 /// # Writing many records
 impl<R: Record> Table<R> {
     /// Inserts records in their order, and returns their number. Each step of up to 1,000 records is atomic;
-    /// other writes may happen between the steps.
+    /// other writes may happen between the steps. If the call does not compile in a spawned task, use
+    /// [`insert_all`](Self::insert_all).
     ///
     /// # Errors
     ///
@@ -57,6 +59,31 @@ impl<R: Record> Table<R> {
             done += count;
         }
         Ok(done)
+    }
+
+    /// As [`Table::insert_many`], with a future that is known to be `Send`. In a spawned task, the compiler cannot prove
+    /// that for `insert_many` if the iterator has a closure that takes a reference.
+    ///
+    #[doc = example!(
+        r#"let names = vec!["bob".to_owned(), "cid".to_owned()];"#
+        "let task = tokio::spawn(async move {"
+        "    users.insert_all(names.iter().zip(2..).map(|(name, id)| User { id, name: name.clone(), visits: 0 })).await"
+        "});"
+        "assert_eq!(task.await.unwrap()?, 2);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::insert_many`].
+    ///
+    /// # Cancel safety
+    ///
+    /// As [`Table::insert_many`].
+    pub fn insert_all(
+        &self,
+        records: impl IntoIterator<Item: Borrow<R> + Send, IntoIter: Send>,
+    ) -> impl Future<Output = Result<u64, BulkError>> + Send {
+        self.insert_many(records.into_iter())
     }
 }
 

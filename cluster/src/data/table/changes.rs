@@ -11,7 +11,7 @@ use super::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
 use crate::engine::error::WriteError;
 use crate::engine::write::functions::Function;
-use crate::engine::write::{Combine, Delta, Rejection, Update, appendix, not_applicable};
+use crate::engine::write::{Changed, Combine, Delta, Rejection, Update, appendix, not_applicable};
 
 /// Who knows whether the record type can hold the outcome of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -142,7 +142,7 @@ pub(crate) fn computed<R: Record>(
     change: &Update,
     before: Option<&Bytes>,
 ) -> Result<(Option<Bytes>, OpResult), Rejection> {
-    let (after, result) = change.apply_as(def, layout, Layout::of::<R>(), before)?;
+    let Changed { after, result, .. } = change.apply_as(def, layout, Layout::of::<R>(), before)?;
     let changed = after.as_ref().map(|value| layout.decode::<R>(def, value)).transpose();
     if changed
         .map_err(|error| not_applicable(def, error))?
@@ -160,9 +160,6 @@ pub(crate) fn failed_change(def: &TableDef, error: TransactionError) -> WriteErr
         TransactionError::Closure(TxError::Read(error)) => write_error(error),
         TransactionError::Closure(TxError::Refused(rejection)) => rejection.into(),
         TransactionError::Closure(TxError::Record(error)) => error.into(),
-        other => {
-            let rejection = other.aborted_with::<Rejection>().cloned();
-            rejection.unwrap_or_else(|| not_applicable(def, other.to_string())).into()
-        }
+        other => not_applicable(def, other).into(),
     }
 }

@@ -109,6 +109,10 @@ impl<R: Record> Table<R> {
         &self.node
     }
 
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout
+    }
+
     /// The same table with another time limit for writes and waiting reads.
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
@@ -128,11 +132,12 @@ impl<R: Record> Table<R> {
     }
 
     /// The same table, whose writes the leader rejects with [`Rejection::StaleToken`](crate::Rejection::StaleToken) unless
-    /// the token is still valid. The same holds for a transaction that [opens](crate::Tx::open) this handle.
+    /// the token is still valid. The same holds for a transaction that [opens](crate::Tx::open) this handle. The token takes
+    /// the place of an earlier token of the same lock.
     #[must_use]
     pub fn with_token(&self, token: &FencingToken) -> Self {
         let mut table = self.clone();
-        table.guards.push(Guard::Token(token.clone()));
+        Guard::require_token(&mut table.guards, token);
         table
     }
 

@@ -171,7 +171,8 @@ impl<'t, R: Record, V> TypedIndex<'t, R, V> {
         self.scan.value(value.into_value())
     }
 
-    /// Begins a scan of the records with values in the range.
+    /// Begins a scan of the records with values in the range. A range without a lower bound includes `None`, unless
+    /// [`IndexScan::without_none`] follows.
     pub fn range<Q: ValueFor<V> + Clone>(self, range: impl RangeBounds<Q>) -> IndexScan<'t, R> {
         let (low, high) = (range.start_bound().cloned(), range.end_bound().cloned());
         self.scan.range((low.map(Q::into_value), high.map(Q::into_value)))

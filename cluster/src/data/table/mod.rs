@@ -3,7 +3,7 @@
 // The API pages list methods in this order. The empty lines keep rustfmt from sorting.
 mod basics;
 
-mod read;
+pub(crate) mod read;
 
 pub(crate) mod write;
 
@@ -32,4 +32,4 @@ pub use cursor::{Cursor, InvalidCursor, Page};
 pub use handle::{Table, Versioned};
 pub use index::{Index, TypedIndex};
 pub use no_wait::NoWait;
-pub use sum::Sum;
+pub use sum::{Sum, SumOutOfRange};

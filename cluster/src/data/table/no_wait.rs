@@ -1,11 +1,12 @@
 //! Writes that their caller does not wait for.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tabularaft_schema::{KeyFor, Record};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::Table;
 use super::write::{bytes, parts};
@@ -30,6 +31,9 @@ pub struct NoWait<R> {
     table: Table<R>,
     room: Arc<Semaphore>,
     queue: mpsc::Sender<Item>,
+    /// How many writes have entered the queue, and how many of them have their outcome.
+    queued: AtomicU64,
+    concluded: watch::Receiver<u64>,
     failures: Arc<Mutex<FlushError>>,
 }
 
@@ -68,9 +72,17 @@ impl<R: Record> Table<R> {
     pub fn no_wait(&self) -> NoWait<R> {
         let (queue, waiting) = mpsc::channel(WAITING_MAX);
         let failures = Arc::new(Mutex::new(FlushError::default()));
-        let writer = Writer { table: self.clone(), failures: Arc::clone(&failures) };
+        let (count, concluded) = watch::channel(0);
+        let writer = Writer {
+            table: self.clone(),
+            failures: Arc::clone(&failures),
+            concluded: count,
+            failed_at_stop: 0,
+        };
         self.node.executor().spawn(writer.run(waiting));
-        NoWait { table: self.clone(), room: Arc::new(Semaphore::new(WAITING_MAX)), queue, failures }
+
+        let room = Arc::new(Semaphore::new(WAITING_MAX));
+        NoWait { table: self.clone(), room, queue, queued: AtomicU64::new(0), concluded, failures }
     }
 }
 
@@ -120,7 +132,7 @@ impl<R: Record> NoWait<R> {
         self.push((Op::DeleteObject { table, key: key.clone(), value }, key), self.room()?)
     }
 
-    /// Waits until every write before this call has its outcome.
+    /// Waits until every write before this call has its outcome. Other tasks may go on writing meanwhile.
     ///
     /// # Errors
     ///
@@ -130,9 +142,10 @@ impl<R: Record> NoWait<R> {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn flush(&self) -> Result<(), FlushError> {
-        // Once all permits are acquired, no write is pending.
-        let all = self.room.acquire_many(WAITING_MAX as u32).await;
-        drop(all);
+        let queued = self.queued.load(Ordering::Acquire);
+        // The wait fails only when the writer has ended, and then no write is pending.
+        let _ = self.concluded.clone().wait_for(|concluded| *concluded >= queued).await;
+
         let failures = std::mem::take(&mut *self.failures.lock());
         if failures.failed == 0 { Ok(()) } else { Err(failures) }
     }
@@ -149,6 +162,8 @@ impl<R: Record> NoWait<R> {
 
     fn push(&self, (op, key): (Op, Bytes), room: OwnedSemaphorePermit) -> Result<(), WriteError> {
         let item = Item { op, key, _room: room };
+        // Counted first, so that a flush also counts each write that is ahead of its own in the queue.
+        self.queued.fetch_add(1, Ordering::AcqRel);
         self.queue.try_send(item).map_err(|_| WriteError::Stopped)
     }
 }
@@ -157,10 +172,13 @@ impl<R: Record> NoWait<R> {
 struct Writer<R> {
     table: Table<R>,
     failures: Arc<Mutex<FlushError>>,
+    concluded: watch::Sender<u64>,
+    /// How many writes have failed since the node began to stop.
+    failed_at_stop: u64,
 }
 
 impl<R: Record> Writer<R> {
-    async fn run(self, mut waiting: mpsc::Receiver<Item>) {
+    async fn run(mut self, mut waiting: mpsc::Receiver<Item>) {
         let mut gathered = Vec::new();
         let mut stopped = self.table.node.stopped.subscribe();
         loop {
@@ -174,19 +192,31 @@ impl<R: Record> Writer<R> {
                 // A write that was queued meanwhile is still received.
                 waiting.close();
                 if waiting.recv_many(&mut gathered, GROUP_WRITES_MAX).await == 0 {
-                    return;
+                    return self.report_stop();
                 }
             }
             let mut left = std::mem::take(&mut gathered);
             while !left.is_empty() {
                 let rest = left.split_off(group_length(&left));
+                let count = left.len() as u64;
                 self.write(left).await;
+                self.concluded.send_modify(|concluded| *concluded += count);
                 left = rest;
             }
         }
     }
 
-    async fn write(&self, group: Vec<Item>) {
+    fn report_stop(&self) {
+        if self.failed_at_stop > 0 {
+            tracing::warn!(
+                table = %self.table.name(),
+                writes = self.failed_at_stop,
+                "queued writes have failed because the node has stopped; call `flush` before `shutdown`"
+            );
+        }
+    }
+
+    async fn write(&mut self, group: Vec<Item>) {
         let ops = group.iter().map(|item| item.op.clone()).collect();
         match self.send(ops).await {
             Ok(()) => {}
@@ -211,7 +241,9 @@ impl<R: Record> Writer<R> {
         self.table.send(Request::transaction(Vec::new(), ops, None), target).await.map(drop)
     }
 
-    fn failed(&self, key: &[u8], error: WriteError) {
+    fn failed(&mut self, key: &[u8], error: WriteError) {
+        self.failed_at_stop += u64::from(self.table.node.is_stopping());
+
         let mut failures = self.failures.lock();
         failures.failed += 1;
         if failures.first.len() < FAILURES_MAX {

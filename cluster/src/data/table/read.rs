@@ -9,7 +9,7 @@ use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
 use super::bounds::key_bounds;
 use super::{Table, Versioned};
 use crate::base::example::example;
-use crate::base::runtime;
+use crate::data::plain_reads::PlainReads;
 use crate::data::table::record_iter::Records;
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::{all_decoded, decode, lend, ready};
@@ -24,7 +24,7 @@ impl<R: Record> Table<R> {
     pub fn get_versioned(&self, key: impl KeyFor<R::Key>) -> Result<Option<Versioned<R>>, ReadError> {
         let key = key.to_key();
         self.read(|copy| {
-            first(copy, &key, |row| {
+            first_row(copy, &key, |row| {
                 Ok(Versioned { record: decode(copy, &copy.record_of(row)?)?, version: row.version() })
             })
         })
@@ -49,7 +49,7 @@ impl<R: Record> Table<R> {
         self.read(|copy| {
             let mut found = Vec::with_capacity(keys.len());
             for key in copy.staged(&keys) {
-                found.push(first(copy, key, |row| decode(copy, &copy.record_of(row)?))?);
+                found.push(first_row(copy, key, |row| decode(copy, &copy.record_of(row)?))?);
             }
             Ok(found)
         })
@@ -73,7 +73,7 @@ impl<R: Record> Table<R> {
         read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
     ) -> Result<Option<T>, ReadError> {
         let key = key.to_key();
-        self.read(|copy| first(copy, &key, |row| lend(copy, row, read)))
+        self.read(|copy| first_row(copy, &key, |row| lend(copy, row, read)))
     }
 
     /// As [`Table::get_all`], but lends each record as [`Table::get_with`] does. For a range, see [`Records::collect_with`].
@@ -165,14 +165,23 @@ impl<R: Record> Table<R> {
     }
 
     /// The records whose first key field, a string, starts with `prefix`, in key order. For a compound key a JSON
-    /// array of its first values, as in `["kitchen"]`, selects all keys that begin with these values. For a set in
-    /// memory the whole table is scanned.
+    /// array of its first values, as in `["kitchen"]`, selects all keys that begin with these values; any other
+    /// text, such as `[::1]`, is text. For a set in memory the whole table is scanned.
     ///
     /// # Errors
     ///
     /// As [`Table::get`]; also if the first key field is not a string.
     pub fn prefix(&self, prefix: &str) -> Result<Records<R>, ReadError> {
         self.records(IndexBounds::prefix(&self.own.layout.key_prefix(&self.own.def, prefix)?))
+    }
+
+    /// As [`Table::prefix`], for text that is never read as JSON. Use it for a prefix that a user has typed.
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::prefix`].
+    pub fn text_prefix(&self, prefix: &str) -> Result<Records<R>, ReadError> {
+        self.records(IndexBounds::prefix(&self.own.layout.text_prefix(&self.own.def, prefix)?))
     }
 
     /// The records whose first key fields are exactly these, in key order: `("kitchen",)` selects one room of the key
@@ -209,17 +218,13 @@ impl<R: Record> Table<R> {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
-        let replica = self.node.replica().ok_or(ReadError::Stopped)?;
-        if let Some(reason) = replica.removal() {
-            return Err(ReadError::NotMember { reason: reason.to_owned() });
-        }
-        let read_index = replica.read_index().ok_or(ReadError::NoLeader)?;
-        read_index.wait(runtime::after(self.timeout)).await
+        self.node.linearize(self.timeout).await
     }
 
     fn records(&self, bounds: IndexBounds) -> Result<Records<R>, ReadError> {
         let view = self.node.newest_view()?;
         let copy = Arc::clone(self.copy_in(&view)?);
+        PlainReads::note(copy.id());
         Ok(Records::new(view, &copy, bounds))
     }
 
@@ -237,6 +242,7 @@ impl<R: Record> Table<R> {
             former = self.newest_copy()?;
             &former
         };
+        PlainReads::note(copy.id());
         read(copy)
     }
 
@@ -257,7 +263,7 @@ impl<R: Record> Table<R> {
 
 /// What `read` makes of the row under the key; of a bag, the first one.
 #[inline]
-fn first<T>(
+pub(crate) fn first_row<T>(
     copy: &TableView,
     key: &[u8],
     read: impl FnOnce(RowRef<'_>) -> Result<T, ReadError>,

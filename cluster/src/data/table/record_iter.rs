@@ -70,6 +70,8 @@ pub struct Records<R> {
     batch: usize,
     /// There is nothing between the bounds any more.
     done: bool,
+    /// A record has been taken, so the bounds lie beyond records that are decoded and not taken yet.
+    has_begun: bool,
 }
 
 impl_debug!(Records<R>);
@@ -87,6 +89,7 @@ impl<R: Record> Records<R> {
             back: Vec::new(),
             batch: BATCH_RECORDS_MIN,
             done: false,
+            has_begun: false,
         }
     }
 
@@ -106,13 +109,14 @@ impl<R: Record> Records<R> {
         self.reverse()
     }
 
-    /// The records after the cursor of a page, in the direction of that page. Must be called before any record is
-    /// taken.
+    /// The records after the cursor of a page, in the direction of that page.
     ///
     /// # Errors
     ///
     /// [`ReadError::Cursor`] if the cursor is of another table, or lies within a key of a bag whose struct has changed.
+    /// [`ReadError::Query`] if a record has been taken already.
     pub fn after(mut self, cursor: &Cursor) -> Result<Self, ReadError> {
+        self.check_untouched()?;
         if cursor.table != self.table || cursor.index.is_some() {
             return Err(ReadError::Cursor);
         }
@@ -135,8 +139,9 @@ impl<R: Record> Records<R> {
     ///
     /// # Errors
     ///
-    /// The first record that cannot be read.
+    /// The first record that cannot be read; [`ReadError::Query`] if a record has been taken already.
     pub fn page(self, limit: usize) -> Result<Page<R>, ReadError> {
+        self.check_untouched()?;
         let Some(copy) = self.view.table(self.table).filter(|_| !self.done) else {
             return Ok(Page { records: Vec::new(), next: None });
         };
@@ -177,6 +182,15 @@ impl<R: Record> Records<R> {
             // Some records were decoded already.
             None => self.take(limit).map(|record| read(RecordRef::of_encoded(&record?.encode()?))).collect(),
         }
+    }
+
+    fn check_untouched(&self) -> Result<(), ReadError> {
+        if self.has_begun {
+            let why = "records have been taken from this iterator, so it cannot be read in pages; call `after` and \
+                       `page` before `next`, or go on with `take`";
+            return Err(ReadError::Query(why.to_owned()));
+        }
+        Ok(())
     }
 
     /// The view, the table and the bounds of these records, if none has been taken yet.
@@ -234,6 +248,8 @@ impl<R: Record> Records<R> {
     }
 
     fn give(&mut self, from_back: bool) -> Option<Result<R, ReadError>> {
+        self.has_begun = true;
+
         // Without an order one end is as good as the other.
         let from_back = from_back && !self.any_order;
         let near = if from_back { &mut self.back } else { &mut self.front };

@@ -1,10 +1,11 @@
 //! The request of each write of a table. Local and remote tables send the same requests.
 
 use bytes::Bytes;
-use tabularaft_schema::{Key, Record, TableId};
+use tabularaft_schema::{Key, Record, RecordError, TableDef, TableId, TableKind};
 
+use super::Versioned;
 use crate::engine::error::WriteError;
-use crate::engine::write::{Guard, Op, Request, not_applicable};
+use crate::engine::write::{Guard, Op, Rejection, Request, not_applicable};
 
 /// A request that still lacks the id of its table. A remote table completes a clone of it again after the table
 /// was replaced.
@@ -23,15 +24,17 @@ pub(crate) fn insert_new<R: Record>(record: &R) -> Result<impl ForTable, WriteEr
 }
 
 pub(crate) fn insert_existing<R: Record>(record: &R) -> Result<impl ForTable, WriteError> {
+    check_one_per_key(&R::declaration().def)?;
     Ok(put_if(parts(record)?, |table, key| Guard::Present { table, key }))
 }
 
 pub(crate) fn compare_and_swap<R: Record>(version: u64, record: &R) -> Result<impl ForTable, WriteError> {
+    check_one_per_key(&R::declaration().def)?;
     Ok(put_if(parts(record)?, move |table, key| Guard::Version { table, key, version }))
 }
 
 pub(crate) fn replace<R: Record>(expected: &R, record: &R) -> Result<impl ForTable, WriteError> {
-    let before = replaced(expected, record)?;
+    let before = replaced::<R, WriteError>(expected, record)?;
     Ok(put_if(parts(record)?, move |table, key| Guard::Value { table, key, record: before }))
 }
 
@@ -48,11 +51,12 @@ pub(crate) fn delete(key: Key) -> impl ForTable {
     move |table| Request::one(Op::Delete { table, key })
 }
 
-pub(crate) fn compare_and_delete(version: u64, key: Key) -> impl ForTable {
+pub(crate) fn compare_and_delete<R: Record>(version: u64, key: Key) -> Result<impl ForTable, WriteError> {
+    check_one_per_key(&R::declaration().def)?;
     let key = bytes(key);
-    move |table| {
+    Ok(move |table| {
         Request::guarded(Guard::Version { table, key: key.clone(), version }, Op::Delete { table, key })
-    }
+    })
 }
 
 pub(crate) fn delete_object<R: Record>(record: &R) -> Result<impl ForTable, WriteError> {
@@ -72,14 +76,45 @@ fn put_if(
     move |table| Request::guarded(guard(table, key.clone()), Op::Put { table, key, value })
 }
 
+/// Refuses a bag. The leader cannot do that: it would see each key of a bag as free, and restores rely on that guard.
+pub(crate) fn check_one_per_key(def: &TableDef) -> Result<(), Rejection> {
+    if def.kind == TableKind::Bag {
+        let why = "a key of a bag names no single record; in a transaction, read the records with `get_all`, and change \
+                   them with `delete_object` and `insert`";
+        return Err(not_applicable(def, why));
+    }
+    Ok(())
+}
+
+/// The condition of a compare-and-swap, for a transaction that has read the record.
+pub(crate) fn check_version<R>(
+    def: &TableDef,
+    expected: u64,
+    read: Option<Versioned<R>>,
+) -> Result<(), Rejection> {
+    let found = read.map_or(0, |read| read.version);
+    if found == expected {
+        return Ok(());
+    }
+    Err(Rejection::VersionDiffers { table: def.name.to_string(), expected, found })
+}
+
+/// The refusal of a version that does not exist yet.
+pub(crate) fn unversioned(def: &TableDef) -> Rejection {
+    let why = "this transaction has written the record, which gets its version at the commit; ask for the version \
+               before the write";
+    not_applicable(def, why)
+}
+
 /// The bytes of a record that is to be replaced by another.
-fn replaced<R: Record>(expected: &R, record: &R) -> Result<Bytes, WriteError> {
+pub(crate) fn replaced<R: Record, E: From<RecordError> + From<Rejection>>(
+    expected: &R,
+    record: &R,
+) -> Result<Bytes, E> {
+    let def = &R::declaration().def;
+    check_one_per_key(def)?;
     if expected.key() != record.key() {
-        return Err(not_applicable(
-            &R::declaration().def,
-            "a record can only be replaced by one with the same key",
-        )
-        .into());
+        return Err(not_applicable(def, "a record can only be replaced by one with the same key").into());
     }
     Ok(expected.encode()?.into())
 }

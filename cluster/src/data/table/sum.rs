@@ -17,7 +17,7 @@ pub(crate) fn sum(result: Option<OpResult>) -> Sum {
 
 /// The new value of a numeric field.
 ///
-/// It can be printed, and compared with a number: `sum > 100`.
+/// It can be printed, compared with a number as in `sum > 100`, and converted as in `u32::try_from(sum)`.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Sum {
     /// Of an unsigned field.
@@ -65,6 +65,50 @@ macro_rules! impl_comparisons {
 impl_comparisons!(compare: u8, u16, u32, u64, usize, i8, i16, i32, i64);
 impl_comparisons!(compare_float: f32, f64);
 
+/// A [`Sum`] is no value of the type to which it was to be converted.
+#[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
+#[error("the sum {sum} is no value of the type {wanted}; convert the sum to the type of its field")]
+#[non_exhaustive]
+pub struct SumOutOfRange {
+    sum: Sum,
+    wanted: &'static str,
+}
+
+macro_rules! impl_integer_conversions {
+    ($($number:ty),+) => {$(
+        impl TryFrom<Sum> for $number {
+            type Error = SumOutOfRange;
+
+            fn try_from(sum: Sum) -> Result<Self, SumOutOfRange> {
+                let converted = match sum {
+                    Sum::Unsigned(number) => Self::try_from(i128::from(number)).ok(),
+                    Sum::Integer(number) => Self::try_from(i128::from(number)).ok(),
+                    Sum::Float(_) => None,
+                };
+                converted.ok_or(SumOutOfRange { sum, wanted: stringify!($number) })
+            }
+        }
+    )+};
+}
+
+macro_rules! impl_float_conversions {
+    ($($number:ty),+) => {$(
+        impl TryFrom<Sum> for $number {
+            type Error = SumOutOfRange;
+
+            fn try_from(sum: Sum) -> Result<Self, SumOutOfRange> {
+                match sum {
+                    Sum::Float(number) if sum == number as Self => Ok(number as Self),
+                    _ => Err(SumOutOfRange { sum, wanted: stringify!($number) }),
+                }
+            }
+        }
+    )+};
+}
+
+impl_integer_conversions!(u8, u16, u32, u64, usize, i8, i16, i32, i64);
+impl_float_conversions!(f32, f64);
+
 impl fmt::Display for Sum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -78,6 +122,15 @@ impl fmt::Display for Sum {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_sum_is_converted_only_if_nothing_is_lost() {
+        assert_eq!(u32::try_from(Sum::Unsigned(7)), Ok(7));
+        assert_eq!(u8::try_from(Sum::Integer(255)), Ok(255));
+        assert_eq!(f32::try_from(Sum::Float(0.5)), Ok(0.5));
+        assert!(u8::try_from(Sum::Unsigned(256)).is_err() && u64::try_from(Sum::Integer(-1)).is_err());
+        assert!(f32::try_from(Sum::Float(0.1)).is_err() && i64::try_from(Sum::Float(1.0)).is_err());
+    }
 
     #[test]
     fn a_sum_is_compared_by_its_value_whatever_the_types() {

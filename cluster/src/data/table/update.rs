@@ -43,15 +43,27 @@ impl<R: Record> Table<R> {
         key: impl KeyFor<R::Key>,
         mut change: impl FnMut(&mut R),
     ) -> Result<Option<R>, TransactionError> {
-        let key = bytes(key.to_key());
-        let changed = self.transact(None, |table| {
-            let Some(mut record) = table.stored_for_update(&key)? else { return Ok(None) };
-            change(&mut record);
-            table.check_key(&key, &record)?;
-            table.insert(&record)?;
-            Ok(Some(record))
-        });
-        changed.await
+        let key = key.to_key();
+        self.transact(None, |table| table.modify(&key, &mut change)).await
+    }
+
+    /// Deletes the record under the key, and returns the record. Of several callers that take one record, only one gets it.
+    ///
+    #[doc = example!(
+        r#"assert_eq!(users.take(1).await?.unwrap().name, "ann");"#
+        "assert_eq!(users.take(1).await?, None);"
+    )]
+    ///
+    /// # Errors
+    ///
+    /// As [`Table::modify`].
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped, the record may be deleted although no caller gets it.
+    pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TransactionError> {
+        let key = key.to_key();
+        self.transact(None, |table| table.take(&key)).await
     }
 
     /// Runs a transaction on this table alone, with the timeout and the durability of this handle.
@@ -134,6 +146,7 @@ impl<R: Record> Table<R> {
     /// # Errors
     ///
     /// [`Rejection::NoSuchRecord`](crate::Rejection::NoSuchRecord) if there is none; else as [`Table::insert`].
+    /// A bag is refused.
     ///
     /// # Cancel safety
     ///
@@ -147,6 +160,7 @@ impl<R: Record> Table<R> {
     /// # Errors
     ///
     /// [`Rejection::ValueDiffers`](crate::Rejection::ValueDiffers) if the stored record differs, or there is none; else as [`Table::insert`].
+    /// A bag is refused.
     ///
     /// # Cancel safety
     ///
@@ -171,6 +185,12 @@ impl<R: Record> Table<R> {
     fn change(&self, key: Bytes, change: Update) -> Boxed<'_, Result<Option<OpResult>, WriteError>> {
         Box::pin(async move {
             let mut target = self.target()?;
+            if self.own.def.options.owned
+                && let Some(replica) = self.node.replica()
+            {
+                self.node.record_types.cautions.note_edit(&replica, target.id, &key);
+            }
+
             match self.with_table(|_, _, layout| checker(&self.own, layout, &change))? {
                 Checker::Table => {}
                 Checker::Layout if is_decided_at(&self.node, &self.own, LAYOUTS) => {
@@ -192,15 +212,7 @@ impl<R: Record> Table<R> {
 
     /// Computes the change on this node, in a transaction that queues with the others for the record.
     async fn change_here(&self, key: Bytes, change: Update) -> Result<OpResult, WriteError> {
-        let changed = self.transact(Some(u32::MAX), |table| {
-            match table.change_here(&key, &change) {
-                // An abort is checked by the leader, so a refusal is not based on a stale record.
-                Err(TxError::Refused(rejection)) if !rejection.is_retryable() => {
-                    Err(TxError::abort(rejection))
-                }
-                outcome => outcome,
-            }
-        });
+        let changed = self.transact(Some(u32::MAX), |table| table.change_here(&key, &change));
         changed.await.map_err(|error| failed_change(&self.own.def, error))
     }
 }

@@ -49,7 +49,7 @@ impl<R: Record> Table<R> {
     /// # Errors
     ///
     /// [`Rejection::VersionDiffers`](crate::Rejection::VersionDiffers) with the version found; else as
-    /// [`Table::insert`].
+    /// [`Table::insert`]. A bag is refused, because its keys have no versions.
     ///
     /// # Cancel safety
     ///
@@ -72,7 +72,7 @@ impl<R: Record> Table<R> {
         expected: u64,
         key: impl KeyFor<R::Key>,
     ) -> Result<u64, WriteError> {
-        self.write(requests::compare_and_delete(expected, key.to_key())).await.map(count)
+        self.write(requests::compare_and_delete::<R>(expected, key.to_key())?).await.map(count)
     }
 
     /// Deletes exactly this record, of a bag or a set. Returns whether it was there.

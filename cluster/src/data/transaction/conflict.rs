@@ -89,7 +89,7 @@ impl Conflict {
 }
 
 /// Waits a moment until this node has applied what the leader has decided.
-pub(crate) async fn wait_for_version(replica: &Replica, version: u64, deadline: Instant) {
+pub(super) async fn wait_for_version(replica: &Replica, version: u64, deadline: Instant) {
     let limit = deadline.saturating_duration_since(runtime::now()).min(WAIT_MAX);
     replica.wait_until(limit, |view| view.last_version() >= version).await;
 }

@@ -36,6 +36,15 @@ impl TxError {
     pub fn abort(reason: impl Into<Reason>) -> Self {
         Self::Aborted(reason.into())
     }
+
+    /// Whether other records could have spared the closure this error.
+    pub(super) fn follows_from_reads(&self) -> bool {
+        match self {
+            Self::Aborted(_) | Self::Record(_) | Self::Read(ReadError::Record(_)) => true,
+            Self::Refused(rejection) => !rejection.is_leader_preparing(),
+            Self::Read(_) | Self::TooLarge(_) => false,
+        }
+    }
 }
 
 impl From<ReadError> for TxError {

@@ -13,7 +13,7 @@
 //! | `run.rs` | attempts, until one is accepted |
 //! | `tx.rs` | what the closure is given |
 //! | `read_table.rs`, `scan.rs` | reading a table, with the transaction's own writes |
-//! | `write_table.rs`, `update_table.rs` | writing to it |
+//! | `write_table.rs`, `update_table.rs`, `conditional_writes.rs` | writing to it |
 //! | `reads.rs`, `writes.rs` | what the transaction has read, and written so far |
 
 // The API pages list methods in this order. The empty lines keep rustfmt from sorting.
@@ -21,6 +21,7 @@ mod write_table;
 
 #[cfg(test)]
 mod bag_tests;
+mod conditional_writes;
 pub(crate) mod conflict;
 mod error;
 mod node;

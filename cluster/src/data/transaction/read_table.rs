@@ -4,15 +4,19 @@ use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
-use tabularaft_schema::{IndexHandle, KeyFor, Record, TableId, TableKind};
+use tabularaft_schema::{IndexHandle, Key, KeyFor, KeyPrefix, Record, RecordRef, TableId, TableKind};
+use tabularaft_store::TableView;
 
 use super::reading::Reading;
 use super::scan::Scan;
 use crate::base::debug::impl_debug;
 use crate::data::indexes::IndexScan;
-use crate::data::table::TypedIndex;
+use crate::data::plain_reads::PlainReads;
+use crate::data::table::read::first_row;
+use crate::data::table::requests::unversioned;
+use crate::data::table::{Cursor, Page, TypedIndex, Versioned};
 use crate::engine::error::ReadError;
-use crate::engine::replica::readable::{all_decoded, decode};
+use crate::engine::replica::readable::{all_decoded, decode, lend};
 
 /// The records of one table, as a transaction or a view sees them: all at one moment, in a transaction with its own
 /// writes.
@@ -26,6 +30,11 @@ impl_debug!(ReadTable<'t, R>);
 impl<'t, R: Record> ReadTable<'t, R> {
     pub(super) fn new(reading: Reading<'t>) -> Self {
         Self { reading, record: PhantomData }
+    }
+
+    pub(super) fn of_view(copy: &'t TableView) -> Self {
+        PlainReads::note(copy.id());
+        Self::new(Reading::of(copy))
     }
 
     /// The table's id. A table that has taken over the name, as in a restore, has another id.
@@ -48,6 +57,91 @@ impl<'t, R: Record> ReadTable<'t, R> {
             return self.scan().of_key(key).first();
         }
         self.stored(&key.into_bytes().into())
+    }
+
+    /// As [`get`](Self::get), with the record's version.
+    ///
+    /// # Errors
+    ///
+    /// As [`ReadTable::get`]; also for a record that the transaction has written, which gets its version at the commit.
+    pub fn get_versioned(&self, key: impl KeyFor<R::Key>) -> Result<Option<Versioned<R>>, ReadError> {
+        let key = key.to_key();
+        let storage_key =
+            if self.is_bag() { self.first_storage_key(key)? } else { Some(key.into_bytes().into()) };
+        let Some(storage_key) = storage_key else { return Ok(None) };
+
+        let copy = self.reading.copy;
+        if self.reading.has_written(&storage_key) {
+            return Err(ReadError::Refused(unversioned(copy.def())));
+        }
+        let found = self.reading.stored(&storage_key, |record, version| (decode(copy, record), version))?;
+        self.reading.note_version(&storage_key, found.as_ref().map_or(0, |(_, version)| *version))?;
+        found.map(|(record, version)| Ok(Versioned { record: record?, version })).transpose()
+    }
+
+    /// As [`get`](Self::get) for each key, in their order.
+    ///
+    /// # Errors
+    ///
+    /// As [`ReadTable::get`].
+    pub fn get_many<K: KeyFor<R::Key>>(
+        &self,
+        keys: impl IntoIterator<Item = K>,
+    ) -> Result<Vec<Option<R>>, ReadError> {
+        keys.into_iter().map(|key| self.get(key)).collect()
+    }
+
+    /// As [`Table::get_with`](crate::Table::get_with). A transaction copies the record first.
+    ///
+    /// # Errors
+    ///
+    /// As [`ReadTable::get`], or the error of `read`.
+    pub fn get_with<T>(
+        &self,
+        key: impl KeyFor<R::Key>,
+        read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
+    ) -> Result<Option<T>, ReadError> {
+        match self.reading {
+            Reading { copy, state: None } => first_row(copy, &key.to_key(), |row| lend(copy, row, read)),
+            _ => self.get(key)?.map(|record| read(RecordRef::of_encoded(&record.encode()?))).transpose(),
+        }
+    }
+
+    /// As [`Table::get_all_with`](crate::Table::get_all_with). A transaction copies the records first.
+    ///
+    /// # Errors
+    ///
+    /// As [`ReadTable::get`], or the first error of `read`.
+    pub fn get_all_with<T>(
+        &self,
+        key: impl KeyFor<R::Key>,
+        mut read: impl FnMut(RecordRef<'_, R>) -> Result<T, ReadError>,
+    ) -> Result<Vec<T>, ReadError> {
+        match self.reading {
+            Reading { copy, state: None } => {
+                copy.get_all_with(&key.to_key(), |row| lend(copy, row, &mut read))
+            }
+            _ => self
+                .get_all(key)?
+                .iter()
+                .map(|record| read(RecordRef::of_encoded(&record.encode()?)))
+                .collect(),
+        }
+    }
+
+    /// The storage key of the first record under a key. The lookup counts as a read.
+    pub(super) fn first_storage_key(&self, key: Key) -> Result<Option<Bytes>, ReadError> {
+        if !self.is_bag() {
+            let key = Bytes::from(key.into_bytes());
+            return self.reading.record(&key, |_| key.clone());
+        }
+
+        let mut first = None;
+        self.scan().of_key(key).limit(1).visit(&mut |storage_key, _| {
+            first = Some(Bytes::copy_from_slice(storage_key));
+            Ok(())
+        })?;
+        Ok(first)
     }
 
     /// The record under a storage key.
@@ -143,6 +237,34 @@ impl<'t, R: Record> ReadTable<'t, R> {
     /// As [`Scan::records`].
     pub fn prefix(&self, prefix: &str) -> Result<Vec<R>, ReadError> {
         self.scan().prefix(prefix).records()
+    }
+
+    /// The records whose first key fields are exactly these, in key order.
+    ///
+    /// # Errors
+    ///
+    /// As [`Scan::records`].
+    pub fn under(&self, fields: impl KeyPrefix<R::Key>) -> Result<Vec<R>, ReadError> {
+        self.scan().under(fields).records()
+    }
+
+    /// As [`all`](Self::all), in the form of [`Table::iter`](crate::Table::iter). All records are read at once. For a
+    /// large table, use [`Scan::fold`] or [`page`](Self::page).
+    ///
+    /// # Errors
+    ///
+    /// As [`Scan::records`].
+    pub fn iter(&self) -> Result<impl DoubleEndedIterator<Item = Result<R, ReadError>> + use<R>, ReadError> {
+        Ok(self.all()?.into_iter().map(Ok))
+    }
+
+    /// Up to `limit` records in key order after `cursor`, and the cursor of the next page.
+    ///
+    /// # Errors
+    ///
+    /// As [`Scan::records`]; [`ReadError::Cursor`] for a cursor of another table or another order.
+    pub fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
+        self.query().page(cursor, limit)
     }
 
     /// Every record, in key order.

@@ -117,6 +117,18 @@ impl<'t> Reading<'t> {
         self.copy.get_with(key, read).and_then(Option::transpose).map_err(ReadError::from)
     }
 
+    /// Whether the transaction has written or deleted the record under a storage key.
+    pub(super) fn has_written(&self, key: &Bytes) -> bool {
+        let Some(state) = self.state else { return false };
+        state.borrow().writes.shadow(self.copy.id()).is_some_and(|shadow| shadow.own(key).is_some())
+    }
+
+    /// The transaction depends on this version of the record, also if it has a lease on the record.
+    pub(super) fn note_version(&self, key: &Bytes, version: u64) -> Result<(), ReadError> {
+        self.state.inspect(|state| state.borrow_mut().reads.record(self.copy.id(), key, version));
+        self.check_size()
+    }
+
     pub(crate) fn check_size(&self) -> Result<(), ReadError> {
         self.state.map_or(Ok(()), |state| state.borrow().check_size().map_err(ReadError::TooLarge))
     }

@@ -14,6 +14,7 @@ use super::reads::Range;
 use super::state::TxState;
 use super::tx::Tx;
 use crate::base::runtime::{self, Boxed};
+use crate::data::plain_reads::PlainReads;
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::write::hot::{Bypass, Lease, marks};
@@ -48,7 +49,7 @@ struct Attempt {
     outcome: Result<(), TxError>,
     state: TxState,
     /// What it leaves of the leased records.
-    left: Result<BTreeMap<RecordKey, Option<Bytes>>, ReadError>,
+    left: BTreeMap<RecordKey, Option<Bytes>>,
 }
 
 /// The scans of an attempt, and the records that it meant to change.
@@ -127,10 +128,16 @@ impl Run<'_> {
         let view = replica.store.view();
         let contents = lease.as_ref().map(|lease| lease.contents.clone()).unwrap_or_default();
         let tx = Tx::new(Arc::clone(self.node), Arc::clone(&view), contents);
+
+        let plain_reads = PlainReads::watch();
         let outcome = body(&tx);
         let mut state = tx.into_state();
+        state.warn_of_slips(&self.node.record_types.cautions, &replica, &plain_reads.into_tables());
+
         state.note_record_versions(&view);
-        Attempt { replica, lease, outcome, left: state.left(&view), state }
+        // If an update does not fit its record, the leader says so, and the records stay as they are.
+        let left = state.left(&view).unwrap_or_default();
+        Attempt { replica, lease, outcome, left, state }
     }
 
     /// The index at which the attempt is accepted; `None` if the closure is to run again.
@@ -146,18 +153,19 @@ impl Run<'_> {
                 return Ok(None);
             }
             let (left, abort) = match outcome {
-                Ok(()) => (left.map_err(TxError::from)?, None),
-                Err(error @ (TxError::Aborted(_) | TxError::Refused(Rejection::KeyExists { .. }))) => {
-                    // An abort and a taken key follow from what was read, and this node's view may be stale.
-                    // So the leader checks the reads, as it does for a commit.
+                Ok(()) => (left, None),
+                Err(error) if self.may_be_reshaped(&error, &state) => {
+                    drop(lease);
+                    self.after_reshaping(&error).await;
+                    return Ok(None);
+                }
+                Err(error) if error.follows_from_reads() => {
+                    // This node's view may be stale, so the leader checks the reads, as it does for a commit.
                     state.writes.roll_back(0);
                     state.record_versions.retain(|table, _| state.leased.keys().any(|key| key.0 == *table));
                     (BTreeMap::new(), Some(TransactionError::from(error)))
                 }
-                Err(error) => {
-                    drop(lease);
-                    return Box::pin(self.after_failure(error, &state)).await.map(|()| None);
-                }
+                Err(error) => return Err(error.into()),
             };
             match self.submit(&replica, lease.map(|lease| (lease, left)), state).await? {
                 Verdict::Accepted(index) => {
@@ -266,7 +274,11 @@ impl Run<'_> {
             )) => Ok(Verdict::TooEarly(why)),
             Err(WriteError::Rejected(rejection)) => match Conflict::of(rejection) {
                 Ok(conflict) => Ok(Verdict::Conflict(conflict)),
-                Err(rejection) => Err(WriteError::Rejected(rejection).into()),
+                Err(rejection) => {
+                    drop(lease);
+                    replica.catch_up_with(&rejection, self.deadline).await;
+                    Err(WriteError::Rejected(rejection).into())
+                }
             },
             // A transaction that only reads cannot have written anything.
             Err(WriteError::Unknown { .. }) if reads_only => Err(WriteError::NoLeader.into()),
@@ -274,23 +286,28 @@ impl Run<'_> {
         }
     }
 
-    /// Prepares the next attempt after the closure has failed, if a change of a table's shape may be the cause.
-    async fn after_failure(&mut self, error: TxError, state: &TxState) -> Result<(), TransactionError> {
+    /// Whether a change of a table's shape may have failed the closure, so that the closure is to run again.
+    fn may_be_reshaped(&self, error: &TxError, state: &TxState) -> bool {
         match error {
-            TxError::Refused(Rejection::NotExpanded { .. }) if runtime::now() < self.deadline => {
-                runtime::sleep(runtime::ms(20)).await;
-            }
-            // A leased record comes in the shape that its last holder had. Without leases all is of one view.
+            TxError::Refused(Rejection::NotExpanded { .. }) => runtime::now() < self.deadline,
+            // A leased record comes in the shape that its last holder had.
             TxError::Record(_)
             | TxError::Read(ReadError::Record(_))
-            | TxError::Refused(Rejection::NotApplicable { .. })
-                if !state.leased.is_empty() && self.discoveries <= DISCOVERIES_MAX =>
-            {
-                (self.keys, self.discoveries) = (BTreeSet::new(), DISCOVERIES_MAX + 1);
+            | TxError::Refused(Rejection::NotApplicable { .. }) => {
+                !state.leased.is_empty() && self.discoveries <= DISCOVERIES_MAX
             }
-            error => return Err(error.into()),
+            _ => false,
         }
-        Ok(())
+    }
+
+    async fn after_reshaping(&mut self, error: &TxError) {
+        if matches!(error, TxError::Refused(Rejection::NotExpanded { .. })) {
+            return runtime::sleep(runtime::ms(20)).await;
+        }
+
+        // Without leases, all records are of one view.
+        self.keys.clear();
+        self.discoveries = DISCOVERIES_MAX + 1;
     }
 
     /// Prepares the next attempt, if there may be one.

@@ -8,11 +8,13 @@ use tabularaft_schema::TableId;
 use tabularaft_store::{LogIndex, TableView, View};
 
 use super::Reading;
+use crate::data::cautions::Cautions;
 use crate::data::transaction::reads::Reads;
 use crate::data::transaction::writes::Writes;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::ReadError;
 use crate::engine::error::TooLarge;
+use crate::engine::replica::Replica;
 use crate::engine::write::{Durability, Guard, Op, RecordKey};
 
 /// What was read and written so far, and the limits for it.
@@ -24,6 +26,8 @@ pub(super) struct TxState {
     pub(super) leased: BTreeMap<RecordKey, Option<Bytes>>,
     /// The records that were read for update without a lease.
     pub(super) wanted: BTreeSet<RecordKey>,
+    /// The records of owned tables that are changed, and not replaced as a whole.
+    pub(super) edited: Vec<RecordKey>,
     /// The record versions of the tables that are written or leased, where they are not 1. Filled after the closure.
     pub(super) record_versions: BTreeMap<TableId, u32>,
     /// The last version and the log index of the view.
@@ -45,6 +49,7 @@ impl TxState {
             writes: Writes::default(),
             leased,
             wanted: BTreeSet::new(),
+            edited: Vec::new(),
             record_versions: BTreeMap::new(),
             last_version: view.last_version(),
             index: view.applied_index(),
@@ -59,6 +64,23 @@ impl TxState {
     pub(super) fn want(&mut self, key: RecordKey) {
         if !self.leased.contains_key(&key) {
             self.wanted.insert(key);
+        }
+    }
+
+    /// `plain_reads` are the tables that the closure has read past the transaction.
+    pub(super) fn warn_of_slips(
+        &self,
+        cautions: &Cautions,
+        replica: &Replica,
+        plain_reads: &BTreeSet<TableId>,
+    ) {
+        for (table, storage_key) in &self.edited {
+            cautions.note_edit(replica, *table, storage_key);
+        }
+
+        let written = plain_reads.iter().filter(|read| self.writes.tables().any(|written| written == **read));
+        for table in written {
+            replica.store.view().table(*table).inspect(|copy| cautions.note_plain_read(copy));
         }
     }
 

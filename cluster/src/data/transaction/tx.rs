@@ -147,6 +147,9 @@ impl Tx {
     /// Runs a part of the transaction. If it fails, its writes are rolled back and the rest continues. What the
     /// part has read is still checked, since the failure may be based on it.
     ///
+    /// A savepoint catches only the errors that the part returns. The leader finds a unique violation, a full table or the
+    /// overflow of an `update` at the commit, and then the whole transaction fails.
+    ///
     /// # Errors
     ///
     /// What `part` returns.

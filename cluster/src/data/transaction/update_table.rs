@@ -139,6 +139,7 @@ impl<R: Record> TxTable<'_, R> {
 
     fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<(), TxError> {
         let key = key.to_key().into_bytes().into();
+        self.note_edit(&key);
         match checker(R::declaration(), self.copy().layout(), &change) {
             Checker::Table => self.push(Op::Update { table: self.id(), key, change }),
             Checker::Layout | Checker::Path | Checker::Type => self.change_here(&key, &change).map(drop),

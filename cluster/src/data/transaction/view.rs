@@ -6,7 +6,6 @@ use tabularaft_schema::{NodeId, NodeName, Record};
 use tabularaft_store::{LogIndex, View, feature_level};
 
 use super::read_table::ReadTable;
-use super::reading::Reading;
 use crate::base::debug::impl_debug;
 use crate::data::table::Table;
 use crate::engine::error::ReadError;
@@ -16,7 +15,9 @@ use crate::node::shared::NodeShared;
 /// overwritten or deleted are kept.
 ///
 /// It shows what this node has applied: its own writes, and those of others up to a moment ago. For a read of what the
-/// whole cluster has acknowledged, wait with [`Table::linearize`] before taking the view.
+/// whole cluster has acknowledged, wait with [`Node::linearize`](crate::Node::linearize) before taking the view.
+///
+/// A task may hold a view across an `.await`, but not a [`ReadTable`] of the view: open the table again after the `.await`.
 pub struct ReadView {
     node: Arc<NodeShared>,
     view: Arc<View>,
@@ -36,7 +37,7 @@ impl ReadView {
     /// When there is no such table, or this node has no loaded copy of it.
     pub fn table<R: Record>(&self) -> Result<ReadTable<'_, R>, ReadError> {
         let copy = self.node.record_types.copy_of::<R>(&self.view)?;
-        Ok(ReadTable::new(Reading { copy, state: None }))
+        Ok(ReadTable::of_view(copy))
     }
 
     /// The table of a handle, which avoids the lookup by name.
@@ -46,7 +47,7 @@ impl ReadView {
     /// As [`ReadView::table`].
     pub fn open<R: Record>(&self, table: &Table<R>) -> Result<ReadTable<'_, R>, ReadError> {
         let copy = table.copy_in(&self.view)?;
-        Ok(ReadTable::new(Reading { copy, state: None }))
+        Ok(ReadTable::of_view(copy))
     }
 
     /// The name of the member with this id; `None` once it is removed. An id takes a byte or two in a record, so

@@ -1,5 +1,6 @@
 //! Writing to a typed table in a transaction.
 
+use std::borrow::Borrow;
 use std::cell::RefCell;
 use std::ops::Deref;
 
@@ -30,6 +31,11 @@ impl_debug!(TxTable<'t, R>);
 impl<'t, R: Record> TxTable<'t, R> {
     pub(super) fn new(copy: &'t TableView, state: &'t RefCell<TxState>) -> Self {
         Self { read: ReadTable::new(Reading { copy, state: Some(state) }), state }
+    }
+
+    /// The table of a reading; `None` in a view.
+    pub(crate) fn of_reading(reading: Reading<'t>) -> Option<Self> {
+        Some(Self::new(reading.copy, reading.state?))
     }
 
     /// As [`get`](ReadTable::get), for a record that many transactions change concurrently: they queue at the
@@ -67,7 +73,7 @@ impl<'t, R: Record> TxTable<'t, R> {
         self.stored_for_update(&key.to_key().into_bytes().into())
     }
 
-    pub(crate) fn stored_for_update(&self, key: &Bytes) -> Result<Option<R>, TxError> {
+    pub(super) fn stored_for_update(&self, key: &Bytes) -> Result<Option<R>, TxError> {
         if self.is_bag() {
             let table = self.read.reading.copy.def().name.to_string();
             let why = "the records of a bag cannot be read for update; read them with get_all: the transaction runs \
@@ -95,8 +101,12 @@ impl<'t, R: Record> TxTable<'t, R> {
     pub fn insert(&self, record: &R) -> Result<(), TxError> {
         let (table, key, mut value) = (self.id(), bytes_of(record), record.encode()?);
         if self.converts()? {
-            if self.is_bag() && !self.stored_as(record, &value)?.is_empty() {
-                return Ok(());
+            let equal = if self.is_bag() { self.stored_as(record, &value)? } else { Vec::new() };
+            if !equal.is_empty() {
+                // Written as they are stored, they keep the fields that the type does not have.
+                return equal.into_iter().try_for_each(|value| {
+                    self.push(Op::Put { table, key: key.clone(), value: value.into() })
+                });
             }
             // The fields that the type does not have keep their values, so the record is read.
             let replaced =
@@ -128,7 +138,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     /// transaction. The rejection has the record's version in the transaction's view, or 0 if the view lacks the
     /// record. Other errors are those of [`TxTable::insert`] and [`ReadTable::get`].
     pub fn insert_or_fail(&self, record: &R) -> Result<(), TxError> {
-        let Some(taken) = self.taken_storage_key(record)? else { return self.insert(record) };
+        let Some(taken) = self.first_storage_key(record.key())? else { return self.insert(record) };
 
         let table = self.copy().def().name.to_string();
         let version = self.read.reading.stored(&taken, |_, version| version)?.unwrap_or(0);
@@ -151,7 +161,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     ///
     /// As [`TxTable::insert`], and as [`ReadTable::get`].
     pub fn insert_if_absent(&self, record: &R) -> Result<bool, TxError> {
-        if self.taken_storage_key(record)?.is_some() {
+        if self.first_storage_key(record.key())?.is_some() {
             return Ok(false);
         }
         self.insert(record).map(|()| true)
@@ -168,19 +178,22 @@ impl<'t, R: Record> TxTable<'t, R> {
         self.insert_if_absent(record)
     }
 
-    /// The storage key of the first record that has this record's key. The lookup counts as a read.
-    fn taken_storage_key(&self, record: &R) -> Result<Option<Bytes>, ReadError> {
-        if !self.is_bag() {
-            let key = bytes_of(record);
-            return self.read.reading.record(&key, |_| key.clone());
-        }
+    /// Inserts records in their order, and returns their number.
+    ///
+    /// # Errors
+    ///
+    /// As [`TxTable::insert`].
+    pub fn insert_many(&self, records: impl IntoIterator<Item = impl Borrow<R>>) -> Result<u64, TxError> {
+        records.into_iter().try_fold(0, |count, record| self.insert(record.borrow()).map(|()| count + 1))
+    }
 
-        let mut first = None;
-        self.scan().of_key(record.key()).limit(1).visit(&mut |storage_key, _| {
-            first = Some(Bytes::copy_from_slice(storage_key));
-            Ok(())
-        })?;
-        Ok(first)
+    /// Deletes every record, and returns how many there were. Each record counts as a read and as a write.
+    ///
+    /// # Errors
+    ///
+    /// When the transaction has become too large. [`Table::clear`](crate::Table::clear) has no such limit.
+    pub fn clear(&self) -> Result<u64, TxError> {
+        self.query().delete()
     }
 
     /// Deletes the record (of a bag: all records) under the key, if there is one. This does not read the
@@ -224,7 +237,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     }
 
     /// The stored records that the type reads as this one, whose encoding is given too.
-    fn stored_as(&self, record: &R, encoded: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
+    pub(super) fn stored_as(&self, record: &R, encoded: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
         let mut found = Vec::new();
         let mut keep = |stored: &[u8]| {
             let read = Layout::of::<R>().convert(stored, self.copy().layout());
@@ -256,6 +269,13 @@ impl<'t, R: Record> TxTable<'t, R> {
 
     pub(crate) fn copy(&self) -> &'t TableView {
         self.read.reading.copy
+    }
+
+    /// The record under this storage key is about to be changed, and not replaced as a whole.
+    pub(crate) fn note_edit(&self, storage_key: &Bytes) {
+        if self.copy().def().options.owned {
+            self.state.borrow_mut().edited.push((self.id(), storage_key.clone()));
+        }
     }
 
     pub(super) fn want(&self, key: &Bytes) {

@@ -218,8 +218,7 @@ fn changed(
     match op {
         Op::DeleteObject { value, .. } if before.as_ref() == Some(value) => Ok(None),
         Op::Update { change, .. } => {
-            let (after, _) = change.apply(def, layout, before.as_ref()).map_err(ReadError::Refused)?;
-            Ok(after)
+            Ok(change.apply(def, layout, before.as_ref()).map_err(ReadError::Refused)?.after)
         }
         _ => Ok(before),
     }

@@ -42,9 +42,9 @@ pub enum StartError {
     #[error(transparent)]
     Secret(#[from] SecretError),
     /// A module's boot hook failed, or a table it creates exists with another definition.
-    #[error("boot of module {module}: {why}")]
+    #[error("{}: {why}", failed_boot(module))]
     Boot {
-        /// The module's name.
+        /// The module's name, or `table NAME`.
         module: String,
         /// What went wrong.
         why: String,
@@ -263,4 +263,11 @@ pub struct NotReady {
 
 fn list(items: &[impl std::fmt::Display]) -> String {
     if items.is_empty() { "none".to_owned() } else { joined(items, ", ") }
+}
+
+fn failed_boot(module: &str) -> String {
+    match module.strip_prefix("table ") {
+        Some(table) => format!("the program cannot start with its declaration of table {table}"),
+        None => format!("the boot hook of module {module} has failed"),
+    }
 }

@@ -6,7 +6,6 @@ use tabularaft_store::{IndexReadError, LogIndex, StoreError};
 
 use super::RemoteError;
 use super::fate::{Classified, Fate, Retry};
-use crate::base::text::joined;
 use crate::engine::write::Rejection;
 
 /// The outcome of a write that this node does not know to be committed.
@@ -53,7 +52,7 @@ pub enum WriteError {
     #[error(transparent)]
     Record(#[from] RecordError),
     /// It did not happen: the table on this cluster is not the one the record type declares.
-    #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]
+    #[error("table {table} differs from its record type: {}; `create_table` expands the table for the type, or says why it cannot", Difference::from_table(.differences, "the program"))]
     Definition {
         /// The table.
         table: TableName,
@@ -182,7 +181,7 @@ pub enum ReadError {
     )]
     Cursor,
     /// The table on this cluster is not the one the record type declares.
-    #[error("table {table} differs from its record type in: {}; `create_table` expands the table for the type, or says why it cannot", joined(.differences, "; "))]
+    #[error("table {table} differs from its record type: {}; `create_table` expands the table for the type, or says why it cannot", Difference::from_table(.differences, "the program"))]
     Definition {
         /// The table.
         table: TableName,

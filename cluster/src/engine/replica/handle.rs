@@ -11,6 +11,7 @@ use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
 
+use super::former_records::AwaitedCleanups;
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
 use crate::base::handover::chained;
@@ -80,6 +81,7 @@ pub(crate) struct Replica {
     pub(crate) digests: Digests,
     pub(crate) loading: Loading,
     pub(crate) rewriting: Rewriting,
+    pub(super) awaited_cleanups: AwaitedCleanups,
     pub(crate) proposer: Proposer,
     pub(crate) hot_records: Arc<HotRecords>,
     pub(crate) work: mpsc::Sender<Work>,
@@ -157,6 +159,7 @@ impl Replica {
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),
+            awaited_cleanups: AwaitedCleanups::default(),
             proposer,
             hot_records,
             work,
@@ -350,7 +353,11 @@ impl Replica {
             return Box::pin(self.write_on_this_node(request.clone(), deadline)).await;
         }
         let mut submitted = self.submit(request, true, deadline).await?;
-        submitted.outcome().await.map_err(|error| self.explain(error))
+        let outcome = submitted.outcome().await.map_err(|error| self.explain(error));
+        if let Err(WriteError::Rejected(rejection)) = &outcome {
+            self.catch_up_with(rejection, deadline).await;
+        }
+        outcome
     }
 
     async fn write_on_this_node(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {

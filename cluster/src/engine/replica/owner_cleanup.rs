@@ -2,8 +2,7 @@
 //! records of earlier ones.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::Instant;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tabularaft_schema::{NodeId, TableId};
@@ -16,10 +15,17 @@ use super::sliced_scan::{RecordOrder, SlicedScan};
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::raft::Leadership;
+use crate::engine::rpc::client::has_said_goodbye;
 use crate::engine::write::{Op, Request, conditional_deletions};
 use crate::transport::fault_log::{FaultLog, Report};
 
+/// A member that has stopped in order may be silent for this long without a warning.
+const RESTART_MS: u64 = 60_000;
+
 type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// The number of each member's present incarnation.
+type Starts = Vec<(NodeId, u64)>;
 
 /// While this node leads: deletes the records of ended incarnations, and those of members that stay down.
 #[derive(Default)]
@@ -28,6 +34,8 @@ pub(crate) struct OwnerCleanup {
     unheard: FaultLog,
     /// The owners at the last scan that found nothing to delete.
     clean: Option<Owners>,
+    /// The incarnations at the last run.
+    starts: Starts,
 }
 
 impl Reconcile for OwnerCleanup {
@@ -40,6 +48,7 @@ impl Reconcile for OwnerCleanup {
         let owners = Owners::of(&view, unreachable);
         let last_version = view.last_version();
         drop(view);
+        self.starts.clone_from(&owners.starts);
 
         if self.clean.as_ref() != Some(&owners) {
             let mut is_clean = true;
@@ -58,24 +67,46 @@ impl Reconcile for OwnerCleanup {
         let has_others = replica.raft().is_none_or(|raft| !raft.is_alone());
         if self.clean.is_none() || has_others { Next::Soon } else { Next::OnChange }
     }
+
+    /// Ends as soon as an incarnation has ended, since the next incarnation waits for the cleanup.
+    async fn pause(&mut self, replica: &Weak<Replica>) {
+        let Some(mut changes) = replica.upgrade().map(|replica| replica.system_applied.clone()) else {
+            return;
+        };
+        let other_starts = async {
+            let differ = |_: &u64| replica.upgrade().is_none_or(|it| starts(&it.store.read()) != self.starts);
+            if changes.wait_for(differ).await.is_err() {
+                // Raft has stopped. An early end would let the task spin.
+                std::future::pending::<()>().await;
+            }
+        };
+        runtime::within(runtime::ms(Self::PAUSE_MS), other_starts).await;
+    }
+}
+
+fn starts(view: &View) -> Starts {
+    view.system().members.iter().map(|(id, member)| (*id, member.start)).collect()
 }
 
 /// Logs which nodes do not answer this leader, even if their connections are open.
 fn report_unheard(replica: &Replica, unheard: &FaultLog) {
     let Some(raft) = replica.raft() else { return };
     let now = runtime::now();
-    let is_late = |at: Instant| now.saturating_duration_since(at) >= runtime::ms(replica.config.election_ms);
     for (node, at) in raft.last_contacts() {
         // A node that has never answered may only just have learned of this leader.
         let Some(at) = at else { continue };
         let view = replica.store.view();
         let Some(member) = view.system().members.get(&node) else { continue };
-        if !is_late(at) {
+        let for_ms = now.saturating_duration_since(at).as_millis() as u64;
+        if has_said_goodbye(member.status) && for_ms < RESTART_MS {
+            continue;
+        }
+
+        if for_ms < replica.config.election_ms {
             if unheard.over(&member.address) {
                 tracing::info!(peer = %member.name, address = member.address, "a peer answers again");
             }
         } else if let Some(Report { times, .. }) = unheard.note(&member.address, "no answer") {
-            let for_ms = now.saturating_duration_since(at).as_millis() as u64;
             tracing::warn!(peer = %member.name, address = member.address, times, for_ms, "a peer does not answer this leader");
         }
     }
@@ -86,7 +117,7 @@ fn report_unheard(replica: &Replica, unheard: &FaultLog) {
 /// none.
 #[derive(Debug, PartialEq, Eq)]
 struct Owners {
-    starts: Vec<(NodeId, u64)>,
+    starts: Starts,
     unreachable: BTreeSet<NodeId>,
     /// Tables with owned records. A scan holds only for the order in which it has read them; `None` without a loaded copy.
     tables: Vec<(TableId, Option<RecordOrder>)>,
@@ -100,8 +131,7 @@ impl Owners {
         let owned = view.schema().tables().filter(|table| table.def.options.owned);
         let order = |id| view.table(id).filter(|copy| copy.is_ready()).map(|copy| RecordOrder::of(copy));
         let tables = owned.map(|table| (table.id, order(table.id))).collect();
-        let starts = view.system().members.iter().map(|(id, member)| (*id, member.start)).collect();
-        Self { starts, unreachable, tables }
+        Self { starts: starts(view), unreachable, tables }
     }
 }
 
@@ -183,6 +213,6 @@ fn deletion(unreachable: Option<Incarnation>, op: Op) -> Request {
 }
 
 /// An incarnation has ended when its node was removed, or has started a newer one.
-fn has_ended(system: &SystemState, owner: Incarnation) -> bool {
+pub(super) fn has_ended(system: &SystemState, owner: Incarnation) -> bool {
     system.members.get(&owner.node).is_none_or(|member| !owner.is_current(member.start))
 }

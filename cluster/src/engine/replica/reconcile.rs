@@ -21,6 +21,11 @@ pub(crate) trait Reconcile: Send + 'static {
 
     /// Does what there is to do now.
     fn reconcile(&mut self, replica: &Arc<Replica>) -> impl Future<Output = Next> + Send;
+
+    /// Waits between two runs.
+    fn pause(&mut self, _replica: &Weak<Replica>) -> impl Future<Output = ()> + Send {
+        runtime::sleep(runtime::ms(Self::PAUSE_MS))
+    }
 }
 
 /// When a task runs again.
@@ -56,7 +61,7 @@ pub(crate) fn run<T: Reconcile>(mut task: T, replica: Weak<Replica>) -> BoxFutur
             if !is_open {
                 return;
             }
-            runtime::sleep(pause).await;
+            task.pause(&replica).await;
         }
     }
     .boxed()

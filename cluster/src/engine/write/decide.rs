@@ -112,6 +112,7 @@ impl Decider {
             }
             pending.check_bytes()?;
         }
+        pending.check_limits()?;
         if held_copies::concerns(view.system(), request) {
             held_copies::follow_lists(&mut pending, &self.placement)?;
         }

@@ -7,10 +7,10 @@ use super::rejection::{DuplicateValue, Rejection, name};
 use super::size::abridged;
 
 /// Values that are listed when an index cannot become unique.
-pub(super) const DUPLICATES_LISTED_MAX: usize = 10;
+pub(crate) const DUPLICATES_LISTED_MAX: usize = 10;
 
 /// Rejects a change that would leave these values with more than one record, if there are any.
-pub(super) fn refuse_duplicates(
+pub(crate) fn refuse_duplicates(
     copy: &TableView,
     index: &IndexDef,
     keys: Option<&IndexKeys>,

@@ -64,8 +64,10 @@ pub struct Update<R, V> {
     value: V,
 }
 
+/// What a function leaves under its key. Not public API.
+#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Left<R> {
+pub enum Left<R> {
     AsItWas,
     Record(R),
     Nothing,
@@ -82,7 +84,7 @@ impl<R, V> Update<R, V> {
         Self { left: Left::Nothing, value }
     }
 
-    /// Leaves the record unchanged.
+    /// Leaves the record as it is. Nothing is written, so the record also keeps its age and its owner.
     pub fn keep(value: V) -> Self {
         Self { left: Left::AsItWas, value }
     }
@@ -100,8 +102,8 @@ impl<R: Record, A, V> Function<R, A, V> {
     }
 }
 
-/// The bytes of the record, or that there is none, and those of the value for the caller.
-type Called = (Option<Vec<u8>>, Vec<u8>);
+/// What is left of the record, and the value for the caller, both as bytes.
+type Called = (Left<Vec<u8>>, Vec<u8>);
 
 /// A registered function without its types. Not public API.
 #[doc(hidden)]
@@ -170,15 +172,15 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> Function<R, A, V> {
         let update = (self.body)(before, argument)?;
         let value = postcard::to_stdvec(&update.value).map_err(|error| error.to_string())?;
         let left = match update.left {
-            Left::AsItWas => record.map(<[u8]>::to_vec),
-            Left::Nothing => None,
+            Left::AsItWas => Left::AsItWas,
+            Left::Nothing => Left::Nothing,
             Left::Record(after) if key.is_some_and(|key| key != after.key()) => {
                 return Err("it changed the record's key".to_owned());
             }
-            Left::Record(after) if fit == Fit::Exact => Some(after.encode().map_err(text)?),
-            Left::Record(after) => {
-                Some(layout.written(&after.encode().map_err(text)?, &own.layout, record).map_err(text)?)
-            }
+            Left::Record(after) if fit == Fit::Exact => Left::Record(after.encode().map_err(text)?),
+            Left::Record(after) => Left::Record(
+                layout.written(&after.encode().map_err(text)?, &own.layout, record).map_err(text)?,
+            ),
         };
         Ok((left, value))
     }

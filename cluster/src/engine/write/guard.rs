@@ -49,6 +49,12 @@ pub(crate) enum Space {
 }
 
 impl Guard {
+    /// Adds a token to the guards of a handle. An earlier token of the same lock is stale, so it goes.
+    pub(crate) fn require_token(guards: &mut Vec<Self>, token: &FencingToken) {
+        guards.retain(|guard| !matches!(guard, Self::Token(earlier) if earlier.lock() == token.lock()));
+        guards.push(Self::Token(token.clone()));
+    }
+
     /// Whether it covers something that a transaction has read.
     pub(crate) fn is_read(&self) -> bool {
         matches!(self, Guard::Unchanged { .. } | Guard::Content { .. } | Guard::Range { .. })

@@ -1,9 +1,14 @@
 //! Checking the guards of a request against what has been decided so far.
 
+use std::ops::{Bound, RangeBounds};
+
 use bytes::Bytes;
+use tabularaft_schema::IndexValues;
 use tabularaft_store::TableView;
+use tabularaft_store::os::activity::note_step;
 
 use super::guard::{Guard, Space};
+use super::index_changes::gather;
 use super::pending_effects::PendingEffects;
 use super::recent_changes::RecentChanges;
 use super::record_version::{check_layout, is_record};
@@ -80,14 +85,47 @@ pub(super) fn check(
                 Space::Index(index) => recent.followed.reaches_back(*table, index, *at, pending.next_version),
             };
             let copy = pending.table(*table)?;
-            if !is_known || is_gone(copy, space) {
+            if is_gone(copy, space) {
                 return Err(conflict(pending, copy, None, false, 0));
+            }
+            if let (Space::Index(index), false) = (space, is_known) {
+                return check_untracked_index(pending, recent, copy, index, (low, high), *at);
             }
             let Some(change) = recent.change_after(*at, *table, space, low, high) else { return Ok(()) };
             let key = change.key.map(|entry| storage_key_at(copy, space, entry));
             Err(conflict(pending, copy, key.as_ref(), false, change.version))
         }
     }
+}
+
+/// Checks a range of an index whose changes were not tracked at version `at`, by the records that have changed since.
+///
+/// Only the entries that have entered the range matter here, because a scan of an index guards each record that it visits.
+fn check_untracked_index(
+    pending: &PendingEffects,
+    recent: &RecentChanges,
+    copy: &TableView,
+    index: &str,
+    (low, high): (&Bound<Bytes>, &Bound<Bytes>),
+    at: u64,
+) -> Result<(), Rejection> {
+    let (Ok(index), Some(changed)) = (copy.index(index), recent.keys_changed_after(at, copy.id())) else {
+        return Err(conflict(pending, copy, None, false, 0));
+    };
+
+    let range = (low.as_ref(), high.as_ref());
+    let mut values = IndexValues::default();
+    for key in changed {
+        note_step();
+        let row = pending.row(copy, key)?;
+        gather(copy, index, row.as_ref(), &mut values);
+
+        let mut entries = values.iter().map(|value| Bytes::from([value, key].concat()));
+        if entries.any(|entry| RangeBounds::<Bytes>::contains(&range, &entry)) {
+            return Err(conflict(pending, copy, Some(key), false, row.map_or(0, |row| row.version)));
+        }
+    }
+    Ok(())
 }
 
 /// A deleted record has no version to wait for, so the conflict names the last version decided so far.

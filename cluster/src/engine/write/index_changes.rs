@@ -16,7 +16,7 @@ use super::rejection::Rejection;
 /// The indexes that transactions read through, each with the version from which the leader tracks its changes.
 ///
 /// Few indexes are read in transactions, and finding the entries that a write moves costs as much as applying it.
-/// So an index is tracked from its first guard on: that guard fails, and its transaction runs again.
+/// So an index is tracked from its first guard on. Guards of older views are checked by the records that have changed.
 #[derive(Debug, Default)]
 pub(crate) struct Followed(BTreeMap<TableId, BTreeMap<Arc<str>, u64>>);
 

@@ -1,5 +1,7 @@
 //! The effects and the result of each operation of a request.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableKind};
 use tabularaft_store::{Effect, LogIndex, MemberChange, OpResult, TableView, bag_storage_key};
@@ -15,7 +17,7 @@ use super::request::Op;
 use super::reshape::{check_level, declare, reshape};
 use super::size::{KEY_BYTES_MAX, check_schema};
 use super::unique_index::check_index_change;
-use super::update::Update;
+use super::update::{Changed, Update};
 
 pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult, Rejection> {
     match op {
@@ -76,18 +78,51 @@ fn put(
     let copy = pending.writable(table)?;
     let stored = in_present_shape(pending, copy, Some(key), value)?;
     check_size(pending, copy, key, &stored)?;
-    let storage_key = match copy.def().kind {
-        TableKind::Bag => match bag_records(pending, copy, key, value)?.first() {
-            Some((_, version)) => return Ok(OpResult::Version(*version)),
-            None => {
-                let storage_key = bag_storage_key(key, &stored);
-                make_room(pending, copy, &storage_key)?;
-                storage_key
-            }
-        },
-        _ => key.clone(),
+    if copy.def().kind != TableKind::Bag {
+        return pending.put(copy, key.clone(), stored).map(OpResult::Version);
+    }
+
+    let equal = bag_records(pending, copy, key, value)?;
+    let version = match equal.first() {
+        Some(_) if is_renewed_by_writes(copy) => renew_in_bag(pending, copy, key, &equal)?,
+        Some((_, version)) => *version,
+        None => {
+            let storage_key = bag_storage_key(key, &stored);
+            make_room(pending, copy, &storage_key)?;
+            pending.put(copy, storage_key, stored)?
+        }
     };
-    Ok(OpResult::Version(pending.put(copy, storage_key, stored)?))
+    Ok(OpResult::Version(version))
+}
+
+/// Whether a write matters although the record stays equal: the write restarts the record's time to live, or makes the
+/// writer its owner.
+fn is_renewed_by_writes(copy: &TableView) -> bool {
+    let options = &copy.def().options;
+    options.owned || options.ttl_ms.is_some()
+}
+
+/// Writes the stored records again, with the fields that the writer does not have. Returns the last version.
+fn renew_in_bag(
+    pending: &mut PendingEffects,
+    copy: &TableView,
+    key: &Bytes,
+    equal: &[(Bytes, u64)],
+) -> Result<u64, Rejection> {
+    // All are read first, because a record of a former version leaves its storage key and may push another one away.
+    let mut records = BTreeSet::new();
+    for (storage_key, _) in equal {
+        records.extend(pending.row(copy, storage_key)?.map(|row| row.value));
+    }
+    for (storage_key, _) in equal {
+        make_room(pending, copy, storage_key)?;
+    }
+
+    let mut version = 0;
+    for record in records {
+        version = pending.put(copy, bag_storage_key(key, &record), record)?;
+    }
+    Ok(version)
 }
 
 fn require_absent(pending: &PendingEffects, table: TableId, key: &Bytes) -> Result<(), Rejection> {
@@ -164,9 +199,10 @@ fn update(
 ) -> Result<OpResult, Rejection> {
     let copy = pending.writable(table)?;
     let before = pending.row(copy, key)?.map(|row| row.value);
-    let (after, result) = updated(pending, copy, change, before.as_ref())?;
+    let Changed { after, is_kept, result } = updated(pending, copy, change, before.as_ref())?;
     match after {
-        after if after == before => {}
+        _ if is_kept => {}
+        after if after == before && !is_renewed_by_writes(copy) => {}
         Some(record) => {
             let made = copy.def().key_of_record(&record);
             if made.map_err(|error| not_applicable(copy.def(), error))?.as_bytes() != &key[..] {

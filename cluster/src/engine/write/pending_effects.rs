@@ -41,6 +41,8 @@ pub(super) struct PendingEffects<'a> {
     request: &'a Request,
     /// The growth of tables with a limit.
     pub(super) growth: BTreeMap<TableId, Growth>,
+    /// The first step that took a table beyond its limit. Later deletions of the request may make up for it.
+    excesses: BTreeMap<TableId, Rejection>,
     pub(super) effects: Vec<Effect>,
     /// What the effects take in an entry, at most.
     bytes: usize,
@@ -73,6 +75,7 @@ impl<'a> PendingEffects<'a> {
             owner,
             request,
             growth: BTreeMap::new(),
+            excesses: BTreeMap::new(),
             effects: Vec::new(),
             bytes: 0,
             emptied: Vec::new(),
@@ -228,7 +231,18 @@ impl<'a> PendingEffects<'a> {
         Err(Rejection::RequestTooLarge { bytes: bytes as u64, limit: limit as u64 })
     }
 
-    /// Writes a record under its storage key, unless the table holds too much then. Returns its version.
+    /// Rejects a request that leaves a table with more than the table may hold.
+    pub(super) fn check_limits(&self) -> Result<(), Rejection> {
+        for (table, excess) in &self.excesses {
+            let copy = self.table(*table)?;
+            let before = self.state.overlay.count(*table, Count::in_view(copy));
+            let growth = self.growth.get(table).copied().unwrap_or_default();
+            check_growth(copy, before, growth).map_err(|_| excess.clone())?;
+        }
+        Ok(())
+    }
+
+    /// Writes a record under its storage key. Returns its version.
     pub(super) fn put(&mut self, copy: &TableView, key: Bytes, value: Bytes) -> Result<u64, Rejection> {
         self.resize(copy, &key, Some(value.len()))?;
         self.bags.note(copy, &key, &value);
@@ -336,7 +350,9 @@ impl<'a> PendingEffects<'a> {
         let step = Growth::between(key.len(), self.stored_bytes(copy, key)?, after);
         let in_flight = self.state.overlay.count(copy.id(), Count::in_view(copy));
         let growth = self.growth.entry(copy.id()).or_default();
-        check_growth(copy, in_flight.grown(*growth), step)?;
+        if let Err(excess) = check_growth(copy, in_flight.grown(*growth), step) {
+            self.excesses.entry(copy.id()).or_insert(excess);
+        }
         *growth = growth.and(step);
         Ok(())
     }

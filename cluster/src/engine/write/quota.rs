@@ -59,7 +59,7 @@ pub(super) fn is_limited(copy: &TableView) -> bool {
 
 /// Fails for a read-only table. Only writes of callers are checked: the leader's own, such as the deletion of
 /// records whose owners are gone, are allowed.
-pub(super) fn check_writable(copy: &TableView) -> Result<(), Rejection> {
+pub(crate) fn check_writable(copy: &TableView) -> Result<(), Rejection> {
     match copy.def().options.read_only {
         false => Ok(()),
         true if copy.def().is_system() => Err(Rejection::SystemTable { table: name(copy) }),

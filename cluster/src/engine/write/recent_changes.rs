@@ -159,6 +159,17 @@ impl RecentChanges {
         found.map(|(changed, version)| UnseenChange { key: Some(changed.2.clone()), version: *version })
     }
 
+    /// The storage keys that have changed after version `at`; `None` if they are not all remembered.
+    pub(super) fn keys_changed_after(&self, at: u64, table: TableId) -> Option<impl Iterator<Item = &Bytes>> {
+        if at < self.floor || self.cleared.get(&table).is_some_and(|version| *version > at) {
+            return None;
+        }
+
+        let younger = self.order.range(self.order.partition_point(|(version, _)| *version <= at)..);
+        let of_table = younger.filter(move |(_, (of, space, _))| *of == table && *space == Space::Primary);
+        Some(of_table.map(|(_, (_, _, key))| key))
+    }
+
     fn between<'a>(
         &'a self,
         table: TableId,

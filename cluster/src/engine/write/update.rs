@@ -8,7 +8,7 @@ use tabularaft_store::OpResult;
 
 use super::rejection::{Rejection, not_applicable};
 use super::size::abridged;
-use crate::engine::write::functions;
+use crate::engine::write::functions::{self, Left};
 
 /// What a function may return, in bytes: the log and the exactly-once window keep it.
 const RESULT_BYTES_MAX: usize = 64 * 1024;
@@ -57,8 +57,15 @@ pub(crate) enum Combine {
     Max,
 }
 
-/// The outcome of a change: the record, or `None` if there is none any more, and the result for the caller.
-pub(crate) type Changed = (Option<Bytes>, OpResult);
+/// The outcome of a change.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Changed {
+    /// `None` if there is no record afterwards.
+    pub(crate) after: Option<Bytes>,
+    /// A function has asked that nothing is written.
+    pub(crate) is_kept: bool,
+    pub(crate) result: OpResult,
+}
 
 impl Update {
     /// An estimate of the bytes this change adds to a batch.
@@ -126,9 +133,9 @@ impl Update {
     ) -> Result<Changed, Rejection> {
         let refused = |error: RecordError| not_applicable(def, error);
         let read = before.map(|record| program.convert(record, table).map(Bytes::from)).transpose();
-        let (after, result) = self.apply(def, program, read.map_err(refused)?.as_ref())?;
-        let after = after.map(|record| table.written(&record, program, before.map(|record| &record[..])));
-        Ok((after.transpose().map_err(refused)?.map(Bytes::from), result))
+        let changed = self.apply(def, program, read.map_err(refused)?.as_ref())?;
+        let after = changed.after.map(|record| table.written(&record, program, before.map(|it| &it[..])));
+        Ok(Changed { after: after.transpose().map_err(refused)?.map(Bytes::from), ..changed })
     }
 }
 
@@ -147,12 +154,19 @@ fn call(
         let why = format!("it is for records of table {}, not of {}", function.table(), def.name);
         return Err(failed(why));
     }
-    let (after, result) =
+    let (left, result) =
         function.call(def, layout, before.map(|record| &record[..]), argument).map_err(failed)?;
     if result.len() > RESULT_BYTES_MAX {
         return Err(failed(format!("it returned {} bytes, the limit is {RESULT_BYTES_MAX}", result.len())));
     }
-    Ok((after.map(Bytes::from), OpResult::Value(result.into())))
+
+    let is_kept = left == Left::AsItWas;
+    let after = match left {
+        Left::AsItWas => before.cloned(),
+        Left::Record(record) => Some(record.into()),
+        Left::Nothing => None,
+    };
+    Ok(Changed { after, is_kept, result: OpResult::Value(result.into()) })
 }
 
 fn combined(field: &Named, value: &mut Value, how: Combine, number: Delta) -> Result<OpResult, String> {
@@ -195,6 +209,11 @@ fn combined(field: &Named, value: &mut Value, how: Combine, number: Delta) -> Re
                 *old = f64::from(*old as f32);
             }
             OpResult::Float(*old)
+        }
+        (Value::Null, _) => {
+            return Err(format!(
+                "field {name} is `None`, so there is no number to change; write a number first, or use `modify`"
+            ));
         }
         _ => return Err(format!("field {name} cannot be combined with {number:?}")),
     };
@@ -260,7 +279,7 @@ fn with_field(
     let mut values = layout.values(record).map_err(|error| error.to_string())?;
     let result = change(field, values.get_mut(place).ok_or("it has too few fields")?)?;
     let record = layout.encode(&values).map_err(|error| error.to_string())?;
-    Ok((Some(record.into()), result))
+    Ok(Changed { after: Some(record.into()), is_kept: false, result })
 }
 
 /// As [`with_field`], at the end of a path.
@@ -300,7 +319,7 @@ mod tests {
 
     fn combine(field: u32, how: Combine, number: Delta) -> Result<OpResult, Rejection> {
         let change = Update::Combine { field, how, number, otherwise: None };
-        change.apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).map(|(_, result)| result)
+        change.apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).map(|changed| changed.result)
     }
 
     #[test]
@@ -321,7 +340,7 @@ mod tests {
         }
         let most =
             Update::Combine { field: 3, how: Combine::Max, number: Delta::Float(f64::MAX), otherwise: None };
-        let (most, _) = most.apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).unwrap();
+        let most = most.apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).unwrap().after;
         let more =
             Update::Combine { field: 3, how: Combine::Add, number: Delta::Float(f64::MAX), otherwise: None };
         assert!(
@@ -340,7 +359,7 @@ mod tests {
     fn an_item_is_appended_to_a_list_of_its_type() {
         let append = |field, item: Bytes| Update::Append { field, item, otherwise: None };
         let item = Bytes::from(postcard::to_stdvec("b").unwrap());
-        let (after, result) =
+        let Changed { after, result, .. } =
             append(4, item.clone()).apply(&def(), &Layout::of_shape(&def().shape), Some(&record())).unwrap();
         assert_eq!(result, OpResult::Count(2));
         let list = def().shape.decode_field(&after.unwrap(), "list").unwrap();

@@ -31,6 +31,8 @@ use crate::remote::selection::{Path, Selection, each};
 const FEW_KEYS: usize = 16;
 /// The conditions of one query, as text.
 const QUERY_BYTES_MAX: usize = 1 << 20;
+/// Each field of an order is held for each record of a page.
+const ORDER_FIELDS_MAX: usize = 16;
 
 pub(super) async fn read(
     node: &Arc<NodeShared>,
@@ -168,17 +170,20 @@ fn plan<'d>(own: &'d Declaration, selection: &Selection) -> Result<Plan<'d>, Rea
     let unreadable = |error| {
         ReadError::Query(format!("the query is nested too deeply, or is of a newer release: {error}"))
     };
-    Ok(match serde_json::from_str(path).map_err(unreadable)? {
-        Path::Planned { filters, order } => Plan::Query(Wanted {
-            own,
-            filter: Filter::All(each(filters)),
-            keys: selection.keys.clone(),
-            order,
-            reverse,
-            limit: Some(limit),
-        }),
-        Path::Index { name, values } => {
-            Plan::Index(IndexWalk { index: name, wanted: vec![values.into()], reverse, limit })
+    let (filters, order) = match serde_json::from_str(path).map_err(unreadable)? {
+        Path::Planned { filters, order } => (filters, order.map(|field| vec![field])),
+        Path::Ordered { order, .. } if order.len() > ORDER_FIELDS_MAX => {
+            return Err(ReadError::Query(format!("a query is ordered by at most {ORDER_FIELDS_MAX} fields")));
         }
-    })
+        Path::Ordered { filters, order } => (filters, Some(order)),
+        Path::Index { name, values } => {
+            let mut walk = IndexWalk { reverse, limit, ..IndexWalk::all(&name) };
+            values.narrow(&mut walk);
+            return Ok(Plan::Index(walk));
+        }
+    };
+
+    let filter = Filter::All(each(filters));
+    let keys = selection.keys.clone();
+    Ok(Plan::Query(Wanted { filter, keys, order, reverse, limit: Some(limit), ..Wanted::all(own) }))
 }

@@ -5,10 +5,8 @@ use std::time::Instant;
 use tabularaft_store::View;
 
 use super::tables::{Origin, table_of};
-use crate::data::transaction::conflict::wait_for_version;
-use crate::engine::error::WriteError;
 use crate::engine::replica::Replica;
-use crate::engine::write::{Op, Rejection, Request};
+use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::Outcome;
@@ -25,18 +23,8 @@ pub(super) async fn write(
     check(&replica.store.read(), tables, request, origin)?;
     // A stopping node waits for the writes of its own program too, and refuses none: shutdown hooks may still write.
     let _accepted = if origin == Origin::ThisNode { node.admin.accept_write() } else { None };
-    let outcome = node.write(request.clone(), deadline).await;
-    if let Err(WriteError::Rejected(
-        Rejection::Conflict { version, .. }
-        | Rejection::VersionDiffers { found: version, .. }
-        | Rejection::ValueDiffers { version, .. }
-        | Rejection::KeyExists { version, .. },
-    )) = &outcome
-    {
-        // So the sender's next read, on any node, finds what was in its way.
-        wait_for_version(replica, *version, deadline).await;
-    }
-    Ok(Outcome::Written(outcome?))
+    node.record_types.cautions.note_updates(replica, request);
+    Ok(Outcome::Written(node.write(request.clone(), deadline).await?))
 }
 
 /// Only records of the named tables may be written.

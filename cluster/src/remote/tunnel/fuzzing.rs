@@ -87,7 +87,7 @@ fn decide(def: &TableDef, layout: &Layout, program: Option<&Arc<Layout>>, op: &O
                     Some(program) => change.apply_as(def, layout, program, before),
                     None => change.apply(def, layout, before),
                 };
-                if let Ok((Some(after), _)) = changed
+                if let Ok(Some(after)) = changed.map(|changed| changed.after)
                     && layout.check_limits(&after).is_ok()
                 {
                     Present::decode(&after).expect("the table's type reads a changed record");

@@ -32,7 +32,8 @@ kinds! {
 kinds! {
     /// About a table.
     TableKind: Create CreateWithLayout Drop Clear Rename SetOption SetCopyMode CopyTable MoveCopy DeleteCopy AddIndex
-    DropIndex Transform TransformLayout Contract Put PutVersioned Delete DeleteMany Backup CreateHidden Restore
+    DropIndex Transform TransformLayout Contract Put PutVersioned Delete DeleteMany DeleteRecords Backup
+    CreateHidden Restore
 }
 
 /// The line of a request in the report, or why it is not among the random ones.
@@ -142,6 +143,7 @@ fn of_layouts(request: &LayoutRequest) -> Result<TableKind, &'static str> {
         Ask::Contract(_) | Ask::ContractTo(..) => TableKind::Contract,
         Ask::Put { .. } => TableKind::PutVersioned,
         Ask::Delete { .. } => TableKind::DeleteMany,
+        Ask::DeleteRecords { .. } => TableKind::DeleteRecords,
         Ask::Change { .. } => return Err("it takes the path of Contract, Transform and SetOption"),
         Ask::Layout(_)
         | Ask::Check(..)

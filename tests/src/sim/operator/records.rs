@@ -178,6 +178,26 @@ impl Session {
         Ok(())
     }
 
+    /// Deletes one record as it was written, and names the next key with a value that its record never had.
+    pub(super) async fn delete_records(&self, family: Family, table: TableRef, id: u64) -> Attempt {
+        let AdminReply::Layout(found) =
+            self.send(&AdminRequest::Layouts(LayoutRequest::Layout(table.name.clone()))).await?
+        else {
+            return Ok(());
+        };
+        let mut records = Vec::new();
+        for (id, value) in [(id, value_of(id)), (id + 1, value_of(id + 1) + 1)] {
+            records.push(found.layout.from_json(&json!({ "id": id, "value": value }))?.into());
+        }
+
+        self.doomed_key(family, id);
+        let request = LayoutRequest::DeleteRecords { table, stored_version: found.stored_version, records };
+        if let AdminReply::Written { records: 1.., .. } = self.send(&AdminRequest::Layouts(request)).await? {
+            self.model(family, |model| model.note_deleted(id, self.clock.now_ms()));
+        }
+        Ok(())
+    }
+
     pub(super) async fn back_up(&self, family: Family) -> Attempt {
         let began_ms = self.clock.now_ms();
         let tables = self.tables(family).await?;

@@ -219,6 +219,7 @@ pub(super) async fn about_table(session: Session, kind: TableKind, mut any: Argu
             let keys = [earlier, earlier, earlier / 2].map(|id| session.doomed_key(family, id)).into();
             Ask::Layouts(LayoutRequest::Delete { table: found, keys })
         }
+        TableKind::DeleteRecords => return session.delete_records(family, found, earlier).await,
         TableKind::Backup => return session.back_up(family).await,
         TableKind::CreateHidden => return session.restore(family, OnExisting::Replace).await,
         TableKind::Restore => {
