@@ -116,6 +116,7 @@ impl UntypedTable<AdminError, AdminError> for NodeRecords<'_> {
             match writes {
                 Writes::Put(_, records) => Ok(self.client.put_records(self.info, records).await?.records),
                 Writes::Delete(keys) => self.delete(keys).await,
+                Writes::DeleteRecords(_, records) => self.client.delete_records(self.info, records).await,
             }
         })
     }

@@ -135,20 +135,26 @@ pub(crate) enum Command {
     ///
     /// The exit code is 1 if no record has the key.
     Get(GetArgs),
-    /// Deletes the records of a key, or of a range of keys.
+    /// Deletes the records of a key, of a range of keys, or of a condition.
     ///
-    /// Give either a key, or a range with --from, --to or --prefix. In a bag, all records of a key are
-    /// deleted. A key without a record is not an error.
+    /// Give either a key, or a range with --from, --to or --prefix, or conditions with --where. A range and
+    /// conditions can be combined. In a bag, all records of a key are deleted, unless --where selects some. A
+    /// key without a record is not an error. Try --dry-run first.
     ///
-    /// On a terminal, the command asks for confirmation before it deletes a range. A range is deleted in
-    /// batches, not atomically: after a failure, the error says how many records were deleted.
+    /// On a terminal, the command asks for confirmation before it deletes more than a key. Without a terminal,
+    /// as in a script or a pipe, the command deletes a range without asking, and refuses --where without --yes.
+    ///
+    /// The records are deleted in batches, not atomically: after a failure, the error says how many records
+    /// were deleted. A record that stops meeting the conditions meanwhile stays.
     #[command(override_usage = "store-admin delete [OPTIONS] <TABLE> <KEY>\n       \
-        store-admin delete [OPTIONS] <TABLE> <--from <KEY>|--to <KEY>|--prefix <PREFIX>>")]
+        store-admin delete [OPTIONS] <TABLE> <--from <KEY>|--to <KEY>|--prefix <PREFIX>>\n       \
+        store-admin delete [OPTIONS] <TABLE> --where <FIELD=VALUE>...")]
     Delete(DeleteArgs),
     /// Prints the records of a table, with optional filters.
     ///
-    /// Records are printed in key order, as one JSON object per line. Without flags, the command prints the
-    /// whole table. --from, --to and --prefix select a range of keys, and --where filters by other fields.
+    /// Records are printed as one JSON object per line, in key order unless you give --order-by. Without
+    /// flags, the command prints the whole table. --from, --to and --prefix select a range of keys, and
+    /// --where filters by other fields.
     ///
     /// All records come from one snapshot of the table. A sharded table is the exception: its shards are read
     /// at different moments.

@@ -208,6 +208,8 @@ mod tests {
         "get t k --read linearizable",
         "delete t k",
         "delete t --from a --to b --yes",
+        "delete t --prefix a --where b=1 --where c>2 --dry-run",
+        "scan t --order-by a,b.c --reverse",
         "scan t --where a>=1 --where b.c!=x --count",
         "scan t --fields a,b.c --format csv",
         "table contract t --yes",

@@ -8,9 +8,9 @@ use tabularaft::admin::protocol::{Comparison, FieldFilter, ReadMode, Relation};
 use tabularaft::schema::{IndexOn, TableName};
 use tabularaft::{RestoreOptions, RestoreSettings};
 
+use super::JsonFlag;
 use super::backup::{ExistingFlags, IntoArg, RestoreFlags, names};
 use super::values::number;
-use super::{JsonFlag, YesFlag};
 use crate::files::records::{Format, ReadOptions};
 
 #[derive(Debug, Args)]
@@ -45,12 +45,25 @@ pub(crate) struct DeleteArgs {
     /// The key, as plain text or a number.
     ///
     /// Write a compound key as a JSON array, such as `'["kitchen",7]'`.
-    #[arg(required_unless_present = "KeyRange", conflicts_with = "KeyRange")]
+    #[arg(required_unless_present_any = ["KeyRange", "filters"], conflicts_with_all = ["KeyRange", "filters"])]
     pub(crate) key: Option<String>,
     #[command(flatten)]
     pub(crate) range: KeyRange,
-    #[command(flatten)]
-    pub(crate) confirmed: YesFlag,
+    /// Delete only records that meet this condition; repeat to combine.
+    ///
+    /// The conditions are those of `scan --where`, so that command shows the records first. In a bag, the
+    /// other records of a key stay.
+    #[arg(long = "where", value_name = "FIELD=VALUE")]
+    pub(crate) filters: Vec<WhereArg>,
+    /// Print how many records would be deleted, and delete none
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask for confirmation.
+    ///
+    /// The command asks only on a terminal. Without a terminal, a range is deleted without asking, and --where
+    /// needs this flag.
+    #[arg(long)]
+    pub(crate) yes: bool,
 }
 
 #[derive(Debug, Args)]
@@ -97,7 +110,13 @@ pub(crate) struct ScanArgs {
     /// Stop after this many records [default: no limit]
     #[arg(long, value_name = "N", value_parser = number::<u64>)]
     pub(crate) limit: Option<u64>,
-    /// Print the records in descending key order
+    /// Sort by these fields or paths, separated by commas, and then by the key.
+    ///
+    /// A missing value comes first. The command reads all matching records, and sorts them in its own memory.
+    /// With --limit, it holds at most twice that many records.
+    #[arg(long, value_name = "FIELD", value_delimiter = ',', conflicts_with = "count")]
+    pub(crate) order_by: Vec<String>,
+    /// Print the records in descending order
     #[arg(long)]
     pub(crate) reverse: bool,
     /// Print the query plan, instead of the records.
@@ -229,6 +248,31 @@ impl From<ReadChoice> for ReadMode {
 pub(crate) enum WhereArg {
     Equal(FieldFilter),
     Compared(Comparison),
+}
+
+impl WhereArg {
+    /// What its writer may have meant, if the value looks like a part of another query language.
+    pub(crate) fn hint(&self) -> Option<String> {
+        let value = match self {
+            Self::Equal(filter) => &filter.equals,
+            Self::Compared(comparison) => &comparison.value,
+        };
+        let is_quoted = |quote| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
+        let joins = |word| value.to_lowercase().contains(word);
+
+        let advice = if value.starts_with('=') {
+            "write a single = between the field and the value"
+        } else if joins(" and ") || joins("&&") {
+            "give each condition a --where of its own"
+        } else if joins(" or ") || joins("||") {
+            "a record must meet all conditions, so run the command once for each alternative"
+        } else if is_quoted('"') || is_quoted('\'') {
+            "the quotes count as a part of the value, so leave them out"
+        } else {
+            return None;
+        };
+        Some(format!("no record matches, and --where has looked for the value {value}; {advice}"))
+    }
 }
 
 /// Longer signs come before those with which they begin.

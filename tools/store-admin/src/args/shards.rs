@@ -62,7 +62,8 @@ pub(crate) enum ShardsCommand {
     },
     /// Deletes a sharded table and its records, on every shard.
     ///
-    /// Only a backup can bring the table back. On a terminal, the command asks for confirmation.
+    /// Only a backup can bring the table back. On a terminal, the command asks for confirmation. Without a
+    /// terminal, as in a script or a pipe, the command does not ask.
     DropTable {
         /// The sharded table to delete
         table: TableName,

@@ -32,8 +32,8 @@ pub(crate) enum TableCommand {
     },
     /// Creates a table in the whole cluster.
     ///
-    /// Give the table's name, --kind, --copy, a --field for each field, and the --key. Alternatively, give
-    /// only --from-json.
+    /// Give the table's name, a --field for each field, and the --key. Alternatively, give only
+    /// --from-json.
     ///
     /// If the table exists with the same definition, the command succeeds and changes nothing, so a script
     /// may repeat it. If the table exists with another definition, the command fails. A table that has stored
@@ -41,16 +41,20 @@ pub(crate) enum TableCommand {
     Create(CreateArgs),
     /// Deletes a table and all its records, on every node.
     ///
-    /// Only a backup can bring the table back. On a terminal, the command asks for confirmation. To keep the
-    /// definition, use `table clear`.
+    /// Only a backup can bring the table back. To keep the definition, use `table clear`.
+    ///
+    /// On a terminal, the command asks for confirmation. Without a terminal, as in a script or a pipe, the
+    /// command does not ask.
     ///
     /// If you restore a dropped table, its time to live and its expiry field return only if a running program
     /// declares them, or with `restore --exact-definition`.
     Drop(DestroyArgs),
     /// Deletes all records of a table, and keeps the table.
     ///
-    /// The definition, the indexes and the options stay. Only a backup can bring the records back. On a
-    /// terminal, the command asks for confirmation.
+    /// The definition, the indexes and the options stay. Only a backup can bring the records back.
+    ///
+    /// On a terminal, the command asks for confirmation. Without a terminal, as in a script or a pipe, the
+    /// command does not ask.
     Clear(DestroyArgs),
     /// Renames a table.
     ///
@@ -65,7 +69,8 @@ pub(crate) enum TableCommand {
     /// Changes the time to live, limits or storage of a table.
     ///
     /// The table stays in use, and options that you do not name stay as they are. A shorter --ttl deletes
-    /// records, and `--copy ram` gives up the copies on disk; --dry-run shows such losses first.
+    /// records, and `--copy ram` gives up the copies on disk; --dry-run shows such losses first. Only a
+    /// --ttl needs --yes: the command does not ask before `--copy ram`, with or without a terminal.
     Set(SetArgs),
     /// Adds or drops fields of a table (schema migration).
     ///
@@ -77,7 +82,7 @@ pub(crate) enum TableCommand {
     ///
     /// A transformation cannot be undone. The values of a dropped field are lost, and programs with the old
     /// record type can get errors. Try --dry-run first. On a terminal, the command asks for confirmation
-    /// before it loses data.
+    /// before it loses data. Without a terminal, as in a script or a pipe, the command does not ask.
     Transform(TransformArgs),
     /// Finishes a schema change after a rolling deployment.
     ///
@@ -88,7 +93,7 @@ pub(crate) enum TableCommand {
     ///
     /// The dropped values are lost, and the old program can no longer use the table. The command is refused
     /// while a member runs the old program or does not answer. Try --dry-run first. On a terminal, the
-    /// command asks for confirmation.
+    /// command asks for confirmation. Without a terminal, as in a script or a pipe, the command does not ask.
     Contract(ContractArgs),
 }
 
@@ -286,14 +291,14 @@ pub(crate) struct Definition {
     ///
     /// A `set` has one record per key. An `ordered-set` also keeps its keys sorted, for fast range scans and
     /// pagination. A `bag` has any number of different records per key.
-    #[arg(long)]
+    #[arg(long, default_value = "set")]
     pub(crate) kind: TableKind,
     /// The copy mode, or how nodes store the table: ram, disc or disc-only.
     ///
     /// `disc` keeps the records in memory and on disk, and suits most tables. `ram` keeps them only in
     /// memory, so the table is empty after all nodes have stopped. `disc-only` keeps them only on disk, for
     /// tables that are larger than memory.
-    #[arg(long, value_name = "MODE")]
+    #[arg(long, value_name = "MODE", default_value = "disc")]
     pub(crate) copy: CopyMode,
     /// A field, such as `name:string`; repeat for every field, in order.
     ///
@@ -338,9 +343,14 @@ pub(crate) struct Definition {
     /// Delete each record at the time in this field (per-record expiry).
     ///
     /// The field has the type `timestamp` or `timestamp?`. A record without a value in the field does not
-    /// expire. For one time to live for all records, see `table set --ttl`.
+    /// expire. For one time to live for all records, see --ttl.
     #[arg(long, value_name = "NAME")]
     pub(crate) expires: Option<String>,
+    /// The time to live: delete each record this long after its last write.
+    ///
+    /// Give a duration such as 500ms, 30s, 5m, 12h or 7d. `table set --ttl` changes the time later.
+    #[arg(long, value_name = "TIME", value_parser = time_or_none, conflicts_with = "local_content")]
+    pub(crate) ttl: Option<OrNone<u64>>,
 }
 
 /// `NAME:TYPE`

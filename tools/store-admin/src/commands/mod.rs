@@ -6,6 +6,7 @@ mod changed_table;
 pub(crate) mod cluster;
 mod config;
 mod copy_table;
+mod delete;
 pub(crate) mod demo;
 mod dump;
 mod in_flight;
@@ -28,6 +29,7 @@ mod shards_backup;
 mod shards_reconcile;
 mod shards_status;
 mod singletons;
+mod sorted_records;
 mod status_watch;
 mod stored_indexes;
 mod support;
@@ -80,7 +82,7 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         Command::Migrate(args) => unless_interrupted(migrate::run(&args)).await,
         Command::Put(args) => records::put(&global, &args).await,
         Command::Get(args) => records::get(&global, &args).await,
-        Command::Delete(args) => records::delete(&global, &args).await,
+        Command::Delete(args) => delete::run(&global, &args).await,
         Command::Scan(args) => scan::run(&global, &args).await,
         Command::Load(args) => load::run(&global, &args).await,
         Command::Dump(args) => unless_interrupted(dump::run(&global, &args)).await,

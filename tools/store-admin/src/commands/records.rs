@@ -1,17 +1,14 @@
-//! `put`, `get`, `delete`
+//! `put`, `get`
 
 use bytes::Bytes;
 use serde_json::Value;
-use tabularaft::admin::protocol::ReadMode;
 use tabularaft::remote::raw::Writes;
-use tabularaft::{Progress, text_file};
+use tabularaft::text_file;
 
-use super::scan::{Pages, bounds_of};
-
-use crate::args::{DeleteArgs, GetArgs, GlobalArgs, PutArgs};
+use crate::args::{GetArgs, GlobalArgs, PutArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::records::RecordReader;
-use crate::output::{self, Bar};
+use crate::output;
 use crate::session::OpenTable;
 
 /// Writes one record.
@@ -50,45 +47,4 @@ pub(super) async fn get(global: &GlobalArgs, args: &GetArgs) -> Outcome {
     }
     let lines: String = records.iter().map(|record| format!("{record}\n")).collect();
     output::print(&lines)
-}
-
-/// Deletes the records under a key. It is no failure if there are none.
-pub(super) async fn delete(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
-    let table = OpenTable::open_to_write(global, &args.table).await?;
-    let Some(key) = &args.key else { return delete_range(global, &table, args).await };
-    match table.write(Writes::Delete(vec![table.key(key)?])).await? {
-        0 => output::print(&format!("there was no record with key {key}\n")),
-        records => output::print(&format!("deleted {}\n", output::records(records))),
-    }
-}
-
-/// Deletes one page at a time, so other writes continue between the pages.
-async fn delete_range(global: &GlobalArgs, table: &OpenTable, args: &DeleteArgs) -> Outcome {
-    let mut pages = Pages::between(table, ReadMode::Linearizable, bounds_of(table, &args.range)?);
-    output::confirm(
-        args.confirmed,
-        &format!("Delete all records of table {} in this range of keys?", args.table),
-    )?;
-    let (mut bar, mut done) =
-        (Bar::new(&format!("delete from {}", args.table), global.progress), Progress::default());
-    let ended: Outcome = async {
-        while let Some(records) = pages.next().await? {
-            let key = |record: &Bytes| {
-                table.info.def.key_of_record(record).map(|key| Bytes::from(key.into_bytes()))
-            };
-            let mut keys = records.iter().map(key).collect::<Result<Vec<_>, _>>().map_err(Failure::new)?;
-            keys.dedup();
-            if !keys.is_empty() {
-                done.records += table.write(Writes::Delete(keys)).await?;
-            }
-            bar.show(done);
-        }
-        Ok(())
-    }
-    .await;
-    bar.finish();
-    let deleted = output::records(done.records);
-    ended
-        .map_err(|failure| Failure::new(format_args!("{}; deleted before: {deleted}", failure.message())))?;
-    output::print(&format!("deleted {deleted}\n"))
 }

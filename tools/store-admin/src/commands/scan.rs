@@ -10,6 +10,7 @@ use tabularaft::admin::protocol::ReadMode;
 use tabularaft::remote::raw::Selection;
 use tabularaft::store::IndexBounds;
 
+use super::sorted_records::SortedRecords;
 use crate::args::{GlobalArgs, KeyRange, ScanArgs, WhereArg};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::output_file::OutputFile;
@@ -17,49 +18,84 @@ use crate::files::records::{Format, RecordWriter};
 use crate::output;
 use crate::session::{OpenTable, Records};
 
-/// Prints records in key order.
+/// Prints the selected records, their number, or the plan.
 pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
     let table = OpenTable::open(global, &args.table).await?;
-    let read = args.read.mode.into();
-    let mut selection = Selection::of_keys(table.shape(), bounds_of(&table, &args.range)?);
+    let mut selection = selection_of(&table, &args.range, &args.filters)?;
     selection.reverse = args.reverse;
-    for filter in &args.filters {
-        match filter {
-            WhereArg::Equal(filter) => selection.conditions.0.push(filter.clone()),
-            WhereArg::Compared(comparison) => selection.conditions.1.push(comparison.clone()),
-        }
-    }
-
+    let limit = args.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX);
+    let sorted = SortedRecords::new(Arc::clone(&table.layout), &args.order_by, args.reverse, limit)
+        .context(format_args!("table {}", args.table))?;
     if args.explain {
-        if let Some(parts) = &table.sharded {
-            return Err(Failure::new(format_args!(
-                "table {} is sharded; run this at each shard, for the table {}",
-                args.table, parts.shape.def.name
-            )));
-        }
-        return output::show(
-            args.output.json,
-            &table.node_records(read).explain(&selection).await?,
-            explained,
-        );
+        return explain(&table, &selection, args).await;
     }
 
-    selection.limit = args.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX);
+    let read = args.read.mode.into();
+    if args.order_by.is_empty() {
+        selection.limit = limit;
+    }
+    let found = if args.count {
+        let count = table.records(read).count(selection).await?;
+        output::print(&format!("{count}\n"))?;
+        count
+    } else {
+        print(&table, Pages::new(&table, read, selection), sorted, args).await?
+    };
+
+    if found == 0 && limit > 0 {
+        hint_at_slips(&args.filters);
+    }
+    Ok(())
+}
+
+/// Returns how many records the pages had.
+async fn print(
+    table: &OpenTable,
+    mut pages: Pages<'_>,
+    mut sorted: SortedRecords,
+    args: &ScanArgs,
+) -> Outcome<u64> {
     let format = args.format.unwrap_or(if args.output.json { Format::Json } else { Format::Ndjson });
     let stdout = OutputFile::open(Path::new("-"), false)?;
     let mut writer = RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields)
         .context(format_args!("table {}", args.table))?;
-    if args.count {
-        return output::print(&format!("{}\n", table.records(read).count(selection).await?));
-    }
 
-    let mut pages = Pages::new(&table, read, selection);
+    let mut found = 0;
     while let Some(records) = pages.next().await? {
-        for record in &records {
-            writer.push(writer.text(record).map_err(|error| table.unreadable(record, error))?)?;
+        found += records.len() as u64;
+        for record in records {
+            if args.order_by.is_empty() {
+                write_record(table, &mut writer, &record)?;
+            } else {
+                sorted.push(record.clone()).map_err(|error| table.unreadable(&record, error))?;
+            }
         }
     }
-    writer.finish()
+
+    for record in sorted.into_records() {
+        write_record(table, &mut writer, &record)?;
+    }
+    writer.finish().map(|()| found)
+}
+
+fn write_record(table: &OpenTable, writer: &mut RecordWriter, record: &[u8]) -> Outcome {
+    writer.push(writer.text(record).map_err(|error| table.unreadable(record, error))?)
+}
+
+async fn explain(table: &OpenTable, selection: &Selection, args: &ScanArgs) -> Outcome {
+    if let Some(parts) = &table.sharded {
+        return Err(Failure::new(format_args!(
+            "table {} is sharded; run this at each shard, for the table {}",
+            args.table, parts.shape.def.name
+        )));
+    }
+
+    let plan = table.node_records(args.read.mode.into()).explain(selection).await?;
+    output::show(args.output.json, &plan, explained)?;
+    if !args.order_by.is_empty() {
+        output::note(&format!("store-admin then sorts these records by {}", args.order_by.join(", ")));
+    }
+    Ok(())
 }
 
 fn explained(plan: &ScanPlan) -> String {
@@ -72,8 +108,25 @@ fn explained(plan: &ScanPlan) -> String {
     format!("{way}, {}{more} to look at\n", output::records(plan.records))
 }
 
+/// The records in a range that meet all conditions, in key order.
+pub(super) fn selection_of(table: &OpenTable, range: &KeyRange, filters: &[WhereArg]) -> Outcome<Selection> {
+    let mut selection = Selection::of_keys(table.shape(), bounds_of(table, range)?);
+    for filter in filters {
+        match filter {
+            WhereArg::Equal(filter) => selection.conditions.0.push(filter.clone()),
+            WhereArg::Compared(comparison) => selection.conditions.1.push(comparison.clone()),
+        }
+    }
+    Ok(selection)
+}
+
+/// For conditions that no record has met.
+pub(super) fn hint_at_slips(filters: &[WhereArg]) {
+    filters.iter().filter_map(WhereArg::hint).for_each(|hint| output::note(&hint));
+}
+
 /// The encoded keys of a range on the command line.
-pub(super) fn bounds_of(table: &OpenTable, range: &KeyRange) -> Outcome<IndexBounds> {
+fn bounds_of(table: &OpenTable, range: &KeyRange) -> Outcome<IndexBounds> {
     let mut bounds = IndexBounds::ALL;
     if let Some(key) = &range.from {
         bounds.low = Bound::Included(table.key(key)?.into());
@@ -96,7 +149,7 @@ pub(super) struct Pages<'t> {
 }
 
 impl<'t> Pages<'t> {
-    fn new(table: &'t OpenTable, read: ReadMode, selection: Selection) -> Self {
+    pub(super) fn new(table: &'t OpenTable, read: ReadMode, selection: Selection) -> Self {
         Self { records: table.records(read), selection, after: None }
     }
 

@@ -163,8 +163,13 @@ fn definition(args: Definition) -> Outcome<(TableDef, Layout)> {
         let index = over_path(index, |name| fields.iter().any(|field| field.name == name));
         builder = builder.add_index(index);
     }
-    let options =
-        TableOptions { owned: args.owned, local_content: args.local_content, ..TableOptions::default() };
+    let ttl_ms = args.ttl.and_then(|ttl| ttl.0);
+    let options = TableOptions {
+        owned: args.owned,
+        local_content: args.local_content,
+        ttl_ms,
+        ..TableOptions::default()
+    };
     let def = builder.options(options).build().map_err(Failure::usage)?;
     let layout = Layout::new(def.shape.version, fields).with_stored_indexes(args.stored_indexes);
     layout.check_table(&def).map_err(Failure::usage)?;

@@ -8,9 +8,7 @@ use crate::failure::{Context, Failure, Outcome};
 
 /// Asks if a person is at the terminal. A command whose input or output is redirected belongs to a script, and continues.
 pub(crate) fn confirm(confirmed: YesFlag, question: &str) -> Outcome {
-    if confirmed.yes
-        || !(io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal())
-    {
+    if confirmed.yes || !can_ask() {
         return Ok(());
     }
     let mut answer = String::new();
@@ -22,6 +20,11 @@ pub(crate) fn confirm(confirmed: YesFlag, question: &str) -> Outcome {
         "y" | "yes" => Ok(()),
         _ => Err(Failure::new("not confirmed; nothing was changed")),
     }
+}
+
+/// Whether a person is at the terminal.
+pub(crate) fn can_ask() -> bool {
+    io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal()
 }
 
 /// Prints a note to stderr.

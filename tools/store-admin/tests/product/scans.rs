@@ -1,4 +1,4 @@
-//! Whichever way the planner chooses, a scan finds what a look at each record finds, in key order.
+//! Whichever way the planner chooses, a scan finds what a look at each record finds, and a deletion takes exactly that.
 
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
@@ -49,18 +49,24 @@ fn found(node: &NodeProcess, line: &str) -> Vec<Value> {
 }
 
 #[test]
-fn random_conditions_find_their_records_in_key_order() {
+fn random_conditions_find_their_records_in_the_wanted_order() {
     let all = records(80);
     let node = node_with(&TABLES, &all);
     let condition = (prop::sample::select(&FIELDS[..]), prop::sample::select(&SIGNS[..]), -5..8_i64);
-    let scans = (0..TABLES.len(), prop::collection::vec(condition, 1..4), any::<bool>(), 1..100_usize);
+    let order = prop::collection::vec(prop::sample::select(&FIELDS[..]), 0..3);
+    let scans = (0..TABLES.len(), prop::collection::vec(condition, 1..4), order, any::<bool>(), 1..100_usize);
     let mut runner = TestRunner::new(Config { cases: 200, failure_persistence: None, ..Config::default() });
-    let outcome = runner.run(&scans, |(table, conditions, reverse, limit)| {
+    let outcome = runner.run(&scans, |(table, conditions, order, reverse, limit)| {
         let mut line = format!("scan t{table} --limit {limit}");
         let mut expected = all.clone();
         for (field, sign, value) in conditions {
             line += &format!(" --where {field}{sign}{value}");
             expected.retain(|record| holds(record[field].as_i64(), sign, value));
+        }
+        if !order.is_empty() {
+            line += &format!(" --order-by {}", order.join(","));
+            expected
+                .sort_by_key(|record| order.iter().map(|field| record[field].as_i64()).collect::<Vec<_>>());
         }
         if reverse {
             line += " --reverse";
@@ -88,4 +94,54 @@ fn scans_that_end_at_their_limit_leave_no_view_open() {
     for scan in 0..70 * TABLES.len() {
         assert_eq!(found(&node, &format!("scan t{} --where b>0 --limit 1", scan % TABLES.len())).len(), 1);
     }
+}
+
+#[test]
+fn a_deletion_takes_exactly_the_records_that_meet_its_conditions() {
+    let mut all = records(80);
+    let twins: Vec<_> = all
+        .iter()
+        .map(|it| json!({ "a": it["a"], "b": it["b"], "year": 9, "rank": 9, "plain": 9 }))
+        .collect();
+    let node = node_with(&TABLES, &all);
+    std::fs::write(node.dir().join("twins.json"), json!(twins).to_string()).unwrap();
+    node.done("load t2 twins.json");
+
+    for (field, sign, value) in [("year", "<", 0), ("plain", "=", 1), ("rank", "=", 2), ("rank", "=", 2)] {
+        let before = all.len();
+        all.retain(|record| !holds(record[field].as_i64(), sign, value));
+
+        for table in 0..TABLES.len() {
+            let line = format!("delete t{table} --where {field}{sign}{value}");
+            assert!(node.refused(&line).contains("needs --yes"));
+            assert!(
+                node.done(&format!("{line} --dry-run"))
+                    .starts_with(&format!("would delete {} ", before - all.len()))
+            );
+            assert!(
+                node.done(&format!("{line} --yes")).starts_with(&format!("deleted {} ", before - all.len()))
+            );
+            assert_eq!(found(&node, &format!("scan t{table} --where plain<9")), all);
+        }
+    }
+    assert_eq!(found(&node, "scan t2 --where plain=9"), twins, "the other records of a key of a bag stay");
+}
+
+#[test]
+fn a_table_has_the_defaults_of_the_derive_and_a_slip_in_a_condition_gets_a_hint() {
+    let node = NodeProcess::launch("n1@localhost", &[]);
+    node.done("table create user --field name:string --key name --ttl 90m");
+    let info = node.done("table info user");
+    assert!(["set", "disc", "5400000 ms"].iter().all(|word| info.contains(word)), "{info}");
+
+    for (condition, hint) in
+        [("name==Ada", "a single ="), ("name=\"Ada\"", "quotes"), ("name=Ada and a=3", "of its own")]
+    {
+        let output = node.admin(&["scan", "user", "--where", condition]);
+        assert!(
+            output.status.success() && String::from_utf8_lossy(&output.stderr).contains(hint),
+            "{output:?}"
+        );
+    }
+    assert!(node.refused("scan user --order-by nme").contains("nme"));
 }
