@@ -1,4 +1,4 @@
-//! The same random writes, queries and pages take every way to the records, while the struct changes.
+//! The same random writes, queries and pages take every way to the records, while the struct and the indexes change.
 //! `PROPTEST_CASES=100` runs 100 seeds.
 
 use std::ops::RangeInclusive;
@@ -6,19 +6,22 @@ use std::ops::RangeInclusive;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-use tabularaft::Record as _;
+use tabularaft::schema::{IndexDef, IndexOn};
+use tabularaft::{Node, Record as _, TableName};
 use tabularaft_tests::{PATIENCE, retry};
 
 use super::exchange::{Answer, Read, Request, Way};
 use super::operations::{Change, Query, Row, Write};
 use super::paged::PagedRead;
 use super::plain::{Model, is_within, place};
+use super::rules::Writer;
 use super::versions::{Bag, Kind, OrderedSet, Set};
-use super::ways::Ways;
+use super::ways::{Ways, life_of};
+use crate::remote::records::builder;
 
 const SEEDS_BY_DEFAULT: u64 = 1;
 /// For each state of the struct.
-const QUERIES: usize = 5;
+const QUERIES: usize = 8;
 const PAGED_READS: usize = 2;
 /// Far more than the records need.
 const PAGES_MAX: usize = 1_000;
@@ -49,7 +52,9 @@ impl Run {
         self.use_table::<K>().await;
 
         self.ways.node.transform::<K::V3>().await.unwrap();
-        self.ways.node.wait_for_index(&K::V3::TABLE.parse().unwrap(), "team", PATIENCE).await.unwrap();
+        for index in ["team", "due"] {
+            self.ways.node.wait_for_index(&K::V3::TABLE.parse().unwrap(), index, PATIENCE).await.unwrap();
+        }
         self.model.migrate();
         self.versions = 3..=3;
         self.read_in_pages::<K>(None).await;
@@ -58,15 +63,20 @@ impl Run {
 
     async fn use_table<K: Kind>(&mut self) {
         for _ in 0..QUERIES {
-            let query = Query::any(&mut self.random);
+            let mut query = Query::any(&mut self.random);
             let read = match self.random.random_range(0..5) {
                 0 => Read::First,
                 1 => Read::Count,
                 2 => Read::Records { limit: 1_000 },
                 _ => Read::Records { limit: self.random.random_range(1..6) },
             };
-            for way in Way::ALL {
-                self.write_and_read::<K>(way, way.narrowed(&query), read.clone()).await;
+            if !matches!(read, Read::Records { .. }) {
+                query.offset = 0;
+            }
+
+            self.ask_every_way::<K>(&query, &read).await;
+            if !query.scans_index {
+                self.ask_with_other_indexes::<K>(&query, &read).await;
             }
         }
         for _ in 0..PAGED_READS {
@@ -74,16 +84,42 @@ impl Run {
         }
     }
 
+    async fn ask_every_way<K: Kind>(&mut self, query: &Query, read: &Read) {
+        for way in Way::ALL {
+            self.write_and_read::<K>(way, way.narrowed(query), read.clone()).await;
+        }
+    }
+
+    /// Asks without some of the declared indexes and with some further indexes, and then restores the declared indexes.
+    async fn ask_with_other_indexes<K: Kind>(&mut self, query: &Query, read: &Read) {
+        let node = self.ways.node.clone();
+        let table = K::V1::TABLE.parse().unwrap();
+        let mut dropped = vec![IndexDef::on_field("team"), IndexDef::on_field("due")];
+        let mut added = vec![
+            IndexDef::on_field("score"),
+            compound_index(&["team", "score"]),
+            compound_index(&["team", "due", "score"]),
+        ];
+        dropped.retain(|_| self.random.random());
+        added.retain(|_| self.random.random());
+
+        exchange_indexes(&node, &table, &dropped, &added).await;
+        self.ask_every_way::<K>(query, read).await;
+        exchange_indexes(&node, &table, &added, &dropped).await;
+    }
+
     async fn write_and_read<K: Kind>(&mut self, way: Way, query: Query, read: Read) {
         let version = self.random.random_range(self.versions.clone());
         let writes = (0..self.random.random_range(1..3)).map(|_| self.any_write(way, version)).collect();
         let request = Request { way, version, writes, query, read };
-        let answer = self.ways.ask::<K>(&request).await;
+        let (outcomes, answer) = self.ways.ask::<K>(&request).await;
 
-        // A record in JSON is a whole record of the table, whichever fields its writer knows.
-        let written_as =
-            if matches!(way, Way::Http | Way::CommandLine) { *self.versions.end() } else { version };
-        request.writes.iter().for_each(|write| self.model.apply(write, written_as));
+        let version = if way.writes_json() { *self.versions.end() } else { version };
+        let writer = Writer { way, version, life: life_of(&self.ways.node) };
+        for (write, outcome) in request.writes.iter().zip(outcomes) {
+            let expected = self.model.apply(write, writer);
+            assert!(outcome.meets(&expected), "{write:?} gave {outcome:?}, not {expected:?}: {request:?}");
+        }
         check(&request, &answer, &self.model);
     }
 
@@ -101,7 +137,9 @@ impl Run {
 
         for _ in 0..PAGES_MAX {
             for mut read in std::mem::take(&mut reads) {
-                if read.take(self.ways.ask::<K>(&read.request()).await, &self.model) {
+                let (failure, answer) = self.ways.ask::<K>(&read.request()).await;
+                assert_eq!(failure, [], "{read:?}");
+                if read.take(answer, &self.model) {
                     reads.push(read);
                 }
             }
@@ -138,13 +176,29 @@ impl Run {
         let can_patch = !self.model.is_bag && way != Way::CommandLine;
         match self.random.random_range(0..10) {
             0 => Write::Delete(row.id),
-            1 if way != Way::CommandLine => Write::DeleteObject(stored),
+            1 => Write::DeleteObject(stored),
             2 | 3 if can_patch => Write::Patch(row.id, Change::Team(row.team)),
             4 if can_patch && version > 1 => Write::Patch(row.id, Change::Name(row.name)),
+            7 if way.offers(&Write::DeleteWhere(row.id)) => {
+                Write::UpdateWhere(row.id, Change::Team(row.team))
+            }
             // In a bag that gives records which version 1 cannot tell apart.
             5 | 6 => Write::Put(Row { name: row.name, ..stored }),
             _ => Write::Put(row),
         }
+    }
+}
+
+fn compound_index(fields: &[&str]) -> IndexDef {
+    IndexDef::new(fields.join("_"), IndexOn::Fields(fields.iter().map(ToString::to_string).collect()))
+}
+
+async fn exchange_indexes(node: &Node, table: &TableName, old: &[IndexDef], new: &[IndexDef]) {
+    for index in old {
+        node.drop_index(table, &index.name).await.unwrap();
+    }
+    for index in new {
+        node.add_index(table, index.clone()).await.unwrap();
     }
 }
 
@@ -157,12 +211,10 @@ fn check(request: &Request, answer: &Answer, model: &Model) {
         _ => panic!("{request:?} gave {answer:?} of {matching:?}"),
     };
 
-    // Outside of pages, a local query promises only the order of `order_by`.
-    let keys_break_ties = request.query.scans_index || !matches!(request.way, Way::Local | Way::Transaction);
-    let place = |row: &Row| place(&request.query, row, keys_break_ties);
+    let place = |row: &Row| place(&request.query, row);
     let mut places: Vec<_> = matching.values().map(place).collect();
     places.sort_unstable();
-    places.truncate(limit);
+    let places = places.into_iter().skip(request.query.offset).take(limit);
     assert!(
         rows.iter().map(place).eq(places) && is_within(rows, matching.values()),
         "{request:?} gave {rows:?} of {matching:?}"
@@ -174,7 +226,7 @@ async fn follows_the_model<K: Kind>(is_bag: bool) {
     for seed in 0..seeds {
         println!("seed {seed}");
         let mut run = Run {
-            ways: Ways::start().await,
+            ways: Ways::to(builder("n1").start().await.unwrap()).await,
             model: Model { is_bag, ..Model::default() },
             random: StdRng::seed_from_u64(seed),
             versions: 1..=1,

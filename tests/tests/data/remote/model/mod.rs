@@ -1,11 +1,15 @@
 //! Random writes and reads against plain models.
 
+mod cells;
 mod every_way;
 mod exchange;
+mod observed;
 mod operations;
 mod paged;
 mod plain;
 mod remote_tables;
+mod restart;
+mod rules;
 mod typed;
 mod untyped;
 mod versions;

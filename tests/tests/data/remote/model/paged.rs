@@ -25,7 +25,7 @@ impl PagedRead {
         Self {
             way,
             version,
-            query,
+            query: Query { offset: 0, ..query },
             size,
             after: None,
             has_new_struct: false,
@@ -65,7 +65,7 @@ impl PagedRead {
         self.found.extend(rows);
         self.after = next;
 
-        assert!(self.found.is_sorted_by_key(|row| place(&self.query, row, true)), "out of order: {self:?}");
+        assert!(self.found.is_sorted_by_key(|row| place(&self.query, row)), "out of order: {self:?}");
         assert!(is_within(&self.found, self.possible.values()), "a record is repeated: {self:?}");
         if self.after.is_none() {
             assert!(is_within(self.unchanged.values(), &self.found), "a record is omitted: {self:?}");

@@ -2,39 +2,37 @@
 
 use std::collections::BTreeMap;
 
-use super::operations::{Order, Query, Row, Write};
+use super::operations::{Field, Query, Row};
 
-/// Records by a number that each write draws anew, so a record with the same number is unchanged.
+/// Records by a number that each write draws anew, so a record with the same number is unchanged. The number stands for
+/// the record's version, and so for its age.
 pub(super) type Stamped = BTreeMap<u64, Row>;
 
-#[derive(Default)]
+/// The id of a node, and the number of its start.
+pub(super) type Life = (u64, u64);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Options {
+    #[default]
+    Plain,
+    Ttl,
+    Owned,
+    LocalContent,
+}
+
+#[derive(Clone, Default)]
 pub(super) struct Model {
     pub(super) is_bag: bool,
+    pub(super) options: Options,
     pub(super) rows: Stamped,
+    /// By stamp.
+    pub(super) owners: BTreeMap<u64, Life>,
     pub(super) last_stamp: u64,
 }
 
 impl Model {
-    /// A writer of this record version neither sees nor changes the fields that it lacks.
-    pub(super) fn apply(&mut self, write: &Write, version: u8) {
-        match write {
-            Write::Put(row) if self.is_bag => {
-                if self.rows.values().all(|stored| stored.in_version(version) != *row) {
-                    self.add(row.clone());
-                }
-            }
-            Write::Put(row) => {
-                let kept = self.take(row.id).and_then(|old| old.name).filter(|_| version == 1);
-                self.add(Row { name: row.name.clone().or(kept), ..row.clone() });
-            }
-            Write::Delete(id) => self.rows.retain(|_, stored| stored.id != *id),
-            Write::DeleteObject(row) => self.rows.retain(|_, stored| stored.in_version(version) != *row),
-            Write::Patch(id, change) => {
-                if let Some(old) = self.take(*id) {
-                    self.add(change.made_to(old));
-                }
-            }
-        }
+    pub(super) fn end_life(&mut self, life: Life) {
+        self.rows.retain(|stamp, _| self.owners.get(stamp) != Some(&life));
     }
 
     /// The migration to version 3.
@@ -46,32 +44,31 @@ impl Model {
         let matches = |row: &Row| {
             query.ids.as_ref().is_none_or(|ids| ids.contains(&row.id))
                 && query.teams.as_ref().is_none_or(|teams| teams.contains(&row.team))
+                && has_wanted_due(query, row)
                 && query.unwanted_score != Some(row.score)
         };
         let found = self.rows.iter().filter(|(_, row)| matches(row));
         found.map(|(stamp, row)| (*stamp, row.in_version(version))).collect()
     }
+}
 
-    fn add(&mut self, row: Row) {
-        self.last_stamp += 1;
-        self.rows.insert(self.last_stamp, row);
-    }
-
-    fn take(&mut self, id: u64) -> Option<Row> {
-        let stamp = *self.rows.iter().find(|(_, row)| row.id == id)?.0;
-        self.rows.remove(&stamp)
+/// `None` meets no comparison, but comes first in an index.
+fn has_wanted_due(query: &Query, row: &Row) -> bool {
+    let Some(dues) = query.dues else { return true };
+    match row.due {
+        Some(due) => dues.from.is_none_or(|from| from <= due) && dues.to.is_none_or(|to| due < to),
+        None => query.scans_index && dues.from.is_none() && !query.without_none,
     }
 }
 
-/// Where a record stands in the answer to a query. Records with the same place, such as those of one key, may come in any order.
-pub(super) fn place(query: &Query, row: &Row, keys_break_ties: bool) -> (i64, i64) {
-    let value = match query.order {
-        Order::Key => 0,
-        Order::Score => i64::from(row.score),
-        Order::Team => i64::from(row.team),
-    };
-    let key = if keys_break_ties { row.id as i64 } else { 0 };
-    if query.reverse { (-value, -key) } else { (value, key) }
+/// Where a record stands in the answer to a query. Records with the same place, which have one key, may come in any order.
+pub(super) fn place(query: &Query, row: &Row) -> Vec<i64> {
+    let values = query.order.iter().map(|field| match field {
+        Field::Score => i64::from(row.score),
+        Field::Team => i64::from(row.team),
+        Field::Due => row.due.map_or(-1, i64::from),
+    });
+    values.chain([row.id as i64]).map(|value| if query.reverse { -value } else { value }).collect()
 }
 
 /// Whether `whole` has each record of `part`, and at least as often. An old version sees some records of a bag as equal.

@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 use super::exchange::{Answer, Answered, Next, Read, Request};
-use super::operations::{Change, Query, Row, Write};
+use super::operations::{Change, Outcome, Query, Row, Write};
 
 pub(super) struct Http {
     pub(super) address: String,
@@ -22,55 +22,68 @@ pub(super) struct Http {
 
 impl Http {
     pub(super) async fn ask(&self, table: &str, request: &Request) -> Answered {
+        let mut outcomes = Vec::new();
         for write in &request.writes {
-            let (status, body) = self.write(table, write).await;
-            let is_absent = matches!(write, Write::Patch(..)) && body["error"]["missing"] == "record";
-            if status != 200 && !is_absent {
-                return Err(body.to_string().into());
-            }
+            outcomes.push(outcome(write, self.write(table, write).await));
         }
 
-        let Query { scans_index, ids, teams, reverse, .. } = &request.query;
+        let Query { scans_index, ids, teams, dues, order, reverse, .. } = &request.query;
         let mut path = format!("tables/{table}/records?reverse={reverse}&limit={}", page_size(&request.read));
-        path.extend(scans_index.then_some("&index=team"));
+        path.extend(scans_index.then(|| format!("&index={}", order[0].name())));
         path.extend(ids.as_ref().map(|ids| format!("&from={}&to={}", ids.start, ids.end)));
         path.extend(teams.as_ref().map(|teams| format!("&from={}&to={}", teams.start, teams.end)));
+        path.extend(dues.and_then(|dues| dues.from).map(|from| format!("&from={from}")));
+        path.extend(dues.and_then(|dues| dues.to).map(|to| format!("&to={to}")));
         if let Read::Page { after: Some(Next::Http(cursor)), .. } = &request.read {
             path.extend(["&cursor=", cursor]);
         }
 
-        match self.send("GET", &path, None).await {
+        match self.send("GET", &path, "", None).await {
             (200, page) => {
                 let records = page["records"].as_array().unwrap().iter().map(|item| item["record"].clone());
-                Ok(answer(request, records, page["next"].as_str().map(|next| Next::Http(next.to_owned()))))
+                let next = page["next"].as_str().map(|next| Next::Http(next.to_owned()));
+                Ok((outcomes, answer(request, records, next)))
             }
-            (400, refusal) if refusal.to_string().contains("without a cursor") => Ok(Answer::CursorRefused),
+            (400, refusal) if refusal.to_string().contains("without a cursor") => {
+                Ok((outcomes, Answer::CursorRefused))
+            }
             (_, refusal) => Err(refusal.to_string().into()),
         }
     }
 
+    /// All records of the node's copy, with their versions.
+    pub(super) async fn versioned_rows(&self, table: &str) -> Vec<(Row, u64)> {
+        let (_, page) = self.send("GET", &format!("tables/{table}/records?limit=1000"), "", None).await;
+        let items = page["records"].as_array().unwrap_or_else(|| panic!("{page}"));
+        items
+            .iter()
+            .map(|item| (row(&item["record"]), item["version"].as_str().unwrap().parse().unwrap()))
+            .collect()
+    }
+
     async fn write(&self, table: &str, write: &Write) -> (u16, Value) {
-        let (method, id, body) = match write {
-            Write::Put(row) => ("PUT", row.id, Some(record(row))),
-            Write::Delete(id) => ("DELETE", *id, None),
-            Write::Patch(id, Change::Team(team)) => ("PATCH", *id, Some(json!({ "team": team }))),
-            Write::Patch(id, Change::Name(name)) => ("PATCH", *id, Some(json!({ "name": name }))),
-            Write::DeleteObject(row) => {
-                let batch =
-                    json!({ "operations": [{ "op": "delete", "table": table, "record": record(row) }] });
-                return self.send("POST", "batch", Some(batch)).await;
+        let (method, id, header, body) = match write {
+            Write::Put(row) => ("PUT", row.id, "", Some(record(row))),
+            Write::PutNew(row) => ("PUT", row.id, "if-none-match: *\r\n", Some(record(row))),
+            Write::PutExisting(row) => ("PUT", row.id, "if-match: *\r\n", Some(record(row))),
+            Write::Delete(id) => ("DELETE", *id, "", None),
+            Write::Patch(id, Change::Team(team)) => ("PATCH", *id, "", Some(json!({ "team": team }))),
+            Write::Patch(id, Change::Name(name)) => ("PATCH", *id, "", Some(json!({ "name": name }))),
+            other => {
+                let batch = json!({ "operations": [batch_operation(table, other)] });
+                return self.send("POST", "batch", "", Some(batch)).await;
             }
         };
-        self.send(method, &format!("tables/{table}/records?key={id}"), body).await
+        self.send(method, &format!("tables/{table}/records?key={id}"), header, body).await
     }
 
     /// In HTTP/1.0, so that the answer ends with the connection.
-    async fn send(&self, method: &str, path: &str, body: Option<Value>) -> (u16, Value) {
+    async fn send(&self, method: &str, path: &str, header: &str, body: Option<Value>) -> (u16, Value) {
         let Self { address, token } = self;
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         let request = format!(
             "{method} /api/v1/{path} HTTP/1.0\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n\
-             content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
+             {header}content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
             body.len()
         );
         let mut stream = TcpStream::connect(address).await.unwrap();
@@ -83,17 +96,54 @@ impl Http {
     }
 }
 
+fn batch_operation(table: &str, write: &Write) -> Value {
+    match write {
+        Write::Swap(seen, row) => {
+            json!({ "op": "put", "table": table, "record": record(row), "if_version": seen.version.to_string() })
+        }
+        Write::DeleteSeen(seen, id) => {
+            json!({ "op": "delete", "table": table, "key": id, "if_version": seen.version.to_string() })
+        }
+        Write::DeleteObject(row) => json!({ "op": "delete", "table": table, "record": record(row) }),
+        other => panic!("HTTP has no {other:?}"),
+    }
+}
+
+fn outcome(write: &Write, (status, body): (u16, Value)) -> Outcome {
+    match (status, write) {
+        (200, Write::Patch(..)) => Outcome::Number(1),
+        (200, _) => body["deleted"].as_u64().map_or(Outcome::Accepted, Outcome::Number),
+        (404, Write::Patch(..)) if body["error"]["missing"] == "record" => Outcome::Number(0),
+        (412, Write::PutNew(_)) => Outcome::KeyExists,
+        (412, Write::PutExisting(_)) => Outcome::NoSuchRecord,
+        (412, _) => Outcome::VersionDiffers,
+        (400 | 409, _) => Outcome::Unsupported,
+        _ => Outcome::Failed(body.to_string()),
+    }
+}
+
 pub(super) async fn command_line(admin: &AdminClient, table: &str, request: &Request) -> Answered {
     let info = admin.table(&table.parse()?).await?;
     let layout = admin.layout(&info).await?;
     let table = TableRef { name: info.def.name.clone(), id: info.id };
     let key = |id: u64| Bytes::from(layout.parse_key(&info.def, &id.to_string()).unwrap().into_bytes());
+    let mut outcomes = Vec::new();
     for write in &request.writes {
-        match write {
-            Write::Put(row) => admin.put_records(&info, vec![layout.from_json(&record(row))?.into()]).await?,
-            Write::Delete(id) => admin.delete(&table, key(*id)).await?,
-            Write::DeleteObject(_) | Write::Patch(..) => panic!("the command line has no {write:?}"),
+        let written = match write {
+            Write::Put(row) => {
+                let records = vec![layout.from_json(&record(row))?.into()];
+                admin.put_records(&info, records).await.map(|_| Outcome::Accepted)
+            }
+            Write::Delete(id) => {
+                admin.delete(&table, key(*id)).await.map(|done| Outcome::Number(done.records))
+            }
+            Write::DeleteObject(row) => {
+                let records = vec![layout.from_json(&record(row))?.into()];
+                admin.delete_records(&info, records).await.map(Outcome::Number)
+            }
+            other => panic!("the command line has no {other:?}"),
         };
+        outcomes.push(written.unwrap_or_else(Outcome::of_error));
     }
 
     let (after, first_layout) = match &request.read {
@@ -114,7 +164,8 @@ pub(super) async fn command_line(admin: &AdminClient, table: &str, request: &Req
     };
     let page = admin.scan_where(&scan, &comparisons).await?;
     let records = page.records.iter().map(|record| first_layout.to_json(record).unwrap());
-    Ok(answer(request, records, page.next.map(|cursor| Next::CommandLine(cursor, Arc::clone(first_layout)))))
+    let next = page.next.map(|cursor| Next::CommandLine(cursor, Arc::clone(first_layout)));
+    Ok((outcomes, answer(request, records, next)))
 }
 
 fn conditions(query: &Query) -> (Vec<FieldFilter>, Vec<Comparison>) {
@@ -131,6 +182,10 @@ fn conditions(query: &Query) -> (Vec<FieldFilter>, Vec<Comparison>) {
         ]),
         None => {}
     }
+    if let Some(dues) = query.dues {
+        comparisons.extend(dues.from.map(|from| Comparison::new("due", Relation::AtLeast, from.to_string())));
+        comparisons.extend(dues.to.map(|to| Comparison::new("due", Relation::Less, to.to_string())));
+    }
     comparisons.extend(
         query.unwanted_score.map(|score| Comparison::new("score", Relation::Unequal, score.to_string())),
     );
@@ -146,20 +201,25 @@ fn page_size(read: &Read) -> u32 {
 }
 
 fn record(row: &Row) -> Value {
-    let mut record = json!({ "id": row.id, "team": row.team, "score": row.score });
+    let mut record = json!({ "id": row.id, "team": row.team, "score": row.score, "due": row.due });
     if let Some(name) = &row.name {
         record["name"] = json!(name);
     }
     record
 }
 
-fn answer(request: &Request, records: impl Iterator<Item = Value>, next: Option<Next>) -> Answer {
-    let rows = records.map(|record| Row {
+fn row(record: &Value) -> Row {
+    Row {
         id: record["id"].as_u64().unwrap(),
         name: record["name"].as_str().map(str::to_owned),
         team: record["team"].as_u64().unwrap() as u8,
         score: record["score"].as_u64().unwrap() as u32,
-    });
+        due: record["due"].as_u64().map(|due| due as u8),
+    }
+}
+
+fn answer(request: &Request, records: impl Iterator<Item = Value>, next: Option<Next>) -> Answer {
+    let rows = records.map(|record| row(&record));
     match request.read {
         Read::Count => Answer::Count(rows.count() as u64),
         _ => Answer::Rows(rows.map(|row| row.in_version(request.version)).collect(), next),

@@ -1,29 +1,30 @@
 //! The ways to the records of one node.
 
+use tabularaft::Node;
 use tabularaft::admin::{AdminClient, TokenRole};
 use tabularaft::remote::Client;
-use tabularaft::{Node, Record as _};
 use tabularaft_http::{Server, Settings};
 use tabularaft_tests::PATIENCE;
 
-use super::exchange::{Answer, Answered, Request, Way};
+use super::exchange::{Answer, Answered, Reply, Request, Way};
+use super::operations::Outcome;
+use super::plain::Life;
 use super::versions::{Kind, Version};
 use super::{typed, untyped};
-use crate::remote::records::builder;
 
 pub(super) struct Ways {
     pub(super) node: Node,
     secret_client: Client,
     token_client: Client,
-    http: untyped::Http,
+    pub(super) http: untyped::Http,
     admin: AdminClient,
 }
 
 impl Ways {
-    pub(super) async fn start() -> Self {
-        let node = builder("n1").start().await.unwrap();
+    pub(super) async fn to(node: Node) -> Self {
         let admin = AdminClient::connect(&node.listen_address().to_string(), None, PATIENCE).await.unwrap();
-        let token = admin.create_token("writer", TokenRole::Write).await.unwrap();
+        let token =
+            admin.create_token(&format!("writer{}", life_of(&node).0), TokenRole::Write).await.unwrap();
 
         let mut settings = Settings::default();
         settings.listen.set_port(0);
@@ -41,13 +42,13 @@ impl Ways {
         }
     }
 
-    pub(super) async fn ask<K: Kind>(&self, request: &Request) -> Answer {
+    pub(super) async fn ask<K: Kind>(&self, request: &Request) -> Reply {
         let answered = match request.version {
             1 => Box::pin(self.ask_as::<K::V1>(request)).await,
             2 => Box::pin(self.ask_as::<K::V2>(request)).await,
             _ => Box::pin(self.ask_as::<K::V3>(request)).await,
         };
-        answered.unwrap_or_else(|error| panic!("{}: {request:?}: {error}", K::V1::TABLE))
+        answered.unwrap_or_else(|error| (vec![Outcome::of_error(error)], Answer::Aborted))
     }
 
     async fn ask_as<R: Version>(&self, request: &Request) -> Answered {
@@ -64,4 +65,9 @@ impl Ways {
             Way::CommandLine => untyped::command_line(&self.admin, R::TABLE, request).await,
         }
     }
+}
+
+pub(super) fn life_of(node: &Node) -> Life {
+    let incarnation = node.incarnation().unwrap();
+    (incarnation.node, incarnation.start)
 }
