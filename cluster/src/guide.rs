@@ -82,7 +82,16 @@ chapter!(changing_sharded_tables, "changing-sharded-tables.md", "Change or migra
 chapter!(shard_failures, "shard-failures.md", "What to do when a shard or the home cluster is lost.");
 chapter!(failures, "failures.md", "What the cluster does after each failure, and what you have to do.");
 chapter!(http_api, "http-api.md", "Read, write and watch tables from other languages.");
-chapter!(web_service, "web-service.md", "Sessions, a rate limiter and a job queue in an axum service.");
+chapter!(web_service, "web-service.md", "Start, errors and shutdown in an axum service.");
+chapter!(recipe_presence, "recipe-presence.md", "Recipe: list the users who are connected to any node.");
+chapter!(recipe_sessions, "recipe-sessions.md", "Recipe: login sessions that a user can end everywhere.");
+chapter!(
+    recipe_rate_limiter,
+    "recipe-rate-limiter.md",
+    "Recipe: limit each user's requests across all nodes."
+);
+chapter!(recipe_job_queue, "recipe-job-queue.md", "Recipe: a job queue with retries and dead letters.");
+chapter!(recipe_leaderboard, "recipe-leaderboard.md", "Recipe: a leaderboard with pages and ranks.");
 chapter!(broker, "broker.md", "How an MQTT broker keeps its routes, sessions and queues in tables.");
 chapter!(coming_from_mnesia, "coming-from-mnesia.md", "Each function of Mnesia, and its counterpart here.");
 chapter!(comparison, "comparison.md", "The guarantees, and how they differ from those of other stores.");

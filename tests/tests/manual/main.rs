@@ -8,6 +8,7 @@ mod errors;
 mod guide;
 mod limits;
 mod printed_blocks;
+mod recipes;
 mod rows;
 mod shell;
 mod tutorial;

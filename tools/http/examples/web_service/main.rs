@@ -80,9 +80,11 @@ async fn try_sessions(all @ [first, second, _]: &[Instance; 3]) -> Outcome {
     assert_eq!(second.ask("GET /store/console/", "", "").await?.0, 200);
     assert_eq!(second.ask("GET /jobs", "guessed", "").await?.0, 401);
     let (_, token) = first.ask("POST /login/bob", "", "").await?;
+    let window = sessions::present_window();
     for (number, instance) in (1..=sessions::REQUESTS_MAX + 3).zip(all.iter().rev().cycle()) {
         let (status, _) = instance.ask("GET /jobs", &token, "").await?;
-        assert_eq!(status, if number <= sessions::REQUESTS_MAX { 200 } else { 429 });
+        let expected = if number <= sessions::REQUESTS_MAX { 200 } else { 429 };
+        assert!(status == expected || (status == 200 && sessions::present_window() != window));
     }
     println!("the three nodes have passed {} requests of one user together", sessions::REQUESTS_MAX);
     Ok(())

@@ -1,6 +1,6 @@
 //! Sessions that expire, and a limit on each user's requests across all nodes.
 
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use axum::extract::{FromRequestParts, Path, State};
 use axum::http::request::Parts;
@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::error::AppError;
 
 const SESSION_LIFE: Duration = Duration::from_secs(8 * 3_600);
-const WINDOW: Duration = Duration::from_secs(3_600);
+const WINDOW_SECONDS: u64 = 3_600;
 pub(crate) const REQUESTS_MAX: u64 = 100;
 
 #[derive(Record, Serialize, Deserialize)]
@@ -25,15 +25,15 @@ pub(crate) struct Session {
     ends: SystemTime,
 }
 
-/// The requests of a user since the first one of a window.
+/// The requests of a user in one window.
 #[derive(Record, Serialize, Deserialize)]
-#[record(table = "usage", copy = "ram")]
+#[record(table = "usage", copy = "ram", ttl = "2h")]
 pub(crate) struct Usage {
     #[key]
     user: String,
+    #[key]
+    window: u64,
     requests: u64,
-    #[expires]
-    ends: SystemTime,
 }
 
 /// A real service checks a password here.
@@ -67,8 +67,13 @@ async fn find(app: &App, token: &str) -> Result<Session, AppError> {
     app.sessions.get(token)?.ok_or(AppError::Status(StatusCode::UNAUTHORIZED))
 }
 
+pub(crate) fn present_window() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs() / WINDOW_SECONDS
+}
+
 async fn count_request(app: &App, user: &str) -> Result<(), AppError> {
-    let first = Usage { user: user.to_owned(), requests: 0, ends: SystemTime::now() + WINDOW };
-    let requests = app.usage.update(user, Usage::fields().requests.plus(1), Some(&first)).await?;
+    let window = present_window();
+    let unused = Usage { user: user.to_owned(), window, requests: 0 };
+    let requests = app.usage.update((user, window), Usage::fields().requests.plus(1), Some(&unused)).await?;
     if requests > REQUESTS_MAX { Err(AppError::Status(StatusCode::TOO_MANY_REQUESTS)) } else { Ok(()) }
 }
