@@ -30,22 +30,13 @@ use crate::base::simulation::{self, Mutation};
 use crate::data::events::{ClusterPosition, SubscribeError};
 pub use crate::data::paging::place_after;
 use crate::data::table::changes::{failed_change, typed};
+pub use crate::data::table::requests::Encoded;
 use crate::data::table::sum::{Sum, sum};
 use crate::data::table::write::{bytes, write_error};
 use crate::data::transaction::TxError;
 pub use crate::engine::error::fate::{Applied, Classified, Fate, Retry};
 use crate::engine::error::{ReadError, WriteError};
 use crate::engine::write::{Durability, Op, Request, not_applicable};
-
-/// A key of any table, in its stored form.
-#[derive(Debug)]
-pub struct Encoded(pub Key);
-
-impl<K> KeyFor<K> for Encoded {
-    fn append_key(&self, key: &mut Vec<u8>) {
-        key.extend_from_slice(&self.0);
-    }
-}
 
 /// A change of one record, whose place begins with its key.
 #[derive(Debug, Clone)]

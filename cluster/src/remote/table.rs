@@ -21,7 +21,7 @@ use crate::base::example::example;
 use crate::data::events::ClusterPosition;
 use crate::data::table::bulk::next_step;
 use crate::data::table::changes::{call, checker, failed_change, returned, typed};
-use crate::data::table::requests::{self, ForTable};
+use crate::data::table::requests::{self, Encoded, ForTable};
 use crate::data::table::sum::sum;
 use crate::data::table::write::{bytes, count, version};
 use crate::data::table::{BulkError, Sum, Versioned};
@@ -279,7 +279,7 @@ impl<R: Record> RemoteTable<R> {
         let mut run = Run::on(&self.source);
         loop {
             let tx = run.begin();
-            let changed = async { tx.open(self)?.modify(&key, &mut change).await };
+            let changed = async { tx.open(self)?.modify(Encoded(key.clone()), &mut change).await };
             if let Some(changed) = run.end(&tx, changed.await).await? {
                 return Ok(changed);
             }
@@ -292,7 +292,9 @@ impl<R: Record> RemoteTable<R> {
     /// If the future is dropped, the record may be deleted although no caller gets it.
     pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TransactionError> {
         let key = &key.to_key();
-        Run::on(&self.source).repeat(|tx| async move { tx.open(self)?.take(key).await }).await
+        Run::on(&self.source)
+            .repeat(|tx| async move { tx.open(self)?.take(Encoded(key.clone())).await })
+            .await
     }
 
     pub(super) async fn change(&self, key: Bytes, change: Update) -> Result<Option<OpResult>, WriteError> {

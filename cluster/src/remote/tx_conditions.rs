@@ -5,7 +5,7 @@ use tabularaft_schema::{Key, KeyFor, Record, TableDef};
 use super::message::What;
 use super::tx_table::RemoteTxTable;
 use crate::data::table::Versioned;
-use crate::data::table::requests::{bytes, check_one_per_key, check_version, replaced, unversioned};
+use crate::data::table::requests::{Encoded, bytes, check_one_per_key, check_version, replaced, unversioned};
 use crate::data::transaction::TxError;
 use crate::engine::error::ReadError;
 use crate::engine::write::{Rejection, not_applicable};
@@ -14,7 +14,8 @@ use crate::engine::write::{Rejection, not_applicable};
 ///
 /// These methods have the rules and the errors of the methods of [`TxTable`](crate::TxTable) with the same names.
 impl<R: Record> RemoteTxTable<R> {
-    /// The record under the key, with its version. A key that the transaction has written is refused.
+    /// The record under the key, with its version. A key that the transaction has written is refused. In a transaction
+    /// of a sharded table, this is the shard's own version, which no longer holds once the slot has moved.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -38,7 +39,7 @@ impl<R: Record> RemoteTxTable<R> {
     ) -> Result<Option<R>, TxError> {
         let key = key.to_key();
         check_one_per_key(self.def())?;
-        let Some(mut record) = self.get(&key).await? else { return Ok(None) };
+        let Some(mut record) = self.get(Encoded(key.clone())).await? else { return Ok(None) };
         change(&mut record);
 
         if record.key() != key {
@@ -55,9 +56,9 @@ impl<R: Record> RemoteTxTable<R> {
     pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TxError> {
         let key = key.to_key();
         check_one_per_key(self.def())?;
-        let taken = self.get(&key).await?;
+        let taken = self.get(Encoded(key.clone())).await?;
         if taken.is_some() {
-            self.delete(key).await?;
+            self.delete(Encoded(key)).await?;
         }
         Ok(taken)
     }
@@ -68,7 +69,7 @@ impl<R: Record> RemoteTxTable<R> {
     /// Safe: if the future is dropped, the transaction does not have the write.
     pub async fn insert_existing(&self, record: &R) -> Result<(), TxError> {
         check_one_per_key(self.def())?;
-        if !self.contains(record.key()).await? {
+        if !self.contains(Encoded(record.key())).await? {
             return Err(Rejection::NoSuchRecord { table: self.def().name.to_string() }.into());
         }
         self.insert(record).await
@@ -107,12 +108,12 @@ impl<R: Record> RemoteTxTable<R> {
     pub async fn compare_and_delete(&self, expected: u64, key: impl KeyFor<R::Key>) -> Result<(), TxError> {
         let key = key.to_key();
         self.require_version(expected, key.clone()).await?;
-        self.delete(key).await
+        self.delete(Encoded(key)).await
     }
 
     async fn require_version(&self, expected: u64, key: Key) -> Result<(), TxError> {
         check_one_per_key(self.def())?;
-        Ok(check_version(self.def(), expected, self.get_versioned(key).await?)?)
+        Ok(check_version(self.def(), expected, self.get_versioned(Encoded(key)).await?)?)
     }
 
     fn def(&self) -> &TableDef {

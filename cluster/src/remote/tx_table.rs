@@ -135,16 +135,21 @@ impl<R: Record> RemoteTxTable<R> {
     ///
     /// # Cancel safety
     /// If the future is dropped, the transaction may have the first records.
-    pub async fn insert_many(
+    pub fn insert_many(
         &self,
-        records: impl IntoIterator<Item = impl Borrow<R>>,
-    ) -> Result<u64, TxError> {
-        let mut count = 0;
-        for record in records {
-            self.insert(record.borrow()).await?;
-            count += 1;
+        records: impl IntoIterator<Item: Borrow<R> + Send, IntoIter: Send>,
+    ) -> impl Future<Output = Result<u64, TxError>> + Send {
+        // The compiler cannot prove an `async fn` to be `Send` if the iterator has a closure that takes a reference.
+        let records = records.into_iter();
+        async move {
+            let mut count = 0;
+            for record in records {
+                let record: &R = record.borrow();
+                self.insert(record).await?;
+                count += 1;
+            }
+            Ok(count)
         }
-        Ok(count)
     }
 
     /// Deletes every record at the commit, and returns how many there were. Each record is read first. In a transaction of

@@ -31,7 +31,7 @@ use crate::record::stored::StoredKey as _;
     message = "`{Self}` does not identify a record whose key is `{K}`",
     label = "not a key of this table",
     note = "a key consists of numbers, text, bytes, times, addresses, UUIDs and enums without data; flatten a struct, a tuple or a list into several #[key] fields",
-    note = "generic code passes an `R::Key` by value, the result of `record.key()`, or an `impl KeyFor<R::Key>`"
+    note = "generic code passes an `R::Key` by value, or an `impl KeyFor<R::Key>`; the result of `record.key()` has no key type, so delete a record with `delete_object`"
 )]
 pub trait KeyFor<K: ?Sized> {
     /// Appends the encoded key.
@@ -57,19 +57,6 @@ impl<K: KeyField> KeyFor<K> for K {
 impl<K: KeyField> KeyFor<K> for &K {
     fn append_key(&self, key: &mut Vec<u8>) {
         self.append_to_key(key);
-    }
-}
-
-/// What [`Record::key`](crate::Record::key) returns. The key must be that of a record of the same table.
-impl<K> KeyFor<K> for Key {
-    fn append_key(&self, key: &mut Vec<u8>) {
-        key.extend_from_slice(self);
-    }
-}
-
-impl<K> KeyFor<K> for &Key {
-    fn append_key(&self, key: &mut Vec<u8>) {
-        key.extend_from_slice(self);
     }
 }
 

@@ -208,3 +208,53 @@ async fn a_transaction_that_takes_the_first_job_ignores_a_job_far_behind() {
     });
     assert_eq!(taken.await.unwrap(), 0);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_records_that_an_index_visits_never_make_a_transaction_too_large() {
+    let cluster = TestCluster::builder(1)
+        .diskless()
+        .config(|config| config.transaction_records_max = 100)
+        .start()
+        .await;
+    cluster.create::<Item>().await;
+    let node = cluster[0].node();
+    let items = node.table::<Item>().unwrap();
+    items.insert_many((0..500).map(|id| Item { due: Some(id), ..item(id) })).await.unwrap();
+
+    let mut runs = 0;
+    let first_heavy = node.transaction(|tx| {
+        let found = tx
+            .open(&items)?
+            .query()
+            .filter_fn(|item| item.weight > 0.0 || item.id == 499)
+            .order_by("due")
+            .first()?;
+        runs += 1;
+        if runs == 1 {
+            // This leaves the index as it is, so only a guard of the visited records can notice the change.
+            futures::executor::block_on(items.insert(&Item { id: 7, weight: 1.0, due: Some(7) })).unwrap();
+        }
+        Ok(found.map(|item| item.id))
+    });
+    assert_eq!(first_heavy.await.unwrap(), Some(7));
+}
+
+#[tokio::test]
+async fn a_bulk_insert_of_borrowed_items_can_be_spawned() {
+    let (node, items) = opened::<Item>().await;
+    let remote = node.remote_table::<Item>().await.unwrap();
+
+    let inserting = tokio::spawn(async move {
+        let ids = &[1, 2, 3];
+        let remote = &remote;
+        items.insert_all(ids.iter().map(|id| item(*id))).await.unwrap();
+        remote.insert_all(ids.iter().map(|id| item(id + 10))).await.unwrap();
+
+        let client = node.client();
+        let inserted = client.transaction(|tx| async move {
+            tx.open(remote)?.insert_many(ids.iter().map(|id| item(id + 20))).await
+        });
+        assert_eq!((inserted.await.unwrap(), items.count().unwrap()), (3, 9));
+    });
+    inserting.await.unwrap();
+}

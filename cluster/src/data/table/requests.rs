@@ -1,11 +1,21 @@
 //! The request of each write of a table. Local and remote tables send the same requests.
 
 use bytes::Bytes;
-use tabularaft_schema::{Key, Record, RecordError, TableDef, TableId, TableKind};
+use tabularaft_schema::{Key, KeyFor, Record, RecordError, TableDef, TableId, TableKind};
 
 use super::Versioned;
 use crate::engine::error::WriteError;
 use crate::engine::write::{Guard, Op, Rejection, Request, not_applicable};
+
+/// A key of any table, in its stored form.
+#[derive(Debug, Clone)]
+pub struct Encoded(pub Key);
+
+impl<K> KeyFor<K> for Encoded {
+    fn append_key(&self, key: &mut Vec<u8>) {
+        key.extend_from_slice(&self.0);
+    }
+}
 
 /// A request that still lacks the id of its table. A remote table completes a clone of it again after the table
 /// was replaced.

@@ -10,6 +10,7 @@ use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::changes::{Checker, append, call, checker, combine, failed_change, returned, typed};
+use super::requests::Encoded;
 use super::sum::{Sum, sum};
 use super::write::{bytes, is_decided_at, version};
 use super::{Table, requests};
@@ -44,7 +45,7 @@ impl<R: Record> Table<R> {
         mut change: impl FnMut(&mut R),
     ) -> Result<Option<R>, TransactionError> {
         let key = key.to_key();
-        self.transact(None, |table| table.modify(&key, &mut change)).await
+        self.transact(None, |table| table.modify(Encoded(key.clone()), &mut change)).await
     }
 
     /// Deletes the record under the key, and returns the record. Of several callers that take one record, only one gets it.
@@ -63,7 +64,7 @@ impl<R: Record> Table<R> {
     /// If the future is dropped, the record may be deleted although no caller gets it.
     pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TransactionError> {
         let key = key.to_key();
-        self.transact(None, |table| table.take(&key)).await
+        self.transact(None, |table| table.take(Encoded(key.clone()))).await
     }
 
     /// Runs a transaction on this table alone, with the timeout and the durability of this handle.

@@ -6,7 +6,7 @@ use tabularaft_schema::{Key, KeyFor, Record};
 use super::error::TxError;
 use super::write_table::TxTable;
 use crate::base::example::example;
-use crate::data::table::requests::{bytes, check_one_per_key, check_version, replaced};
+use crate::data::table::requests::{Encoded, bytes, check_one_per_key, check_version, replaced};
 use crate::engine::write::Rejection;
 
 /// # Writing on a condition
@@ -60,7 +60,7 @@ impl<R: Record> TxTable<'_, R> {
     /// [`Rejection::NoSuchRecord`] if the key is free; else as [`TxTable::insert`].
     pub fn insert_existing(&self, record: &R) -> Result<(), TxError> {
         check_one_per_key(self.copy().def())?;
-        if !self.contains(record.key())? {
+        if !self.contains(Encoded(record.key()))? {
             return Err(Rejection::NoSuchRecord { table: self.copy().def().name.to_string() }.into());
         }
         self.insert(record)
@@ -110,6 +110,6 @@ impl<R: Record> TxTable<'_, R> {
     fn require_version(&self, expected: u64, key: Key) -> Result<(), TxError> {
         let def = self.copy().def();
         check_one_per_key(def)?;
-        Ok(check_version(def, expected, self.get_versioned(key)?)?)
+        Ok(check_version(def, expected, self.get_versioned(Encoded(key))?)?)
     }
 }

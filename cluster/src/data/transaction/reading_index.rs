@@ -110,7 +110,7 @@ impl Reading<'_> {
         let Some((next, version)) = visited else { return Ok(None) };
         if let Some(state) = self.state {
             let key = Bytes::copy_from_slice(entry.storage_key());
-            state.borrow_mut().reads.record(self.copy.id(), &key, version);
+            state.borrow_mut().reads.visit(self.copy.id(), key, version);
         }
         Ok(Some(next))
     }

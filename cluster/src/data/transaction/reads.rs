@@ -1,6 +1,6 @@
 //! What a transaction has read: the guards of its request.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
@@ -14,6 +14,9 @@ use crate::engine::write::{Guard, RecordKey, Space, bound_bytes};
 pub(super) struct Reads {
     /// Versions by storage key; zero: there was no record.
     records: BTreeMap<(TableId, Bytes), u64>,
+    /// Versions of the further records that scans of indexes have visited. The planner decides how many these are, so
+    /// they never make a transaction too large.
+    visited: BTreeMap<(TableId, Bytes), u64>,
     /// Contents by storage key, of records that were read after the leader had decided them, but perhaps before
     /// their commit.
     contents: BTreeMap<(TableId, Bytes), Option<Bytes>>,
@@ -44,10 +47,21 @@ impl Range {
     }
 }
 
+/// What a transaction may still read within its limits.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Room {
+    pub(super) records: usize,
+    pub(super) bytes: usize,
+}
+
 impl Reads {
     pub(super) fn record(&mut self, table: TableId, key: &Bytes, version: u64) {
         let before = self.records.insert((table, key.clone()), version);
         self.bytes += if before.is_none() { key.len() + 16 } else { 0 };
+    }
+
+    pub(super) fn visit(&mut self, table: TableId, key: Bytes, version: u64) {
+        self.visited.insert((table, key), version);
     }
 
     pub(super) fn content(&mut self, table: TableId, key: &Bytes, record: Option<Bytes>) {
@@ -79,7 +93,9 @@ impl Reads {
     }
 
     /// The guards, of reads in a view whose last version is `at`.
-    pub(super) fn into_guards(self, at: u64) -> Vec<Guard> {
+    pub(super) fn into_guards(mut self, at: u64, room: Room) -> Vec<Guard> {
+        self.guard_visited(room);
+
         let records = self.records.into_iter();
         let records = records.map(|((table, key), version)| Guard::Unchanged { table, key, version });
         let contents = self.contents.into_iter();
@@ -91,5 +107,21 @@ impl Reads {
             .chain(contents)
             .chain(self.ranges.into_iter().map(range))
             .collect()
+    }
+
+    /// Guards each visited record, or their whole tables if the records do not fit.
+    fn guard_visited(&mut self, room: Room) {
+        let mut visited = std::mem::take(&mut self.visited);
+        visited.retain(|key, _| !self.records.contains_key(key));
+
+        let bytes: usize = visited.keys().map(|(_, key)| key.len() + 16).sum();
+        if visited.len() <= room.records && bytes <= room.bytes {
+            return self.records.extend(visited);
+        }
+
+        for table in visited.into_keys().map(|(table, _)| table).collect::<BTreeSet<_>>() {
+            let (low, high) = (Bound::Unbounded, Bound::Unbounded);
+            self.range(Range { table, space: Space::Primary, low, high, reverse: false });
+        }
     }
 }

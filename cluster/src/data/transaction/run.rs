@@ -245,10 +245,11 @@ impl Run<'_> {
         mut lease: Option<(Lease, BTreeMap<RecordKey, Option<Bytes>>)>,
         state: TxState,
     ) -> Result<Verdict, TransactionError> {
+        let room = state.room();
         let TxState { reads, writes, record_versions, last_version, index, durability, .. } = state;
         // Scans read only the view, so the next holder on this node has to find these writes there.
         let keeps_lease = self.has_marks() && !reads.ranges.is_empty();
-        let (guards, ops) = (reads.into_guards(last_version), writes.into_ops());
+        let (guards, ops) = (reads.into_guards(last_version, room), writes.into_ops());
         if guards.is_empty() && ops.is_empty() {
             return Ok(Verdict::Accepted(index));
         }
@@ -281,6 +282,9 @@ impl Run<'_> {
                 }
             },
             // A transaction that only reads cannot have written anything.
+            Err(WriteError::Unknown { .. }) if reads_only && self.node.is_stopping() => {
+                Err(WriteError::Stopped.into())
+            }
             Err(WriteError::Unknown { .. }) if reads_only => Err(WriteError::NoLeader.into()),
             Err(error) => Err(error.into()),
         }

@@ -9,7 +9,7 @@ use tabularaft_store::{LogIndex, TableView, View};
 
 use super::Reading;
 use crate::data::cautions::Cautions;
-use crate::data::transaction::reads::Reads;
+use crate::data::transaction::reads::{Reads, Room};
 use crate::data::transaction::writes::Writes;
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::ReadError;
@@ -97,6 +97,13 @@ impl TxState {
         )
     }
 
+    pub(super) fn room(&self) -> Room {
+        Room {
+            records: self.records_max.saturating_sub(self.reads.count() + self.writes.count()),
+            bytes: self.bytes_max.saturating_sub(self.reads.bytes() + self.writes.bytes()),
+        }
+    }
+
     /// The new contents of the leased records that the transaction changes.
     pub(super) fn left(&self, view: &View) -> Result<BTreeMap<RecordKey, Option<Bytes>>, ReadError> {
         let mut left = BTreeMap::new();
@@ -123,7 +130,9 @@ pub(crate) fn read_after<T>(
         state.borrow_mut().writes.push(op.clone(), copy.def().kind);
     }
     let found = read(Reading { copy, state: Some(&state) });
-    (found, state.into_inner().reads.into_guards(view.last_version()))
+
+    let room = state.borrow().room();
+    (found, state.into_inner().reads.into_guards(view.last_version(), room))
 }
 
 /// Each pair is what a transaction has read and written, and its limit.

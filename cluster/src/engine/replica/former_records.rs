@@ -1,9 +1,7 @@
 //! A new incarnation waits a moment until the leader has deleted the owned records of ended incarnations.
 
-use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use tabularaft_schema::TableId;
 use tabularaft_store::{Incarnation, StoreError, SystemState, TableView};
 
@@ -14,10 +12,6 @@ use crate::base::runtime;
 
 /// How long a caller waits for the cleanup.
 const CLEANUP_PATIENCE: Duration = Duration::from_secs(3);
-
-/// The tables whose cleanup this incarnation has awaited. Each table is scanned once, however often a program asks.
-#[derive(Default)]
-pub(super) struct AwaitedCleanups(Mutex<BTreeSet<TableId>>);
 
 /// A record whose owner has ended.
 struct Orphan {
@@ -35,13 +29,13 @@ impl Replica {
                 // A later caller may have more time.
                 return;
             }
-            self.awaited_cleanups.0.lock().insert(table);
+            self.awaited_cleanups.lock().insert(table);
         }
     }
 
     fn tables_to_clean(&self, names: &[&str]) -> Vec<TableId> {
         let view = self.store.view();
-        let awaited = self.awaited_cleanups.0.lock();
+        let awaited = self.awaited_cleanups.lock();
 
         // The holders of names and locks are checked where they are used.
         let owned = view.tables().filter(|copy| copy.def().options.owned && !copy.def().is_system());

@@ -1,6 +1,6 @@
 //! The replica: its parts, how they start and stop, and how a write enters them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -11,7 +11,6 @@ use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Incarnation, Position, Store, View};
 use tokio::sync::{mpsc, watch};
 
-use super::former_records::AwaitedCleanups;
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
 use crate::base::handover::chained;
@@ -81,7 +80,8 @@ pub(crate) struct Replica {
     pub(crate) digests: Digests,
     pub(crate) loading: Loading,
     pub(crate) rewriting: Rewriting,
-    pub(super) awaited_cleanups: AwaitedCleanups,
+    /// The tables whose owner cleanup this incarnation has awaited, so that each table is scanned only once.
+    pub(super) awaited_cleanups: Mutex<BTreeSet<TableId>>,
     pub(crate) proposer: Proposer,
     pub(crate) hot_records: Arc<HotRecords>,
     pub(crate) work: mpsc::Sender<Work>,
@@ -159,7 +159,7 @@ impl Replica {
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),
-            awaited_cleanups: AwaitedCleanups::default(),
+            awaited_cleanups: Mutex::default(),
             proposer,
             hot_records,
             work,

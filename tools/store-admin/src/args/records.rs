@@ -51,8 +51,8 @@ pub(crate) struct DeleteArgs {
     pub(crate) range: KeyRange,
     /// Delete only records that meet this condition; repeat to combine.
     ///
-    /// The conditions are those of `scan --where`, so that command shows the records first. In a bag, the
-    /// other records of a key stay.
+    /// The conditions are those of `scan --where`, so that command shows the records first. `!=` also
+    /// matches a record that lacks the value. In a bag, the other records of a key stay.
     #[arg(long = "where", value_name = "FIELD=VALUE")]
     pub(crate) filters: Vec<WhereArg>,
     /// Print how many records would be deleted, and delete none
@@ -82,6 +82,17 @@ pub(crate) struct KeyRange {
     pub(crate) prefix: Option<String>,
 }
 
+impl KeyRange {
+    /// What its writer may have meant, if the prefix looks like a JSON array that has lost its quotes to the shell.
+    pub(crate) fn hint(&self) -> Option<String> {
+        let is_no_json = |prefix: &&String| serde_json::from_str::<serde_json::Value>(prefix).is_err();
+        let prefix = self.prefix.as_ref().filter(|prefix| prefix.starts_with('[')).filter(is_no_json)?;
+        Some(format!(
+            "--prefix has taken {prefix} as text; quote a JSON array for the shell, as in '[\"kitchen\"]'"
+        ))
+    }
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct ScanArgs {
     /// The table to read
@@ -93,6 +104,9 @@ pub(crate) struct ScanArgs {
     /// Compare a field, or a path such as `author.city`, with `=`, `!=`, `<`, `<=`, `>` or `>=`. Quote a
     /// condition for the shell, as in `--where 'year>=1980'`. A record must meet all conditions. The scan
     /// uses a secondary index if one fits.
+    ///
+    /// `FIELD=null` finds the records that lack an optional value. Such a record meets no `<`, `<=`, `>` or
+    /// `>=`, but meets `!=` with any other value.
     ///
     /// `each:FIELD=ITEM` matches records whose list FIELD contains ITEM. `function:NAME=VALUE` matches
     /// records for which the registered index function NAME returns VALUE.
@@ -271,7 +285,7 @@ impl WhereArg {
         } else {
             return None;
         };
-        Some(format!("no record matches, and --where has looked for the value {value}; {advice}"))
+        Some(format!("--where has looked for the value {value}; {advice}"))
     }
 }
 

@@ -2,11 +2,13 @@
 
 use bytes::Bytes;
 use tabularaft::Progress;
-use tabularaft::admin::protocol::ReadMode;
+use tabularaft::admin::protocol::{FieldFilter, ReadMode};
 use tabularaft::remote::raw::{Selection, Writes};
+use tabularaft::schema::IndexOn;
+use tabularaft::store::IndexBounds;
 
 use super::scan::{Pages, hint_at_slips, selection_of};
-use crate::args::{DeleteArgs, GlobalArgs, YesFlag};
+use crate::args::{DeleteArgs, GlobalArgs, WhereArg, YesFlag};
 use crate::failure::{Failure, Outcome};
 use crate::output::{self, Bar};
 use crate::session::OpenTable;
@@ -29,6 +31,8 @@ pub(super) async fn run(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
     }
 
     let selection = selection_of(&table, &args.range, &args.filters)?;
+    refuse_slips(&table, &args.filters).await?;
+
     let (verb, records) = if args.dry_run {
         ("would delete", count(&table, &selection).await?)
     } else {
@@ -36,7 +40,7 @@ pub(super) async fn run(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
         ("deleted", Deletion::new(global, &table, selection).run(has_conditions).await?)
     };
     if records == 0 {
-        hint_at_slips(&args.filters);
+        hint_at_slips(&args.range, &args.filters);
     }
     output::print(&format!("{verb} {}\n", output::records(records)))
 }
@@ -51,6 +55,23 @@ async fn delete_key(table: &OpenTable, key: &str, is_dry_run: bool) -> Outcome {
         0 => output::print(&format!("there was no record with key {key}\n")),
         records => output::print(&format!("deleted {}\n", output::records(records))),
     }
+}
+
+/// A slip in `!=` or `<` matches records that were meant to stay. A value that some record has is no slip.
+async fn refuse_slips(table: &OpenTable, filters: &[WhereArg]) -> Outcome {
+    for filter in filters {
+        let (WhereArg::Compared(comparison), Some(hint)) = (filter, filter.hint()) else { continue };
+        let mut with_value = Selection::of_keys(table.shape(), IndexBounds::ALL);
+        let on = IndexOn::Field(comparison.field.clone());
+        with_value.conditions.0.push(FieldFilter { on, equals: comparison.value.clone() });
+
+        if count(table, &with_value).await? == 0 {
+            return Err(Failure::new(format_args!(
+                "{hint}; no record has that value, and nothing was deleted"
+            )));
+        }
+    }
+    Ok(())
 }
 
 async fn count(table: &OpenTable, selection: &Selection) -> Outcome<u64> {

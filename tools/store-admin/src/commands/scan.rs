@@ -43,7 +43,7 @@ pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
     };
 
     if found == 0 && limit > 0 {
-        hint_at_slips(&args.filters);
+        hint_at_slips(&args.range, &args.filters);
     }
     Ok(())
 }
@@ -120,12 +120,13 @@ pub(super) fn selection_of(table: &OpenTable, range: &KeyRange, filters: &[Where
     Ok(selection)
 }
 
-/// For conditions that no record has met.
-pub(super) fn hint_at_slips(filters: &[WhereArg]) {
-    filters.iter().filter_map(WhereArg::hint).for_each(|hint| output::note(&hint));
+/// For a selection that has no record.
+pub(super) fn hint_at_slips(range: &KeyRange, filters: &[WhereArg]) {
+    for hint in range.hint().into_iter().chain(filters.iter().filter_map(WhereArg::hint)) {
+        output::note(&format!("no record matches, and {hint}"));
+    }
 }
 
-/// The encoded keys of a range on the command line.
 fn bounds_of(table: &OpenTable, range: &KeyRange) -> Outcome<IndexBounds> {
     let mut bounds = IndexBounds::ALL;
     if let Some(key) = &range.from {

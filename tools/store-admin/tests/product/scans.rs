@@ -145,3 +145,22 @@ fn a_table_has_the_defaults_of_the_derive_and_a_slip_in_a_condition_gets_a_hint(
     }
     assert!(node.refused("scan user --order-by nme").contains("nme"));
 }
+
+#[test]
+fn a_deletion_refuses_a_slip_that_would_match_every_record() {
+    let node = NodeProcess::launch("n1@localhost", &[]);
+    node.done("table create user --field role:string --field id:u64 --key role --key id");
+    for role in ["admin", "guest", "war and peace"] {
+        node.done(&["put", "user", &json!({ "role": role, "id": 1 }).to_string()]);
+    }
+
+    for slip in ["role!=\"admin\"", "role!==admin", "role>'guest'", "role!=admin and id=1"] {
+        assert!(node.refused(&["delete", "user", "--yes", "--where", slip]).contains("nothing was deleted"));
+    }
+    let unquoted = node.admin("delete user --yes --prefix [admin]");
+    assert!(String::from_utf8_lossy(&unquoted.stderr).contains("quote a JSON array"), "{unquoted:?}");
+    assert_eq!(
+        node.done(&["delete", "user", "--yes", "--where", "role!=war and peace"]),
+        "deleted 2 records\n"
+    );
+}
