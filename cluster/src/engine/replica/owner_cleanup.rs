@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 
 use bytes::Bytes;
 use tabularaft_schema::{NodeId, TableId};
@@ -32,6 +33,8 @@ type Starts = Vec<(NodeId, u64)>;
 pub(crate) struct OwnerCleanup {
     liveness: Liveness,
     unheard: FaultLog,
+    /// Each member's incarnation, and when this leader first saw that incarnation.
+    seen_since: BTreeMap<NodeId, (u64, Instant)>,
     /// The owners at the last scan that found nothing to delete.
     clean: Option<Owners>,
     /// The incarnations at the last run.
@@ -43,7 +46,7 @@ impl Reconcile for OwnerCleanup {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let unreachable = unreachable_members(replica, &mut self.liveness);
-        report_unheard(replica, &self.unheard);
+        self.report_unheard(replica);
         let view = replica.store.view();
         let owners = Owners::of(&view, unreachable);
         let last_version = view.last_version();
@@ -88,26 +91,33 @@ fn starts(view: &View) -> Starts {
     view.system().members.iter().map(|(id, member)| (*id, member.start)).collect()
 }
 
-/// Logs which nodes do not answer this leader, even if their connections are open.
-fn report_unheard(replica: &Replica, unheard: &FaultLog) {
-    let Some(raft) = replica.raft() else { return };
-    let now = runtime::now();
-    for (node, at) in raft.last_contacts() {
-        // A node that has never answered may only just have learned of this leader.
-        let Some(at) = at else { continue };
+impl OwnerCleanup {
+    /// Logs which nodes do not answer this leader, even if their connections are open.
+    fn report_unheard(&mut self, replica: &Replica) {
+        let Some(raft) = replica.raft() else { return };
+        let now = runtime::now();
         let view = replica.store.view();
-        let Some(member) = view.system().members.get(&node) else { continue };
-        let for_ms = now.saturating_duration_since(at).as_millis() as u64;
-        if has_said_goodbye(member.status) && for_ms < RESTART_MS {
-            continue;
-        }
+        let members = &view.system().members;
+        self.seen_since
+            .retain(|node, (start, _)| members.get(node).is_some_and(|member| member.start == *start));
 
-        if for_ms < replica.config.election_ms {
-            if unheard.over(&member.address) {
-                tracing::info!(peer = %member.name, address = member.address, "a peer answers again");
+        for (node, at) in raft.last_contacts() {
+            // A node that has never answered may only just have learned of this leader.
+            let (Some(at), Some(member)) = (at, members.get(&node)) else { continue };
+            // A new incarnation announces itself before the leader reaches it, and the former silence is not its own.
+            let (_, seen_since) = *self.seen_since.entry(node).or_insert((member.start, now));
+            let for_ms = now.saturating_duration_since(at.max(seen_since)).as_millis() as u64;
+            if has_said_goodbye(member.status) && for_ms < RESTART_MS {
+                continue;
             }
-        } else if let Some(Report { times, .. }) = unheard.note(&member.address, "no answer") {
-            tracing::warn!(peer = %member.name, address = member.address, times, for_ms, "a peer does not answer this leader");
+
+            if for_ms < replica.config.election_ms {
+                if self.unheard.over(&member.address) {
+                    tracing::info!(peer = %member.name, address = member.address, "a peer answers again");
+                }
+            } else if let Some(Report { times, .. }) = self.unheard.note(&member.address, "no answer") {
+                tracing::warn!(peer = %member.name, address = member.address, times, for_ms, "a peer does not answer this leader");
+            }
         }
     }
 }

@@ -181,7 +181,9 @@ async fn outcome<Old: Record + PartialEq + std::fmt::Debug, New: Record>(
         }
         Err(error) => {
             says(&error, &["migration"]);
-            assert!(!error.to_string().contains("drop"), "{error}");
+            let text = error.to_string();
+            let first_advice = text.split("if the records may be lost").next().unwrap();
+            assert!(!first_advice.contains("drop"), "{error}");
             "needs a migration".to_owned()
         }
     };

@@ -135,7 +135,7 @@ pub(crate) enum Command {
     ///
     /// The exit code is 1 if no record has the key.
     Get(GetArgs),
-    /// Deletes the records of a key, of a range of keys, or of a condition.
+    /// Deletes records by key, by range or by condition.
     ///
     /// Give either a key, or a range with --from, --to or --prefix, or conditions with --where. A range and
     /// conditions can be combined. In a bag, all records of a key are deleted, unless --where selects some. A

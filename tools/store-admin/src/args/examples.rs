@@ -77,7 +77,7 @@ const EXAMPLES: &[&str] = &[
     "table list",
     "table info user",
     "table create user --field id:u64 --field name:string --key id",
-    "table create code --copy ram --ttl 5m --field code:string --key code",
+    "table create code --ttl 5m --field code:string --key code",
     "table create --from-json user.json",
     "table drop user",
     "table clear user",

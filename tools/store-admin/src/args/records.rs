@@ -124,9 +124,9 @@ pub(crate) struct ScanArgs {
     /// Stop after this many records [default: no limit]
     #[arg(long, value_name = "N", value_parser = number::<u64>)]
     pub(crate) limit: Option<u64>,
-    /// Sort by these fields or paths, separated by commas, and then by the key.
+    /// Sort by these fields, and then by the key.
     ///
-    /// A missing value comes first. The command reads all matching records, and sorts them in its own memory.
+    /// Separate several fields or paths by commas. A missing value comes first. The command reads all matching records, and sorts them in its own memory.
     /// With --limit, it holds at most twice that many records.
     #[arg(long, value_name = "FIELD", value_delimiter = ',', conflicts_with = "count")]
     pub(crate) order_by: Vec<String>,

@@ -223,6 +223,11 @@ impl Cells {
         let writer =
             Writer { way: request.way, version: request.version, life: life_of(&self.follower.node) };
         let expected = self.model.apply(&request.writes[0], writer);
+        // A client whose stale read leads to a write is refused for that write, whatever the leader's record is.
+        let is_forbidden = self.model.options == Options::Owned && request.way.is_client();
+        if is_forbidden && outcomes[0] == Outcome::Unsupported {
+            return None;
+        }
         if !outcomes[0].meets(&expected) {
             return Some(format!("the outcome is {:?}, not {expected:?}", outcomes[0]));
         }
