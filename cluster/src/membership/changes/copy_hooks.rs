@@ -74,10 +74,17 @@ impl WantedCopies {
 
 async fn stores_lists(node: &NodeShared, leader: &str) -> Result<bool, JoinError> {
     let answer = ask(node, leader, &Call::Details).await.map_err(|error| unreachable(leader, error))?;
-    let Answer::Details { json, .. } = answer else { return Ok(false) };
+    says_it_stores_lists(answer)
+        .ok_or_else(|| JoinError::NotReady(format!("{leader} is stopping or starting")))
+}
 
-    Ok(serde_json::from_str(&json)
-        .is_ok_and(|its: Reported| its.cluster_level >= Some(feature_level::HOLD_ONLY)))
+/// `None` from a node that runs no replica at the moment, and so does not know its cluster's feature level. Taking that
+/// node for an older release would admit the joiner without its list, and the joiner would load every table.
+fn says_it_stores_lists(answer: Answer) -> Option<bool> {
+    let Answer::Details { of, json } = answer else { return Some(false) };
+    let reported = serde_json::from_str::<Reported>(&json);
+
+    of.map(|_| reported.is_ok_and(|its| its.cluster_level >= Some(feature_level::HOLD_ONLY)))
 }
 
 /// The node is a member by now, so a failure does not undo the join.
@@ -90,5 +97,21 @@ pub(super) async fn apply(node: &NodeShared, copies: &Copies) {
         if let Err(error) = node.change_schema(change).await {
             tracing::warn!(%table, %error, "a copy hook had no effect; `store-admin copy-table` changes the copy");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tabularaft_store::Incarnation;
+
+    use super::*;
+
+    #[test]
+    fn a_node_without_a_replica_is_not_taken_for_an_older_release() {
+        let without_level = |of| Answer::Details { of, json: "{}".to_owned() };
+
+        assert_eq!(says_it_stores_lists(without_level(None)), None);
+        assert_eq!(says_it_stores_lists(without_level(Some(Incarnation { node: 1, start: 1 }))), Some(false));
+        assert_eq!(says_it_stores_lists(Answer::Failed("unknown call".to_owned())), Some(false));
     }
 }

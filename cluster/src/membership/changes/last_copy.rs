@@ -66,7 +66,17 @@ pub(super) async fn check_join(node: &NodeShared, peer: &str) -> Result<(), Join
     if node.storage.is_diskless() {
         return Ok(());
     }
-    let Ok(Answer::Details { json, .. }) = ask(node, peer, &Call::Details).await else { return Ok(()) };
+    let json = match ask(node, peer, &Call::Details).await {
+        Ok(Answer::Details { of: Some(_), json }) => json,
+        // A node without a replica lists no table, whether or not one waits.
+        Ok(Answer::Details { of: None, .. }) | Err(_) => {
+            return Err(JoinError::NotReady(format!(
+                "{peer} does not say whether a table waits for this node"
+            )));
+        }
+        // Release 0.1.0 does not know the call.
+        Ok(_) => return Ok(()),
+    };
     let waiting = serde_json::from_str(&json).map(|its: Reported| its.waiting).unwrap_or_default();
     match waiting.iter().find(|table| table.absent.contains(&node.name)) {
         Some(table) => {
