@@ -116,7 +116,9 @@ impl<R: Record> ShardedTable<R> {
         &self,
         records: impl IntoIterator<Item: Borrow<R> + Send + Sync, IntoIter: Send>,
     ) -> impl Future<Output = Result<u64, ShardedBulkError>> + Send {
-        self.bulk_insert(records.into_iter())
+        // Only the iterator is known to be `Send`, so the future must not hold `records` as it was passed.
+        let records = records.into_iter();
+        self.bulk_insert(records)
     }
 
     /// Notes in `written` the place of each record that a shard has written.

@@ -192,7 +192,9 @@ impl<R: Record> RemoteTable<R> {
         &self,
         records: impl IntoIterator<Item: Borrow<R> + Send, IntoIter: Send>,
     ) -> impl Future<Output = Result<u64, BulkError>> + Send {
-        self.insert_many(records.into_iter())
+        // Only the iterator is known to be `Send`, so the future must not hold `records` as it was passed.
+        let records = records.into_iter();
+        self.insert_many(records)
     }
 
     /// Deletes the record under the key (of a bag: all records under the key), and returns how many there were.

@@ -3,7 +3,7 @@
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
-use tabularaft_schema::IndexValues;
+use tabularaft_schema::{IndexValues, TableId};
 use tabularaft_store::TableView;
 use tabularaft_store::os::activity::note_step;
 
@@ -79,23 +79,35 @@ pub(super) fn check(
             Err(conflict(pending, copy, Some(key), true, found.map_or(0, |row| row.version)))
         }
         Guard::Range { table, space, low, high, at } => {
-            // Called in any case, since it starts tracking the index.
-            let is_known = match space {
-                Space::Primary => true,
-                Space::Index(index) => recent.followed.reaches_back(*table, index, *at, pending.next_version),
-            };
-            let copy = pending.table(*table)?;
-            if is_gone(copy, space) {
-                return Err(conflict(pending, copy, None, false, 0));
-            }
-            if let (Space::Index(index), false) = (space, is_known) {
-                return check_untracked_index(pending, recent, copy, index, (low, high), *at);
-            }
-            let Some(change) = recent.change_after(*at, *table, space, low, high) else { return Ok(()) };
-            let key = change.key.map(|entry| storage_key_at(copy, space, entry));
-            Err(conflict(pending, copy, key.as_ref(), false, change.version))
+            check_range(pending, recent, *table, space, (low, high), *at)
         }
     }
+}
+
+fn check_range(
+    pending: &PendingEffects,
+    recent: &mut RecentChanges,
+    table: TableId,
+    space: &Space,
+    (low, high): (&Bound<Bytes>, &Bound<Bytes>),
+    at: u64,
+) -> Result<(), Rejection> {
+    // Called in any case, since it starts tracking the index.
+    let is_known = match space {
+        Space::Primary => true,
+        Space::Index(index) => recent.followed.reaches_back(table, index, at, pending.next_version),
+    };
+    let copy = pending.table(table)?;
+    if is_gone(copy, space) {
+        return Err(conflict(pending, copy, None, false, 0));
+    }
+    if let (Space::Index(index), false) = (space, is_known) {
+        return check_untracked_index(pending, recent, copy, index, (low, high), at);
+    }
+
+    let Some(change) = recent.change_after(at, table, space, low, high) else { return Ok(()) };
+    let key = change.key.map(|entry| storage_key_at(copy, space, entry));
+    Err(conflict(pending, copy, key.as_ref(), false, change.version))
 }
 
 /// Checks a range of an index whose changes were not tracked at version `at`, by the records that have changed since.
