@@ -202,12 +202,12 @@ shapes! {
 
 #[tokio::test]
 async fn each_change_of_a_struct_has_the_outcome_of_its_row() {
-    let node = node().await;
     macro_rules! changes {
         ($({$($old:tt)*} => {$($new:tt)*} $stored:literal;)+) => {[$({
             record!(Old(table = "row") { #[key] id: u8, $($old)* });
             record!(New(table = "row", version = 2) { #[key] id: u8, $($new)* });
-            let outcome = outcome::<Old, New>(&node, $stored).await;
+            // A node of its own, since a node declares the record types of earlier rows again for a new table.
+            let outcome = outcome::<Old, New>(&node().await, $stored).await;
             format!(" `{}` | `{}` | `{}` | {outcome} |", stringify!($($old)*), stringify!($($new)*), $stored)
         }),+]};
     }
