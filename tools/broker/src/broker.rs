@@ -21,10 +21,14 @@ use crate::config::Config;
 use crate::metrics::{Counters, Incident, Incidents, Party, Snapshot};
 use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
+use crate::publish::inbox::Inbox;
+use crate::publish::order::DeliveryOrder;
 use crate::routing::broadcasts::Broadcasts;
 use crate::routing::forwarder::Forwarder;
+use crate::routing::registration::BrokerRegistration;
 use crate::routing::route_writer::RouteWriter;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
+use crate::stalls::StallDetector;
 use crate::status::Status;
 use crate::store::messages::{self, Write};
 use crate::store::routes::Routes;
@@ -45,6 +49,10 @@ pub(crate) struct Broker {
     pub(crate) sessions: Sessions,
     pub(crate) route_writer: RouteWriter,
     pub(crate) forwarder: Forwarder,
+    pub(crate) registration: BrokerRegistration,
+    pub(crate) inbox: Inbox,
+    pub(crate) order: DeliveryOrder,
+    pub(crate) stalls: StallDetector,
     pub(crate) clients: Registry,
     pub(crate) passwords: Passwords,
     pub(crate) status: Arc<Status>,
@@ -76,6 +84,10 @@ impl Broker {
             sessions: Sessions::open(&node)?,
             route_writer: RouteWriter::default(),
             forwarder: Forwarder::new(node.clone(), Arc::clone(&counters), Arc::clone(&orphans)),
+            registration: BrokerRegistration::default(),
+            inbox: Inbox::default(),
+            order: DeliveryOrder::default(),
+            stalls: StallDetector::new(node.clone()),
             clients: Registry::default(),
             tracer: Tracer::default(),
             opening: Semaphore::new(SESSION_WRITES_MAX),
@@ -131,6 +143,22 @@ impl Broker {
             publisher_address: address(&message.publisher),
         };
         self.incidents.log(Incident::NotDelivered, reason, &party);
+    }
+
+    /// Disconnects all subscribers, since it is not known whose messages are lost.
+    pub(crate) fn report_gap(&self, why: &str) {
+        let clients = self.clients.all();
+        if !clients.is_empty() {
+            tracing::warn!(why, "the subscribers may have missed messages, and are disconnected");
+        }
+        clients.iter().for_each(|client| client.mailbox.report_gap());
+    }
+
+    /// To be called before messages are handed to clients. The caller may be the first task that runs after a stall.
+    pub(crate) fn hold_messages_after_stall(&self) {
+        if self.stalls.is_tick_overdue() {
+            self.inbox.hold();
+        }
     }
 
     pub(crate) fn is_banned(&self, client: &Client) -> Result<bool, ReadError> {

@@ -10,7 +10,7 @@ use crate::access::acl::Action;
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::Config;
-use crate::connection::{Arrival, serve};
+use crate::connection::{Arrival, ArrivalTime, serve};
 use crate::mqtt::decode::Frame;
 use crate::mqtt::encode::Encoder;
 use crate::mqtt::message::{Delivery, Message, Terms, from_field, to_field};
@@ -124,8 +124,13 @@ async fn converse(broker: &Broker, bytes: &[u8]) -> Vec<u8> {
     let ((mut writer, input), (output, mut reader)) =
         (tokio::io::duplex(SEGMENT_BYTES), tokio::io::duplex(usize::MAX));
     let stream = Box::new(tokio::io::join(input, output));
-    let arrival =
-        Arrival { stream, address: ([127, 0, 0, 1], 0).into(), certified_user: None, refusal: None };
+    let arrival = Arrival {
+        stream,
+        address: ([127, 0, 0, 1], 0).into(),
+        time: ArrivalTime::now(broker),
+        certified_user: None,
+        refusal: None,
+    };
     let (say, mut answers) = (async move { writer.write_all(bytes).await }, Vec::new());
     let _ = tokio::join!(say, serve(broker, arrival), reader.read_to_end(&mut answers));
     answers

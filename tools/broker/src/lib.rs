@@ -21,6 +21,7 @@ mod publish;
 mod readiness;
 mod routing;
 mod server;
+mod stalls;
 mod status;
 mod store;
 mod trace;

@@ -1,11 +1,14 @@
 //! One connected client.
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Instant;
 
 use tokio::sync::SetOnce;
 
 use super::mailbox::Mailbox;
+use crate::clock;
 use crate::metrics::Party;
 use crate::mqtt::packet::Version;
 use crate::store::session_tables::SessionTables;
@@ -18,6 +21,12 @@ pub(crate) struct Client {
     pub(crate) address: SocketAddr,
     pub(crate) version: Version,
     pub(crate) connected_at_ms: u64,
+    /// Orders the connections of this node, whose tasks run in any order.
+    pub(crate) accepted_at: Instant,
+    /// A log index between its claim and its CONNACK. It stays unset if the connection began without a quorum.
+    pub(crate) claimed_at: OnceLock<u64>,
+    /// See [`Client::is_served_locally`].
+    is_served_locally: AtomicBool,
     pub(crate) mailbox: Mailbox,
     /// The tables that have got its session. It stays unset if the session needs no record.
     pub(crate) session_tables: OnceLock<SessionTables>,
@@ -26,6 +35,43 @@ pub(crate) struct Client {
 }
 
 impl Client {
+    pub(crate) fn new(
+        id: &str,
+        connection: u64,
+        address: SocketAddr,
+        version: Version,
+        accepted_at: Instant,
+    ) -> Self {
+        Self {
+            id: id.into(),
+            connection,
+            user: None,
+            address,
+            version,
+            connected_at_ms: clock::unix_ms(),
+            accepted_at,
+            claimed_at: OnceLock::new(),
+            is_served_locally: AtomicBool::new(false),
+            mailbox: Mailbox::default(),
+            session_tables: OnceLock::new(),
+            ended: SetOnce::new(),
+        }
+    }
+
+    pub(crate) fn has_connected_after(&self, log_index: u64) -> bool {
+        self.claimed_at.get().is_some_and(|claimed_at| log_index < *claimed_at)
+    }
+
+    /// Whether `serve-local` has kept the connection without a quorum, and its claim has not been confirmed since. Only such
+    /// a connection outlives its claim and its routes.
+    pub(crate) fn is_served_locally(&self) -> bool {
+        self.is_served_locally.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_served_locally(&self, is_served_locally: bool) {
+        self.is_served_locally.store(is_served_locally, Ordering::Relaxed);
+    }
+
     pub(crate) fn party(&self) -> Party<'_> {
         Party {
             client: Some(&self.id),

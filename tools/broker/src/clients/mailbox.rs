@@ -25,6 +25,8 @@ pub(crate) struct Letter {
     pub(crate) delivery: Delivery,
     /// For a durable session: it follows the queued messages below this logical time, and precedes the others.
     pub(crate) after: u64,
+    /// For a retained message that is no job: the log index of its commit.
+    pub(crate) retained_at: Option<u64>,
     pub(crate) loan: Option<Loan>,
 }
 
@@ -51,6 +53,8 @@ struct Content {
     expendable: usize,
     /// No letter expires before.
     next_expiry_ms: Option<u64>,
+    /// The client has failed to keep up since its mailbox was last empty.
+    is_slow: bool,
     signals: Signals,
 }
 
@@ -62,6 +66,8 @@ pub(crate) struct Signals {
     pub(crate) has_queued: bool,
     /// The store did not name this connection as the holder of its client id.
     pub(crate) is_unclaimed: bool,
+    /// Messages for this node are lost, so the connection ends if it has a subscription.
+    pub(crate) has_gap: bool,
 }
 
 impl Mailbox {
@@ -77,6 +83,7 @@ impl Mailbox {
         let mut wakes = content.letters.is_empty() || dropped.expired > 0;
         content.add(letter);
         while content.exceeds(limits, 0, 0) {
+            content.is_slow = true;
             let position = match limits.slow_consumer {
                 SlowConsumerPolicy::DropOldest => content.oldest_expendable().unwrap_or(0),
                 SlowConsumerPolicy::DropNewest => content.letters.len() - 1,
@@ -100,6 +107,7 @@ impl Mailbox {
         let mut content = self.content.lock();
         if content.letters.is_empty() {
             content.letters.shrink_to(CAPACITY_KEPT);
+            content.is_slow = false;
         }
         let (number, letter) = content.letters.front()?;
         if is_due(*number, letter) { content.remove(0) } else { None }
@@ -123,6 +131,24 @@ impl Mailbox {
 
     pub(crate) fn len(&self) -> usize {
         self.content.lock().letters.len()
+    }
+
+    /// Whether the mailbox of a client that stays is more than half full.
+    pub(crate) fn is_crowded(&self, limits: &Limits) -> bool {
+        let content = self.content.lock();
+        content.signals.close.is_none() && content.exceeds(limits, content.letters.len(), content.bytes)
+    }
+
+    pub(crate) fn is_slow(&self) -> bool {
+        self.content.lock().is_slow
+    }
+
+    pub(crate) fn mark_slow(&self) {
+        self.content.lock().is_slow = true;
+    }
+
+    pub(crate) fn report_gap(&self) {
+        self.signal(|signals| signals.has_gap = true);
     }
 
     pub(crate) fn close(&self, reason: Reason) {

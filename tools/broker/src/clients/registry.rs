@@ -17,9 +17,21 @@ pub(crate) struct Registry {
 impl Registry {
     /// Closes the connection that has the same client id here, and waits for its end. So however many connections ask
     /// for an id, only one for each node competes in the store.
-    pub(crate) async fn insert(&self, client: &Arc<Client>) {
-        let previous = self.by_id.write().insert(Arc::clone(&client.id), Arc::clone(client));
+    ///
+    /// False, and nothing is changed: the client `is_abandoned`, and the other connection is a later connection.
+    pub(crate) async fn insert(&self, client: &Arc<Client>, is_abandoned: bool) -> bool {
+        let previous = {
+            let mut by_id = self.by_id.write();
+            if is_abandoned
+                && by_id.get(&client.id).is_some_and(|other| other.accepted_at > client.accepted_at)
+            {
+                return false;
+            }
+            by_id.insert(Arc::clone(&client.id), Arc::clone(client))
+        };
+
         close(previous.as_slice(), Reason::TakenOver).await;
+        true
     }
 
     pub(crate) fn attach(&self, session: u64, client: &Arc<Client>) {

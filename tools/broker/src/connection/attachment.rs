@@ -7,12 +7,14 @@ use futures::FutureExt;
 use tabularaft::calls::Target;
 
 use super::session_rules;
+use super::wire::Wire;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
 use crate::mqtt::reason::Reason;
 use crate::publish::wills::{Updated, update_session};
 use crate::routing::service::{Peer, SERVICE};
+use crate::stalls::Moment;
 use crate::store::messages::Write;
 use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Channel, Session};
@@ -31,6 +33,8 @@ pub(super) struct Attachment<'a> {
     pub(super) durable: Option<u64>,
     /// `None` while the connection is served without a quorum.
     pub(super) epoch: Option<u64>,
+    /// The earliest moment at which the connection may have begun.
+    pub(super) arrived: Moment,
     pub(super) is_bridge: bool,
     /// A claim was sent, so the store may have it.
     pub(super) has_claimed: bool,
@@ -40,7 +44,13 @@ pub(super) struct Attachment<'a> {
 }
 
 impl<'a> Attachment<'a> {
-    pub(super) fn new(broker: &'a Broker, client: Arc<Client>, session: Session, is_bridge: bool) -> Self {
+    pub(super) fn new(
+        broker: &'a Broker,
+        client: Arc<Client>,
+        session: Session,
+        arrived: Moment,
+        is_bridge: bool,
+    ) -> Self {
         let channel = Channel {
             client: session.client.clone(),
             node: broker.node.name().clone(),
@@ -53,6 +63,7 @@ impl<'a> Attachment<'a> {
             session,
             durable: None,
             epoch: None,
+            arrived,
             is_bridge,
             has_claimed: false,
             is_stored: false,
@@ -61,12 +72,8 @@ impl<'a> Attachment<'a> {
     }
 
     /// Takes the client id from any connection that has it. Returns whether a session is resumed.
-    /// It gives up its place in the line when the connection is `abandoned`.
-    pub(super) async fn open(
-        &mut self,
-        clean_start: bool,
-        abandoned: impl Future<Output = Reason>,
-    ) -> Result<bool, Reason> {
+    /// The client may give up during each wait, so each step that affects another connection looks at the socket first.
+    pub(super) async fn open(&mut self, clean_start: bool, wire: &mut Wire<'_>) -> Result<bool, Reason> {
         let broker = self.broker;
         let can_write = broker.status.can_write().await?;
         if let Err(reason) = self.check(can_write) {
@@ -77,7 +84,12 @@ impl<'a> Attachment<'a> {
             broker.status.unless_lost(broker.routes.catch_up()).await?;
             self.check(can_write)?;
         }
-        broker.clients.insert(&self.client).await;
+
+        let is_abandoned = self.check_abandoned(wire)?;
+        if !broker.clients.insert(&self.client, is_abandoned).await {
+            return Err(self.yield_to_later_connection());
+        }
+
         // A drain that begins after this check finds the client in the registry.
         broker.status.suspension().map_or(Ok(()), Err)?;
         let is_resumed = if can_write {
@@ -85,10 +97,12 @@ impl<'a> Attachment<'a> {
                 Ok(slot) => Ok(slot),
                 Err(_) => tokio::select! {
                     slot = broker.opening.acquire() => slot,
-                    reason = abandoned => return Err(reason),
+                    reason = wire.abandoned() => return Err(reason),
                 },
             };
-            broker.status.unless_lost(self.take_over()).await?;
+            broker.status.unless_lost(self.take_over(wire)).await?;
+            self.client.claimed_at.get_or_init(|| broker.node.applied().0);
+            self.check_abandoned(wire)?;
             let (is_resumed, updated) = self.store_session(Some(clean_start)).await?;
             drop(slot);
             if let Some(updated) = updated {
@@ -97,6 +111,7 @@ impl<'a> Attachment<'a> {
             is_resumed
         } else {
             broker.pending_wills.cancel(&self.client.id)?;
+            self.client.set_served_locally(true);
             false
         };
         self.durable = (is_resumed || self.session.expiry_s > 0).then_some(self.session.id);
@@ -138,13 +153,19 @@ impl<'a> Attachment<'a> {
         }
     }
 
-    async fn take_over(&mut self) -> Result<(), Reason> {
+    async fn take_over(&mut self, wire: &mut Wire<'_>) -> Result<(), Reason> {
         let mut has_caught_up = false;
         for _ in 0..CLAIM_ATTEMPTS_MAX {
-            if let Some(reason) = self.client.mailbox.take_signals().close {
-                return Err(if reason == Reason::TakenOver { Reason::Busy } else { reason });
-            }
             let holder = self.broker.sessions.channels.get_versioned(&self.channel.client)?;
+            self.check_abandoned(wire)?;
+            match self.client.mailbox.take_signals().close {
+                // The next connection of this node waits, so the messages behind this CONNECT keep their order.
+                Some(Reason::TakenOver) if wire.has_packet() => {}
+                Some(Reason::TakenOver) => return Err(Reason::Busy),
+                Some(reason) => return Err(reason),
+                None => {}
+            }
+
             // A copy that lags may have the holder, and not yet the session that forbids its eviction.
             if has_caught_up || holder.is_none() {
                 let expected = match holder {
@@ -220,9 +241,9 @@ impl<'a> Attachment<'a> {
         }
     }
 
-    /// Commits this connection's writes; those of a durable session only while it has its client id, and until a restore.
+    /// Commits this connection's writes while it has its client id; those of a durable session only until a restore.
     pub(super) async fn commit(&self, writes: &mut Vec<Write>) -> Result<(), Reason> {
-        let holder = self.durable.and(Some(&self.channel));
+        let holder = self.needs_claim().then_some(&self.channel);
         let tables = self.durable.and(self.client.session_tables.get().copied());
         let committed = self.broker.commit(holder, tables, &std::mem::take(writes)).await;
 
@@ -235,15 +256,32 @@ impl<'a> Attachment<'a> {
     }
 
     /// Fails if the client id is lost: a message that has waited on a hung node must not follow those of a newer
-    /// connection. `None`: the connection has yet to claim its id after a partition.
+    /// connection. `None`: the connection has yet to claim its id after a partition, or publishes without the id.
     pub(super) fn held_channel(&self) -> Result<Option<&Channel>, Reason> {
+        if !self.is_open {
+            return Ok(None);
+        }
+
         match self.broker.sessions.channels.get(&self.channel.client)? {
             Some(holder) if holder.connection == self.channel.connection => Ok(Some(&self.channel)),
             Some(holder) if holder.node != self.channel.node => Err(Reason::TakenOver),
-            // Another connection may have used the session meanwhile.
-            _ if self.durable.is_some() || self.has_lost_will()? => Err(Reason::Unavailable),
+            // Another connection may have come and gone meanwhile.
+            _ if self.needs_claim() || self.has_lost_will()? => Err(Reason::Unavailable),
             _ => Ok(None),
         }
+    }
+
+    /// A transaction fails alike if the claim was purged or taken. Some clients do not reconnect after a take-over.
+    pub(super) fn explain(&self, reason: Reason) -> Reason {
+        match reason {
+            Reason::TakenOver if self.needs_claim() => self.held_channel().err().unwrap_or(reason),
+            other => other,
+        }
+    }
+
+    /// Whether the connection ends when it has lost its claim.
+    fn needs_claim(&self) -> bool {
+        self.durable.is_some() || (self.is_open && !self.client.is_served_locally())
     }
 
     /// Whether its will was published while this node was cut off. For subscribers the connection has ended then.
@@ -254,7 +292,8 @@ impl<'a> Attachment<'a> {
             && stored()?.is_none_or(|stored| stored.id != self.session.id))
     }
 
-    /// After a partition: claims the client id if it is free. A connection on the side of the quorum wins.
+    /// Fails if the claim is lost. A connection that was served without a quorum claims the client id again if the id is
+    /// free, so a connection on the side of the quorum wins.
     pub(super) async fn reassert(&mut self) -> Result<(), Reason> {
         let (broker, _slot) = (self.broker, self.broker.opening.acquire().await);
         let holder = broker.sessions.channels.get_versioned(&self.channel.client)?;

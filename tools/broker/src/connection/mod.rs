@@ -3,6 +3,7 @@
 //! It works in rounds: handle the packets that have arrived, take messages to send, commit what both have changed, and
 //! only then write to the socket. So no client sees anything of a durable session that the store does not have.
 
+mod abandoned;
 mod attachment;
 mod inbound;
 mod outbound;
@@ -15,4 +16,4 @@ mod subscriptions;
 mod task;
 pub(crate) mod wire;
 
-pub(crate) use task::{Arrival, serve};
+pub(crate) use task::{Arrival, ArrivalTime, serve};

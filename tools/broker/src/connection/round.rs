@@ -15,6 +15,7 @@ use super::wire::Wire;
 use crate::access::rate::RateLimit;
 use crate::mqtt::packet::{Ack, Incoming, Outgoing};
 use crate::mqtt::reason::Reason;
+use crate::stalls::RECOVERY_TIME;
 use crate::store::messages::Write;
 
 /// Packets that one round receives.
@@ -40,6 +41,8 @@ pub(super) struct Connection<'c, 'a> {
     rate: Option<RateLimit>,
     silence_max: Option<Duration>,
     heard_at: Instant,
+    /// No deadline ends the connection earlier.
+    excused_until: Instant,
     taken_over_at: Option<Instant>,
 }
 
@@ -66,6 +69,7 @@ impl<'c, 'a> Connection<'c, 'a> {
             rate: broker.config.limits.messages_per_second_max.map(RateLimit::new),
             silence_max: (keep_alive_s > 0).then(|| Duration::from_millis(1_500) * keep_alive_s.into()),
             heard_at: Instant::now(),
+            excused_until: Instant::now(),
             taken_over_at: None,
         })
     }
@@ -75,7 +79,8 @@ impl<'c, 'a> Connection<'c, 'a> {
         let mut timer = std::pin::pin!(tokio::time::sleep(Duration::MAX));
         self.wire.release();
         loop {
-            let (packets, has_more_to_send) = self.round().await?;
+            let (packets, has_more_to_send) =
+                self.round().await.map_err(|reason| self.attachment.explain(reason))?;
             let has_input = self.wire.end_round().await;
             let paused_until = self.paused_until();
             let has_more_to_send = has_more_to_send && !self.wire.is_backlogged();
@@ -99,7 +104,11 @@ impl<'c, 'a> Connection<'c, 'a> {
             if let Some((_, reason)) = self.deadline().filter(|(at, reason)| {
                 *at <= Instant::now() && (*reason == Reason::SlowConsumer || !self.wire.has_packet())
             }) {
-                return Err(reason);
+                if !self.attachment.broker.stalls.is_recovering() {
+                    return Err(reason);
+                }
+                // After a stall, timers may fire before the runtime has looked at the sockets.
+                self.excused_until = Instant::now() + RECOVERY_TIME;
             }
         }
     }
@@ -112,6 +121,8 @@ impl<'c, 'a> Connection<'c, 'a> {
         let signals = self.attachment.client.mailbox.take_signals();
         self.sources.has_queued |= signals.has_queued;
         let close = signals.close.filter(|reason| *reason != Reason::TakenOver || !self.has_last_packets());
+        let close =
+            close.or((signals.has_gap && !self.subscriptions.is_empty()).then_some(Reason::MessagesMissed));
         let packets = received.and_then(|packets| published.and(close.map_or(Ok(packets), Err)));
         // Retained messages are read only when the new subscription is routed.
         let outcome = packets.and_then(|packets| Ok((packets, self.needs_sync || self.send_messages()?)));
@@ -212,6 +223,7 @@ impl<'c, 'a> Connection<'c, 'a> {
         let mut committed = self.attachment.commit(&mut self.writes).await;
         if std::mem::take(&mut self.needs_sync) && committed.is_ok() {
             committed = self.attachment.broker.route_writer.sync().await;
+            self.subscriptions.note_routed(self.attachment.broker.node.applied().0);
         }
         committed.map(|()| self.wire.release()).inspect_err(|_| self.wire.discard())
     }
@@ -227,7 +239,8 @@ impl<'c, 'a> Connection<'c, 'a> {
             self.wire.reading_since.map(|since| (since + timeout, Reason::Timeout)),
             self.wire.writing_since.map(|since| (since + timeout, Reason::SlowConsumer)),
         ];
-        deadlines.into_iter().flatten().min_by_key(|(at, _)| *at)
+        let (at, reason) = deadlines.into_iter().flatten().min_by_key(|(at, _)| *at)?;
+        Some((at.max(self.excused_until), reason))
     }
 }
 

@@ -71,6 +71,12 @@ impl Sources {
         // A replay begins in this round, before the client's next packets change what is retained.
         self.has_queued |= subscriptions.replay_mark().is_some();
         let (mut queue, mut coming) = (self.read_queue(of, outbound.room())?, None);
+        if !queue.rows.is_empty() {
+            of.broker.hold_messages_after_stall();
+        }
+        // The inbox may hold letters that precede the queued messages.
+        let is_queue_held = of.broker.inbox.is_holding();
+
         for _ in 0..STEPS_MAX {
             if wire.is_backlogged() {
                 break;
@@ -89,20 +95,26 @@ impl Sources {
             });
             if let Some(letter) = letter {
                 coming = None;
-                outbound.send(of, wire, letter.delivery, letter.loan, writes);
+                if !subscriptions.is_outdated(&letter) {
+                    outbound.send(of, wire, letter.delivery, letter.loan, writes);
+                }
             } else if has_room
                 && sent_below < index
+                && (waits_for_queue || replay.is_some() || !is_queue_held)
                 && let Some(row) = queue.rows.pop_front()
             {
                 coming = None;
                 if let Some(delivery) = Delivery::from_field(&row.delivery) {
+                    if delivery.share.is_none() {
+                        of.broker.order.note_dequeued(row.session, &delivery.message, row.index);
+                    }
                     outbound.send(of, wire, delivery, None, writes);
                 }
                 writes.push(Write::Dequeue((row.session, row.index, row.serial)));
             } else if has_room && replay.is_some() && sent_below >= index {
                 let coming = match &mut coming {
                     Some(messages) => messages,
-                    None => coming.insert(first_coming(of, index)?),
+                    None => coming.insert(first_coming(of, subscriptions, index)?),
                 };
                 let earlier = |topic: &str| coming.get(topic).map(|(_, message)| Arc::clone(message));
                 if let Some(delivery) = subscriptions.replay_step(of, earlier, writes)? {
@@ -140,7 +152,11 @@ impl Sources {
 
 /// By topic, the first of the retained messages that have come since a subscription began and still wait. A replay sends
 /// that one: the newest would be followed by older ones.
-fn first_coming(of: &Attachment<'_>, since_index: u64) -> Result<Coming, Reason> {
+fn first_coming(
+    of: &Attachment<'_>,
+    subscriptions: &Subscriptions,
+    since_index: u64,
+) -> Result<Coming, Reason> {
     let mut first = Coming::new();
     let mut note = |position, Delivery { message, share, .. }: &Delivery| {
         if message.retain
@@ -150,7 +166,11 @@ fn first_coming(of: &Attachment<'_>, since_index: u64) -> Result<Coming, Reason>
             first.insert(message.topic.clone(), (position, Arc::clone(message)));
         }
     };
-    of.client.mailbox.each(|letter| note(letter.after, &letter.delivery));
+    of.client.mailbox.each(|letter| {
+        if !subscriptions.is_outdated(letter) {
+            note(letter.after, &letter.delivery);
+        }
+    });
     if let Some(session) = of.durable {
         messages::each_queued(
             &of.broker.node.view()?,

@@ -1,11 +1,12 @@
 //! The subscriptions of one client, and the retained messages that it has yet to get for them.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use tabularaft::ReadError;
 
 use super::attachment::Attachment;
+use crate::clients::mailbox::Letter;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
 use crate::mqtt::packet::{SendRetained, SubscribeRequest};
@@ -19,7 +20,10 @@ const NO_SUBSCRIPTION_EXISTED: u8 = 0x11;
 const UNSPECIFIED_ERROR: u8 = 0x80;
 
 pub(super) struct Subscriptions {
-    filters: HashSet<Filter>,
+    /// Each with the log index from which all brokers route to it; `None` until its SUBACK.
+    filters: HashMap<Filter, Option<u64>>,
+    /// The highest of those indexes.
+    all_routed_from: u64,
     /// One for each filter at most.
     replays: VecDeque<Replay>,
 }
@@ -46,7 +50,7 @@ struct Replay {
 
 impl Subscriptions {
     pub(super) fn new(of: &Attachment<'_>, stored: Vec<Subscription>) -> Self {
-        let (mut filters, mut replays) = (HashSet::new(), VecDeque::new());
+        let (mut filters, mut replays) = (HashMap::new(), VecDeque::new());
         for Subscription { pattern, group, options, replay_from, .. } in stored {
             let filter = Filter { pattern, group };
             if let Some((from, options)) = replay_from.zip(from_field(&options)) {
@@ -55,9 +59,9 @@ impl Subscriptions {
                     ..Replay::new(of, filter.clone(), options, from)
                 });
             }
-            filters.insert(filter);
+            filters.insert(filter, Some(0));
         }
-        Self { filters, replays }
+        Self { filters, all_routed_from: 0, replays }
     }
 
     /// Returns the codes for the SUBACK. A filter that is repeated counts each time, since each time it is written.
@@ -95,7 +99,8 @@ impl Subscriptions {
         if of.is_bridge {
             (options.no_local, options.retain_as_published) = (filter.group.is_none(), true);
         }
-        let is_new = self.filters.insert(filter.clone());
+        let is_new = !self.filters.contains_key(&filter);
+        self.filters.entry(filter.clone()).or_insert((!can_write).then_some(0));
         let wants_retained = request.send_retained == SendRetained::Always
             || (request.send_retained == SendRetained::IfNew && is_new);
         let under_way =
@@ -127,7 +132,7 @@ impl Subscriptions {
             }
             Some(filter)
                 if self.filters.len() >= limits.subscriptions_max as usize
-                    && !self.filters.contains(&filter) =>
+                    && !self.filters.contains_key(&filter) =>
             {
                 Err(Reason::SubscriptionLimit)
             }
@@ -141,7 +146,7 @@ impl Subscriptions {
     /// Returns the code for the UNSUBACK.
     pub(super) fn remove(&mut self, of: &Attachment<'_>, text: &str, writes: &mut Vec<Write>) -> u8 {
         let Some(filter) = Filter::parse(text) else { return Reason::FilterInvalid.code() };
-        if !self.filters.remove(&filter) {
+        if self.filters.remove(&filter).is_none() {
             return NO_SUBSCRIPTION_EXISTED;
         }
         self.replays.retain(|replay| replay.filter != filter);
@@ -154,9 +159,34 @@ impl Subscriptions {
 
     /// Removes those that end with the connection.
     pub(super) fn end(&self, of: &Attachment<'_>) {
-        for filter in self.filters.iter().filter(|_| of.durable.is_none()) {
+        for filter in self.filters.keys().filter(|_| of.durable.is_none()) {
             of.broker.route_writer.change(|subscribers| subscribers.remove(filter, &of.client));
         }
+    }
+
+    /// To be called when the new subscriptions are routed, and before their replays begin.
+    pub(super) fn note_routed(&mut self, log_index: u64) {
+        for routed_from in self.filters.values_mut() {
+            routed_from.get_or_insert(log_index);
+        }
+        self.all_routed_from = log_index;
+    }
+
+    /// Whether the letter is a retained message from before the subscriptions that match it. Such a message has come by the
+    /// route of another client, and its successor may have found no route. The replay has the current message.
+    pub(super) fn is_outdated(&self, letter: &Letter) -> bool {
+        let Some(retained_at) = letter.retained_at.filter(|at| *at < self.all_routed_from) else {
+            return false;
+        };
+        !self.filters.iter().any(|(filter, routed_from)| {
+            routed_from.is_some_and(|from| from <= retained_at)
+                && filter.group.is_none()
+                && topic::covers(&filter.pattern, &letter.delivery.message.topic)
+        })
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.filters.is_empty()
     }
 
     /// That of the next replay, if there is one.

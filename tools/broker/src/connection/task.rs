@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 
@@ -19,6 +19,7 @@ use crate::mqtt::message::{Will, to_field};
 use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic;
+use crate::stalls::Moment;
 use crate::store::tables::Session;
 use crate::trace::Tap;
 
@@ -26,15 +27,29 @@ use crate::trace::Tap;
 pub(crate) struct Arrival {
     pub(crate) stream: Box<dyn Stream>,
     pub(crate) address: SocketAddr,
+    pub(crate) time: ArrivalTime,
     /// The common name of a verified client certificate.
     pub(crate) certified_user: Option<String>,
     /// The limit of the listener that it exceeds.
     pub(crate) refusal: Option<Reason>,
 }
 
+#[derive(Clone, Copy)]
+pub(crate) struct ArrivalTime {
+    accepted_at: Instant,
+    /// The connection may have waited in the kernel since then.
+    earliest: Moment,
+}
+
+impl ArrivalTime {
+    pub(crate) fn now(broker: &Broker) -> Self {
+        Self { accepted_at: Instant::now(), earliest: broker.stalls.earliest_arrival() }
+    }
+}
+
 /// The beginning and the end are boxed, so that an idle connection does not carry their state.
 pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
-    let Arrival { stream, address, certified_user, refusal } = arrival;
+    let Arrival { stream, address, time, certified_user, refusal } = arrival;
     let mut wire = Wire::new(stream, broker.config.limits.packet_bytes_max, &broker.counters);
     let (mut attachment, mut is_accepted, mut asked_as) = (None, false, None);
     let connection = async {
@@ -44,7 +59,8 @@ pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
         asked_as =
             Some(Box::new((connect.client.clone(), certified_user.clone().or_else(|| connect.user.clone()))));
         refusal.or_else(|| broker.refusal()).map_or(Ok(()), Err)?;
-        let admitted = Box::pin(admit(broker, &mut connect, &mut wire, address, certified_user)).await?;
+        let admitted =
+            Box::pin(admit(broker, &mut connect, &mut wire, address, time, certified_user)).await?;
         asked_as = None;
         // The broker may have assigned the client id.
         wire.tap = Tap::new(&broker.tracer, Arc::clone(&admitted.client.id));
@@ -71,7 +87,9 @@ pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
 }
 
 fn log_end(broker: &Broker, party: &Party<'_>, reason: Reason, is_accepted: bool) {
-    use Reason::{ConnectionLost, KeepAlive, Kicked, Moved, Normal, Restored, ShuttingDown, TakenOver};
+    use Reason::{
+        Abandoned, ConnectionLost, KeepAlive, Kicked, Moved, Normal, Restored, ShuttingDown, TakenOver,
+    };
     let address = party.address.map(tracing::field::display);
     tracing::debug!(
         client = party.client,
@@ -82,7 +100,15 @@ fn log_end(broker: &Broker, party: &Party<'_>, reason: Reason, is_accepted: bool
     );
     if !matches!(
         reason,
-        Normal | ConnectionLost | KeepAlive | TakenOver | Kicked | Moved | Restored | ShuttingDown
+        Normal
+            | Abandoned
+            | ConnectionLost
+            | KeepAlive
+            | TakenOver
+            | Kicked
+            | Moved
+            | Restored
+            | ShuttingDown
     ) {
         let incident = if is_accepted { Incident::Disconnected } else { Incident::ConnectRefused };
         broker.incidents.log(incident, reason, party);
@@ -112,6 +138,7 @@ async fn admit<'a>(
     connect: &mut Connect,
     wire: &mut Wire<'_>,
     address: SocketAddr,
+    time: ArrivalTime,
     certified_user: Option<String>,
 ) -> Result<Attachment<'a>, Reason> {
     let (limits, connection) = (&broker.config.limits, rand::random());
@@ -120,19 +147,8 @@ async fn admit<'a>(
     }
     let id =
         if connect.client.is_empty() { format!("auto{connection:016x}") } else { connect.client.clone() };
-    let (mailbox, session_tables, ended) = Default::default();
-    let user = certified_user.clone().or_else(|| connect.user.clone());
-    let mut client = Client {
-        id: id.as_str().into(),
-        connection,
-        user,
-        address,
-        version: wire.encoder.version,
-        connected_at_ms: clock::unix_ms(),
-        mailbox,
-        session_tables,
-        ended,
-    };
+    let mut client = Client::new(&id, connection, address, wire.encoder.version, time.accepted_at);
+    client.user = certified_user.clone().or_else(|| connect.user.clone());
     // This comes first, so that a banned client costs no hash.
     if broker.is_banned(&client)? {
         return Err(Reason::Banned);
@@ -162,7 +178,7 @@ async fn admit<'a>(
         will: connect.will.as_ref().map(to_field),
         offline_since_ms: None,
     };
-    Ok(Attachment::new(broker, Arc::new(client), session, connect.is_bridge))
+    Ok(Attachment::new(broker, Arc::new(client), session, time.earliest, connect.is_bridge))
 }
 
 /// Nobody checks the password of a client that has given up.
@@ -179,7 +195,9 @@ async fn authenticate(
     };
     // The newest password is checked first, so this may be an attempt that the client has repeated since.
     let meanwhile = client.connected_at_ms + 1..=clock::unix_ms();
+    // The messages behind an abandoned CONNECT have rules of their own.
     let is_outdated = user.is_some()
+        && wire.read_ahead().is_none()
         && broker.clients.get(&client.id).is_some_and(|other| meanwhile.contains(&other.connected_at_ms));
     if is_outdated { Err(Reason::Busy) } else { Ok(user) }
 }
@@ -193,7 +211,13 @@ async fn accept<'c, 'a>(
     let is_exceeded =
         |most: &u16| wire.encoder.version == Version::V5 && !(1..=*most).contains(&connect.keep_alive_s);
     let keep_alive_s = limits.keep_alive_s_max.filter(is_exceeded);
-    let session_present = attachment.open(connect.clean_start, wire.abandoned()).await?;
+
+    let opened = attachment.open(connect.clean_start, wire).await;
+    if opened == Err(Reason::Abandoned) {
+        Box::pin(attachment.publish_unattached(wire)).await?;
+    }
+
+    let session_present = opened?;
     wire.send(&Outgoing::Accept(Accept {
         session_present,
         assigned_client: connect.client.is_empty().then_some(&attachment.client.id),

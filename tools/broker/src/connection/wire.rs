@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use futures::FutureExt;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::time::Instant;
 
@@ -36,6 +37,8 @@ pub(super) struct Wire<'a> {
     has_connect: bool,
     input: Vec<u8>,
     parsed: usize,
+    /// Why nothing follows `input`. A stream may report its end only once.
+    end: Option<Reason>,
     /// `written <= released <= output.len()`; what follows `released` waits for a commit.
     output: Vec<u8>,
     written: usize,
@@ -57,6 +60,7 @@ impl<'a> Wire<'a> {
             tap: Tap::default(),
             input: Vec::new(),
             parsed: 0,
+            end: None,
             output: Vec::new(),
             written: 0,
             released: 0,
@@ -168,12 +172,37 @@ impl<'a> Wire<'a> {
         std::future::pending().await
     }
 
+    /// Reads what has arrived, without waiting. Returns why the connection has ended, if it has. A client that has sent more
+    /// than the largest packet counts as gone, because its end could hide behind the rest.
+    pub(super) fn read_ahead(&mut self) -> Option<Reason> {
+        while self.input.len() - self.parsed <= self.packet_bytes_max as usize + BACKLOG_BYTES {
+            // A task that has used up its turn would find nothing.
+            let read = tokio::task::unconstrained(poll_fn(|context| self.poll_read(context)));
+            if let Err(end) = read.now_or_never()? {
+                return Some(end);
+            }
+        }
+        Some(Reason::ConnectionLost)
+    }
+
+    /// The packets that [`Wire::receive`] would return.
+    pub(super) fn peek(&self) -> impl Iterator<Item = Incoming> {
+        let mut position = self.parsed;
+        std::iter::from_fn(move || {
+            let frame = Frame::first(self.input.get(position..)?, self.packet_bytes_max).ok()??;
+            position += frame.bytes;
+            frame.decode(self.encoder.version).ok()
+        })
+    }
+
     /// Drops what was not released, and sends a last packet. It then reads on: closing with unread input resets the
     /// connection, and the client might lose that packet.
     pub(super) async fn close(mut self, last: Option<Outgoing<'_>>) {
         self.discard();
         let _ = last.map(|packet| self.send(&packet));
         self.release();
+        // Input may follow a bad frame of a WebSocket.
+        self.end = None;
         let linger = async {
             poll_fn(|context| self.poll_flush(context)).await?;
             self.stream.shutdown().await?;
@@ -212,16 +241,22 @@ impl<'a> Wire<'a> {
     }
 
     fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Reason>> {
+        if let Some(end) = self.end {
+            return Poll::Ready(Err(end));
+        }
+
         let mut space = [MaybeUninit::uninit(); READ_BYTES];
         let mut buffer = ReadBuf::uninit(&mut space);
         let read = ready!(Pin::new(&mut self.stream).poll_read(context, &mut buffer));
         self.input.extend_from_slice(buffer.filled());
         self.counters.bytes_received.add(buffer.filled().len());
-        Poll::Ready(match read.map_err(|error| error.kind()) {
-            Ok(()) if !buffer.filled().is_empty() => Ok(()),
-            Err(std::io::ErrorKind::InvalidData) => Err(Reason::MalformedPacket),
-            Err(std::io::ErrorKind::FileTooLarge) => Err(Reason::PacketTooLarge),
-            _ => Err(Reason::ConnectionLost),
-        })
+
+        self.end = match read.map_err(|error| error.kind()) {
+            Ok(()) if !buffer.filled().is_empty() => None,
+            Err(std::io::ErrorKind::InvalidData) => Some(Reason::MalformedPacket),
+            Err(std::io::ErrorKind::FileTooLarge) => Some(Reason::PacketTooLarge),
+            _ => Some(Reason::ConnectionLost),
+        };
+        Poll::Ready(self.end.map_or(Ok(()), Err))
     }
 }

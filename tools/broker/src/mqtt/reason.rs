@@ -70,6 +70,9 @@ reasons! {
     NodeUnreachable        "node_unreachable"         0x80 "the node of a subscriber is unreachable",
     NoMember               "no_member"                0x80 "no member of a shared subscription took the message",
     MemberGone             "member_gone"              0x80 "a member of a shared subscription has gone with a message of QoS 2",
+    MessagesMissed         "messages_missed"          0x80 "messages for this client may be lost; connect and subscribe again",
+    Overtaken              "overtaken"                0x80 "a newer message has reached the broker of a subscriber first",
+    Abandoned              "abandoned"                0x80 "the client has closed this connection, and may have a later connection",
 }
 
 impl From<ReadError> for Reason {

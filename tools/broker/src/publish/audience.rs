@@ -11,6 +11,7 @@ use crate::broker::Broker;
 use crate::mqtt::message::{Message, Options, Terms, from_field, merge_overlapping};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::{Filter, Interest};
+use crate::routing::service::Recipients;
 use crate::store::routes::Matches;
 use crate::store::tables::{FilterRoute, Subscription};
 
@@ -36,7 +37,7 @@ pub(super) struct Served {
 /// A member of a shared subscription.
 pub(super) enum Member {
     Transient(Interest, NodeName),
-    /// With its node, if it is connected and takes messages.
+    /// With its node, if it is connected. If its queue would take the job, that node must be reachable.
     Durable(Subscription, Terms, Option<NodeName>),
 }
 
@@ -44,6 +45,8 @@ pub(super) enum Member {
 pub(super) struct Group {
     pub(super) share: Arc<Filter>,
     pub(super) members: Vec<Member>,
+    /// A member whose broker is unreachable. The job is kept for that member if no other member takes the job.
+    pub(super) unreachable: Option<(Recipients, NodeName)>,
 }
 
 #[derive(Default)]
@@ -77,7 +80,10 @@ impl<'v> Audience<'v> {
                 }
                 _ => true,
             });
-            return Ok(Self { groups: vec![Group { share: Arc::clone(share), members }], ..Self::default() });
+            return Ok(Self {
+                groups: vec![Group { share: Arc::clone(share), members, unreachable: None }],
+                ..Self::default()
+            });
         }
         let nodes = exact.iter().map(|route| route.node).chain(filters.iter().map(|route| route.node));
         let mut nodes: Vec<_> = nodes.filter_map(|node| view.member_name(node)).collect();
@@ -116,7 +122,7 @@ fn take_groups(
             && is_entitled(broker, &row, message)?
         {
             let node = broker.sessions.channels.get(&row.client)?.map(|channel| channel.node);
-            let node = node.filter(|node| broker.forwarder.reaches(node));
+            let node = node.filter(|node| terms.qos == 0 || broker.forwarder.reaches(node));
             let members = groups.entry(Filter { pattern: row.pattern.clone(), group: row.group.clone() });
             members.or_default().push(Member::Durable(row, terms, node));
         }
@@ -128,7 +134,10 @@ fn take_groups(
             Member::Durable(row, _, node) => (is_stalled(broker, row.session) == Ok(false), node.is_some()),
         });
     }
-    Ok(groups.into_iter().map(|(share, members)| Group { share: Arc::new(share), members }).collect())
+    Ok(groups
+        .into_iter()
+        .map(|(share, members)| Group { share: Arc::new(share), members, unreachable: None })
+        .collect())
 }
 
 /// Whether the session exists, and may have the message. Subscriptions outlast their session until the next sweep.

@@ -3,17 +3,21 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use tabularaft::{NodeName, ReadView};
+use futures::FutureExt;
+use tabularaft::{LogIndex, NodeName, ReadView};
 
 use super::audience::{Audience, Group, Member, Scope, is_entitled};
 use super::dispatch::dispatch;
+use super::inbox;
 use super::queues::Queues;
 use crate::broker::Broker;
 use crate::chunks::CHUNK_RECORDS;
+use crate::config::PartitionPolicy;
 use crate::mqtt::message::{Delivery, Message, Terms};
 use crate::mqtt::reason::Reason;
+use crate::routing::backlog::{IfUnreachable, Outcome};
 use crate::routing::forwarder::Receipt;
-use crate::routing::service::{Parcel, Recipients};
+use crate::routing::service::{Parcel, Recipients, Stamp};
 use crate::store::messages::{self, Write};
 use crate::store::tables::Subscription;
 
@@ -23,6 +27,10 @@ pub(crate) struct Publication {
     pub(crate) refusal: Option<Reason>,
     /// What goes into queues. The caller must commit it before it acknowledges.
     pub(crate) writes: Vec<Write>,
+    /// See [`Stamp::index`].
+    pub(super) index: Option<LogIndex>,
+    /// See [`Stamp::routed_at`].
+    routed_at: u64,
     /// It has gone to a recipient that needs no queue.
     is_sent: bool,
     scope: Scope,
@@ -34,11 +42,16 @@ impl Publication {
     }
 
     pub(super) fn within(message: Arc<Message>, scope: Scope) -> Self {
-        Self { message, refusal: None, writes: Vec::new(), is_sent: false, scope }
+        Self { message, refusal: None, writes: Vec::new(), index: None, routed_at: 0, is_sent: false, scope }
     }
 
     pub(super) fn is_taken(&self) -> bool {
         self.is_sent || !self.writes.is_empty()
+    }
+
+    fn parcel(&self, to: Recipients) -> Parcel {
+        let stamp = self.index.map(|index| Stamp { index: index.0, routed_at: self.routed_at });
+        Parcel { stamp, ..Parcel::new(&self.message, to) }
     }
 
     fn is_spare(&self) -> bool {
@@ -58,7 +71,7 @@ pub(crate) async fn publish_own(broker: &Broker, mut batch: Vec<Publication>) {
     }
 }
 
-/// Hands over the first messages of a batch, and returns how many. By then the mailboxes on all reachable brokers have
+/// Hands over the first messages of a batch, and returns how many. By then all reachable brokers have
 /// them. It stops at about [`CHUNK_RECORDS`] copies for durable sessions, and at a message of QoS 0 that would overtake
 /// such a copy. The caller commits the copies before it continues.
 pub(crate) async fn fan_out(
@@ -66,7 +79,9 @@ pub(crate) async fn fan_out(
     batch: &mut [Publication],
     can_write: bool,
 ) -> Result<usize, Reason> {
-    let mut fan_out = FanOut { broker, receipts: VecDeque::new(), to_queue: VecDeque::new() };
+    broker.hold_messages_after_stall();
+    let mut fan_out =
+        FanOut { broker, can_write, has_kept: false, receipts: VecDeque::new(), to_queue: VecDeque::new() };
     let (mut routed, mut queued) = (0, Vec::<Arc<Message>>::new());
     while let Some(publication) = batch.get_mut(routed).filter(|_| fan_out.to_queue.len() < CHUNK_RECORDS) {
         let (message, copies) = (&publication.message, fan_out.to_queue.len());
@@ -82,29 +97,46 @@ pub(crate) async fn fan_out(
     let mut queues = Queues::new(broker);
     // Both steps may pass a message on to the next member of a shared subscription.
     loop {
-        if let Some((receipt, shared)) = fan_out.receipts.pop_front() {
-            let answer = receipt.await;
-            let Some((position, others)) = shared else { continue };
-            let publication = batch.get_mut(position).expect("it is a position of this batch");
-            // Without an answer the member may have the message, and only QoS 1 allows it twice.
-            if answer.map_or(publication.message.qos == 1, |is_taken| !is_taken) {
-                fan_out.offer(position, publication, others);
-            } else {
-                publication.is_sent = true;
-            }
+        if let Some((receipt, offer)) = fan_out.receipts.pop_front() {
+            fan_out.settle(receipt.await.unwrap_or(Outcome::Kept), offer, batch);
         } else if let Some(copy) = fan_out.to_queue.pop_front() {
             let publication = batch.get_mut(copy.position).expect("it is a position of this batch");
-            Box::pin(fan_out.enqueue(&mut queues, copy, publication, can_write)).await?;
+            Box::pin(fan_out.enqueue(&mut queues, copy, publication)).await?;
         } else {
             break;
         }
     }
+
+    broker.inbox.until_room().await;
+    if fan_out.has_kept {
+        Box::pin(announce_backlogs(broker)).await?;
+    }
+
     // One abandoned session must not make publishers repeat what all others have.
     for publication in batch.iter_mut().take(routed) {
         let is_kept = publication.is_taken() || publication.message.retain;
         publication.refusal.take_if(|reason| *reason == Reason::QueueFull && is_kept);
     }
     Ok(routed)
+}
+
+/// A message that is only kept is not acknowledged before its subscribers would learn of its loss.
+async fn announce_backlogs(broker: &Broker) -> Result<(), Reason> {
+    let announced = broker.registration.announce_backlogs(&broker.node, &broker.forwarder);
+    match broker.status.unless_lost(announced.map(Ok::<_, Reason>)).await {
+        Err(_) if broker.status.policy == PartitionPolicy::ServeLocal => Ok(()),
+        outcome => outcome,
+    }
+}
+
+/// A job for a member on another broker.
+struct JobOffer {
+    /// That of the message in its batch.
+    position: usize,
+    member: (Recipients, NodeName),
+    if_unreachable: IfUnreachable,
+    /// The members that have not been tried.
+    others: Group,
 }
 
 /// A message for a durable session that wants it above QoS 0.
@@ -119,8 +151,10 @@ struct QueueCopy {
 
 struct FanOut<'a> {
     broker: &'a Broker,
-    /// That of a job has its position in the batch, and the members that have not been tried.
-    receipts: VecDeque<(Receipt, Option<(usize, Group)>)>,
+    can_write: bool,
+    /// A message waits for an unreachable broker, or has found no room there.
+    has_kept: bool,
+    receipts: VecDeque<(Receipt, Option<Box<JobOffer>>)>,
     to_queue: VecDeque<QueueCopy>,
 }
 
@@ -129,13 +163,14 @@ impl FanOut<'_> {
         let (broker, view) = (self.broker, self.broker.node.view()?);
         let Audience { here, nodes, sessions, groups } =
             Audience::of(broker, &view, &publication.message, &publication.scope)?;
+        publication.routed_at = view.logical_time();
         groups.into_iter().for_each(|group| self.offer(position, publication, group));
         if here {
-            dispatch(broker, Parcel::new(&publication.message, Recipients::Subscribers), None);
+            inbox::receive(broker, publication.parcel(Recipients::Subscribers), None);
         }
         publication.is_sent |= !nodes.is_empty();
         for node in nodes.into_iter().filter(|node| *node != broker.node.name()) {
-            self.send(node, publication, Parcel::new(&publication.message, Recipients::Subscribers));
+            self.send(node, publication, publication.parcel(Recipients::Subscribers));
         }
         self.serve_sessions(&view, position, publication, sessions)
     }
@@ -145,16 +180,17 @@ impl FanOut<'_> {
         queues: &mut Queues<'_>,
         QueueCopy { position, row, terms, others }: QueueCopy,
         publication: &mut Publication,
-        can_write: bool,
     ) -> Result<(), Reason> {
         let (broker, message) = (self.broker, Arc::clone(&publication.message));
-        if can_write && queues.reserve(row.session, &row.client, &message).await? {
+        if self.can_write && queues.reserve(row.session, &row.client, &message).await? {
             let share = others.map(|group| group.share);
             publication.writes.push(queues.write(row.session, Delivery { message, terms, share }));
-        } else if let Some(others) = others.filter(|others| !others.members.is_empty()) {
+        } else if let Some(others) =
+            others.filter(|others| !others.members.is_empty() || others.unreachable.is_some())
+        {
             self.offer(position, publication, others);
         } else if !publication.is_spare() && is_entitled(broker, &row, &message)? {
-            let reason = if can_write { Reason::QueueFull } else { Reason::Unavailable };
+            let reason = if self.can_write { Reason::QueueFull } else { Reason::Unavailable };
             broker.report_dropped(&row.client, &message, reason, 1);
             publication.refusal = Some(reason);
         }
@@ -182,8 +218,7 @@ impl FanOut<'_> {
         for (node, (sessions, has_queued)) in connected {
             // The view has all that this publisher has queued before.
             let after = if has_queued { view.logical_time() } else { 0 };
-            let parcel =
-                Parcel { after, ..Parcel::new(&publication.message, Recipients::Sessions(sessions)) };
+            let parcel = Parcel { after, ..publication.parcel(Recipients::Sessions(sessions)) };
             publication.is_sent = true;
             self.send(&node, publication, parcel);
         }
@@ -203,26 +238,84 @@ impl FanOut<'_> {
                 }
                 Member::Durable(..) => continue,
             };
-            let parcel =
-                Parcel { share: Some(Arc::clone(&group.share)), ..Parcel::new(&publication.message, to) };
             if node != *self.broker.node.name() {
-                let receipt = self.broker.forwarder.send(&node, parcel, false);
-                return self.receipts.push_back((receipt, Some((position, group))));
-            } else if dispatch(self.broker, parcel, None) {
+                let if_unreachable = IfUnreachable::GiveBack;
+                return self.send_job(
+                    publication,
+                    JobOffer { position, member: (to, node), if_unreachable, others: group },
+                );
+            }
+
+            let parcel = Parcel { share: Some(Arc::clone(&group.share)), ..publication.parcel(to) };
+            if dispatch(self.broker, parcel, None) {
                 publication.is_sent = true;
                 return;
             }
         }
-        self.broker.counters.messages_dropped.add(Reason::NoMember, usize::from(!publication.is_spare()));
+
+        let if_unreachable = self.if_unreachable(publication);
+        match group.unreachable.take() {
+            _ if publication.is_spare() => {}
+            Some(member) if if_unreachable == IfUnreachable::Keep => {
+                self.send_job(publication, JobOffer { position, member, if_unreachable, others: group });
+            }
+            _ => self.broker.counters.messages_dropped.add(Reason::NoMember, 1),
+        }
+    }
+
+    fn send_job(&mut self, publication: &Publication, offer: JobOffer) {
+        let (to, node) = &offer.member;
+        let parcel =
+            Parcel { share: Some(Arc::clone(&offer.others.share)), ..publication.parcel(to.clone()) };
+        let receipt = self.broker.forwarder.send(node, parcel, offer.if_unreachable);
+        self.receipts.push_back((receipt, Some(Box::new(offer))));
     }
 
     fn send(&mut self, node: &NodeName, publication: &Publication, parcel: Parcel) {
         if node == self.broker.node.name() {
-            dispatch(self.broker, parcel, None);
+            inbox::receive(self.broker, parcel, None);
         } else {
-            // A will is often due just when a partition ends, and other brokers still count as unreachable.
-            let may_wait = publication.message.qos > 0 || matches!(publication.scope, Scope::Rest(_));
-            self.receipts.push_back((self.broker.forwarder.send(node, parcel, may_wait), None));
+            let receipt = self.broker.forwarder.send(node, parcel, self.if_unreachable(publication));
+            self.receipts.push_back((receipt, None));
+        }
+    }
+
+    /// Under `serve-local`, QoS 0 stays on this side of a partition. Such a message may ask to be retained, and is not.
+    fn if_unreachable(&self, publication: &Publication) -> IfUnreachable {
+        if self.can_write || publication.message.qos > 0 {
+            IfUnreachable::Keep
+        } else {
+            IfUnreachable::GiveBack
+        }
+    }
+
+    fn settle(&mut self, outcome: Outcome, offer: Option<Box<JobOffer>>, batch: &mut [Publication]) {
+        self.has_kept |= outcome == Outcome::Kept;
+        match offer {
+            Some(offer) => self.settle_job(outcome, *offer, batch),
+            None if outcome == Outcome::Unreachable => {
+                self.broker.counters.messages_dropped.add(Reason::NodeUnreachable, 1);
+            }
+            None => {}
+        }
+    }
+
+    fn settle_job(&mut self, outcome: Outcome, offer: JobOffer, batch: &mut [Publication]) {
+        let JobOffer { position, member, if_unreachable, others } = offer;
+        let publication = batch.get_mut(position).expect("it is a position of this batch");
+        match (outcome, if_unreachable) {
+            (Outcome::Taken, _) | (Outcome::Kept, IfUnreachable::Keep) => publication.is_sent = true,
+            // Without an answer the member may have the message, and only QoS 1 allows it twice.
+            (Outcome::Kept, _) if publication.message.qos != 1 => publication.is_sent = true,
+            (Outcome::Refused, _) => self.offer(position, publication, others),
+            (_, IfUnreachable::GiveBack) => {
+                self.offer(position, publication, Group { unreachable: Some(member), ..others });
+            }
+            (Outcome::Unreachable, IfUnreachable::Keep) => {
+                self.has_kept = true;
+                self.broker.counters.messages_dropped.add(Reason::NodeUnreachable, 1);
+                publication.refusal = Some(Reason::QueueFull);
+            }
         }
     }
 }

@@ -4,6 +4,8 @@ mod audience;
 mod dispatch;
 mod fan_out;
 pub(crate) mod hand_over;
+pub(crate) mod inbox;
+pub(crate) mod order;
 mod queues;
 mod retain;
 pub(crate) mod wills;

@@ -1,4 +1,4 @@
-//! The step before a fan-out: the commit of the retained messages.
+//! The step before a fan-out: the check of the publisher's claim, and the commit of the retained messages.
 
 use std::sync::Arc;
 
@@ -17,9 +17,13 @@ pub(crate) async fn retain<'b, 'c>(
     batch: &mut [Publication],
     held_channel: impl FnOnce() -> Result<Option<&'c Channel>, Reason>,
 ) -> Result<(bool, Option<OwnBroadcast<'b>>), Reason> {
-    let makes_promises = batch.iter().any(|Publication { message, .. }| message.qos > 0 || message.retain);
-    let can_write = makes_promises && broker.status.can_write().await?;
+    // QoS 0 waits too: a node that has not caught up cannot know whether the client has connected elsewhere.
+    let can_write = broker.status.can_write().await?;
+    // The index is read first, so it is below the claim of any later connection.
+    let index = broker.node.applied();
     let holder = if can_write { held_channel()? } else { None };
+    batch.iter_mut().for_each(|publication| publication.index = holder.and(Some(index)));
+
     // This comes before the look-up, so a client that subscribes meanwhile gets the message one way or the other.
     let mut messages = Vec::new();
     for Publication { message, refusal, .. } in
@@ -40,7 +44,9 @@ pub(crate) async fn retain<'b, 'c>(
         let (own, mut replaced) = (broker.broadcasts.begin(&broker.node), Vec::new());
         for chunk in chunks(&messages, |message| message.bytes() + 2 * message.topic.len()) {
             let committed = retained::commit(&broker.node, holder, chunk, &own.broadcast);
-            replaced.append(&mut broker.status.unless_lost(committed).await?);
+            let mut committed = broker.status.unless_lost(committed).await?;
+            replaced.append(&mut committed.value);
+            batch.iter_mut().for_each(|publication| publication.index = holder.and(Some(committed.index)));
         }
         own.follow(replaced, &broker.node, &broker.forwarder).await;
         Ok((true, Some(own)))

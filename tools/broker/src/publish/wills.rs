@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use tabularaft::TransactionError;
+use tabularaft::{LogIndex, Transacted, TransactionError};
 
 use super::audience::{Audience, Member, Scope, Served};
 use super::fan_out::{Publication, publish_own};
@@ -17,6 +17,7 @@ use crate::mqtt::reason::Reason;
 use crate::routing::broadcasts::OwnBroadcast;
 use crate::status::Quorum;
 use crate::store::messages::Write;
+use crate::store::retained;
 use crate::store::sessions::{TakenWill, WillPlan};
 use crate::store::tables::Session;
 
@@ -26,6 +27,7 @@ pub(crate) struct Updated<'a> {
     pub(crate) session: Option<u64>,
     broker: &'a Broker,
     holder: Option<u64>,
+    index: LogIndex,
     will: Option<TakenWill>,
     served: Served,
     broadcast: Option<OwnBroadcast<'a>>,
@@ -50,7 +52,8 @@ pub(crate) async fn update_session<'a>(
         // The fan-out serves all who have no copy.
         plan.copies = Box::pin(queue_copies(broker, will)).await.unwrap_or_default();
     }
-    let (session, will) = broker.sessions.update((client, holder), releases, change, &plan).await?;
+    let Transacted { value: (session, will), index, .. } =
+        broker.sessions.update((client, holder), releases, change, &plan).await?;
     let mut served = Served::default();
     for copy in plan.copies.into_iter().filter(|_| will.as_ref().is_some_and(|will| will.is_queued)) {
         match copy {
@@ -62,7 +65,7 @@ pub(crate) async fn update_session<'a>(
         };
     }
     broker.counters.wills_published.add(usize::from(will.is_some()));
-    Ok(Updated { session, broker, holder, will, served, broadcast })
+    Ok(Updated { session, broker, holder, index, will, served, broadcast })
 }
 
 impl Updated<'_> {
@@ -74,19 +77,26 @@ impl Updated<'_> {
 
     /// Hands the will to all who do not have it, unless a later connection of its client may have published by now.
     pub(crate) async fn publish_will(self) {
-        let Self { broker, holder, will, served, broadcast, .. } = self;
+        let Self { broker, holder, index, will, served, broadcast, .. } = self;
         let Some(TakenWill { message, replaced, .. }) = will else { return };
         // The commit may be the first sign that a lost quorum is back.
         broker.status.until(Quorum::Present).await;
         if let Some(own) = &broadcast {
             own.follow(replaced.into_iter().collect(), &broker.node, &broker.forwarder).await;
         }
+
+        // A will that stays retained is owed in any case. The next message of its topic waits for this broadcast.
+        let stays_retained = broadcast.as_ref().is_some_and(|own| {
+            retained::is_current(&broker.node, &message.topic, &own.broadcast) == Ok(true)
+        });
         let current = broker.sessions.channels.get(&*message.publisher).ok().flatten();
-        if current.is_some_and(|current| Some(current.connection) != holder) {
+        if !stays_retained && current.is_some_and(|current| Some(current.connection) != holder) {
             return broker.counters.messages_dropped.add(Reason::TakenOver, 1);
         }
-        Box::pin(publish_own(broker, vec![Publication::within(message, Scope::Rest(Box::new(served)))]))
-            .await;
+
+        let mut publication = Publication::within(message, Scope::Rest(Box::new(served)));
+        publication.index = Some(index);
+        Box::pin(publish_own(broker, vec![publication])).await;
     }
 }
 

@@ -1,37 +1,76 @@
 //! What one other broker has yet to confirm: the messages for it, and the jobs that its clients have.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
-use super::service::{Delivered, Parcel};
+use super::service::{Delivered, Parcel, Shipment, StampedShipment};
 use crate::chunks::chunk_length;
 use crate::clients::jobs::{Job, LoanId};
 
 /// What is kept for a broker that does not answer.
-const BYTES_MAX: usize = 64 << 20;
+pub(crate) const BACKLOG_BYTES_MAX: usize = 64 << 20;
+/// An overflow discards no job, so jobs must leave room for other messages.
+const JOB_BYTES_MAX: usize = BACKLOG_BYTES_MAX / 2;
 /// A broker that others reach counts as unreachable when it has not answered for so long.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// A call to a process that has ended fails within this time, and says that it was not sent.
 const REFUSAL_TIME: Duration = Duration::from_millis(500);
-/// When a broker has been unreachable for so long, other members get the jobs of QoS 1 that its clients have.
+/// Each time a broker has been unreachable for so long, other members are offered its jobs.
 const RECALL_AFTER: Duration = Duration::from_secs(10);
+
+/// What a publisher learns about its parcel.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Taken,
+    /// The member, or its broker, is gone or has no room.
+    Refused,
+    /// The broker is unreachable, and will not get the parcel.
+    Unreachable,
+    /// The broker is unreachable. The parcel waits in the backlog, or has arrived without an answer.
+    Kept,
+}
+
+/// What becomes of a parcel that has not left when its broker is unreachable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfUnreachable {
+    Keep,
+    GiveBack,
+}
 
 #[derive(Default)]
 pub(super) struct Backlog {
-    /// Each with the publisher that waits for it.
-    parcels: VecDeque<(Parcel, Option<oneshot::Sender<bool>>)>,
-    bytes: usize,
-    /// This many of the first parcels are in a call, or may have arrived by an earlier one.
+    entries: VecDeque<Entry>,
+    next_number: u64,
+    /// The entries below this number were here while the broker was unreachable.
+    late_below: u64,
+    bytes: Sizes,
+    /// This many of the first entries are in a call, or may have arrived by an earlier call.
     in_flight: usize,
     may_have_arrived: bool,
+    /// How often messages were dropped for want of room. `gaps_reported <= gaps`.
+    gaps: u64,
+    gaps_reported: u64,
     called_at: Option<Instant>,
     unanswered_since: Option<Instant>,
-    unreachable_since: Option<Instant>,
+    /// Set while the broker is unreachable.
+    recall_at: Option<Instant>,
     has_waiters: bool,
     lent: BTreeMap<LoanId, Job>,
+}
+
+struct Entry {
+    number: u64,
+    parcel: Parcel,
+    if_unreachable: IfUnreachable,
+    waiter: Option<oneshot::Sender<Outcome>>,
+}
+
+#[derive(Default)]
+struct Sizes {
+    all: usize,
+    jobs: usize,
 }
 
 /// What is left when a broker has ended.
@@ -45,39 +84,88 @@ pub(super) struct Remains {
 
 impl Backlog {
     pub(super) fn is_reachable(&self) -> bool {
-        self.unreachable_since.is_none()
+        self.recall_at.is_none()
     }
 
-    /// False if it is not taken. For an unreachable broker only what `may_wait` is, and its publisher does not wait.
-    pub(super) fn push(&mut self, parcel: Parcel, answer: oneshot::Sender<bool>, may_wait: bool) -> bool {
-        if !self.is_reachable() && (!may_wait || self.bytes >= BYTES_MAX) {
-            let _ = answer.send(false);
-            return false;
+    /// Returns how many earlier messages were dropped to make room. Publishers wait for a reachable broker, so only the
+    /// backlog of an unreachable broker needs a limit.
+    pub(super) fn push(
+        &mut self,
+        parcel: Parcel,
+        if_unreachable: IfUnreachable,
+        waiter: oneshot::Sender<Outcome>,
+    ) -> usize {
+        let mut entry = Entry { number: self.next_number, parcel, if_unreachable, waiter: Some(waiter) };
+        self.next_number += 1;
+
+        let mut dropped = 0;
+        if self.is_reachable() {
+            self.has_waiters = true;
+        } else if if_unreachable == IfUnreachable::GiveBack {
+            entry.answer(Outcome::Unreachable);
+            return 0;
+        } else if entry.is_job() && self.bytes.jobs >= JOB_BYTES_MAX {
+            self.gaps += 1;
+            entry.answer(Outcome::Unreachable);
+            return 0;
+        } else {
+            dropped = self.make_room();
+            self.late_below = self.next_number;
+            entry.answer(Outcome::Kept);
         }
-        self.has_waiters |= self.is_reachable();
-        self.bytes += parcel.bytes();
-        self.parcels.push_back((parcel, self.is_reachable().then_some(answer)));
-        true
+
+        self.bytes.add(&entry);
+        self.entries.push_back(entry);
+        dropped
+    }
+
+    /// A gap disconnects the subscribers, so they have no use for the messages before the gap either.
+    fn make_room(&mut self) -> usize {
+        if self.bytes.all < BACKLOG_BYTES_MAX {
+            return 0;
+        }
+        self.gaps += 1;
+        self.take_unsent(|entry| !entry.is_job()).len()
     }
 
     /// Whether a call is due. One without parcels shows that the broker answers again.
     pub(super) fn needs_call(&self) -> bool {
-        !self.parcels.is_empty() || self.unanswered_since.is_some()
+        !self.entries.is_empty() || self.unanswered_since.is_some() || self.gaps_reported < self.gaps
     }
 
     pub(super) fn has_lent(&self) -> bool {
         !self.lent.is_empty()
     }
 
-    /// The parcels of the next call: the same again if they may have arrived.
-    pub(super) fn begin_call(&mut self, now: Instant) -> Vec<Parcel> {
+    /// Whether the broker has yet to get messages for which no publisher waits, or to learn of their loss.
+    pub(super) fn is_late(&self) -> bool {
+        self.has_parcel_below(self.late_below) || self.gaps_reported < self.gaps
+    }
+
+    pub(super) fn next_number(&self) -> u64 {
+        self.next_number
+    }
+
+    pub(super) fn has_parcel_below(&self, number: u64) -> bool {
+        self.entries.front().is_some_and(|entry| entry.number < number)
+    }
+
+    /// The next call. It has the same parcels again if they may have arrived.
+    pub(super) fn begin_call(&mut self, link: u64, number: u64, now: Instant) -> StampedShipment {
         self.called_at = Some(now);
         self.unanswered_since.get_or_insert(now);
-        let parcels = self.parcels.iter().map(|(parcel, _)| parcel);
+
+        let parcels = self.entries.iter().map(|entry| &entry.parcel);
         if !self.may_have_arrived {
             self.in_flight = chunk_length(parcels.clone().map(Parcel::bytes));
         }
-        parcels.take(self.in_flight).cloned().collect()
+        let parcels = parcels.take(self.in_flight);
+        StampedShipment {
+            stamps: parcels.clone().map(|parcel| parcel.stamp).collect(),
+            shipment: Shipment { link, number, parcels: parcels.cloned().collect() },
+            is_late: self.is_late(),
+            gaps: self.gaps,
+        }
     }
 
     pub(super) fn call_failed(&mut self, may_have_run: bool) {
@@ -88,20 +176,28 @@ impl Backlog {
     }
 
     /// Returns the jobs that were refused after their publishers had given up. `lends`: the broker reports loans.
-    pub(super) fn call_answered(&mut self, number: u64, answer: Delivered, lends: bool) -> Vec<Job> {
-        let (mut refused, sent) = (Vec::new(), std::mem::take(&mut self.in_flight));
-        (self.may_have_arrived, self.unanswered_since) = (false, None);
-        for (position, ((parcel, waiter), is_taken)) in
-            self.parcels.drain(..sent).zip(answer.taken).enumerate()
-        {
-            self.bytes -= parcel.bytes();
-            let is_awaited = waiter.is_some_and(|waiter| waiter.send(is_taken).is_ok());
-            if is_taken && lends && parcel.is_lent() {
-                self.lent.extend(job_of(&parcel).map(|job| ((number, position), job)));
-            } else if !is_taken && !is_awaited && parcel.envelope.message.qos != 1 {
-                refused.extend(job_of(&parcel));
+    pub(super) fn call_answered(
+        &mut self,
+        call: &StampedShipment,
+        answer: Delivered,
+        lends: bool,
+    ) -> Vec<Job> {
+        self.may_have_arrived = false;
+        self.unanswered_since = None;
+        self.gaps_reported = call.gaps;
+
+        let mut refused = Vec::new();
+        let sent = self.entries.drain(..std::mem::take(&mut self.in_flight));
+        for (position, (mut entry, is_taken)) in sent.zip(answer.taken).enumerate() {
+            self.bytes.remove(&entry);
+            let is_awaited = entry.answer(if is_taken { Outcome::Taken } else { Outcome::Refused });
+            if is_taken && lends && entry.parcel.is_lent() {
+                self.lent.extend(entry.parcel.job().map(|job| ((call.shipment.number, position), job)));
+            } else if !is_taken && !is_awaited && entry.is_only_copy() {
+                refused.extend(entry.parcel.job());
             }
         }
+
         answer.ended_loans.iter().for_each(|id| drop(self.lent.remove(id)));
         refused
     }
@@ -109,99 +205,104 @@ impl Backlog {
     /// Follows the failure detector. Returns the jobs that other members are to get.
     pub(super) fn observe(&mut self, is_reached: bool, now: Instant) -> Vec<Job> {
         if is_reached && self.unanswered_since.is_none_or(|since| now - since <= ANSWER_TIMEOUT) {
-            self.unreachable_since = None;
+            self.recall_at = None;
             return Vec::new();
         }
-        let since = *self.unreachable_since.get_or_insert(now);
+
+        self.late_below = self.next_number;
         self.release_waiters(
             self.may_have_arrived || self.called_at.is_none_or(|at| now - at > REFUSAL_TIME),
         );
-        if now - since < RECALL_AFTER { Vec::new() } else { self.recall() }
+
+        if now < *self.recall_at.get_or_insert(now + RECALL_AFTER) {
+            return Vec::new();
+        }
+        self.recall_at = Some(now + RECALL_AFTER);
+        self.recall()
     }
 
     pub(super) fn end(&mut self) -> Remains {
         self.release_waiters(true);
-        let jobs = self.recall();
-        let (in_doubt, others): (Vec<_>, Vec<_>) =
-            self.parcels.iter().map(|(parcel, _)| parcel).partition(|parcel| parcel.share.is_some());
-        let in_doubt = in_doubt.iter().filter(|parcel| parcel.envelope.message.qos == 2).count();
-        let remains = Remains { jobs, jobs_lost: self.lent.len() + in_doubt, messages_lost: others.len() };
-        *self = Self { unreachable_since: Some(Instant::now()), ..Self::default() };
+        let mut remains = Remains { jobs: self.recall(), jobs_lost: self.lent.len(), messages_lost: 0 };
+        for entry in &self.entries {
+            match entry.parcel.job() {
+                None => remains.messages_lost += 1,
+                Some(job) if job.message.qos == 2 => remains.jobs_lost += 1,
+                Some(job) if job.message.qos == 1 && entry.is_only_copy() => remains.jobs.push(job),
+                Some(_) => {}
+            }
+        }
+
+        *self = Self { recall_at: Some(Instant::now()), ..Self::default() };
         remains
     }
 
-    /// A job that has not left is refused, so its publisher tries another member. All else stays.
+    /// The publisher of a job that is given back tries another member.
     fn release_waiters(&mut self, gives_up_call: bool) {
         if !std::mem::take(&mut self.has_waiters) {
             return;
         }
-        let mut position = 0;
-        self.parcels.retain_mut(|(parcel, waiter)| {
-            let (is_job, has_left) = (parcel.share.is_some(), position < self.in_flight);
-            position += 1;
-            if is_job && !has_left {
-                let _ = waiter.take().map(|waiter| waiter.send(false));
-                self.bytes -= parcel.bytes();
-                return false;
+
+        for mut entry in self.take_unsent(Entry::can_be_given_back) {
+            entry.answer(Outcome::Unreachable);
+        }
+        for entry in &mut self.entries {
+            if entry.can_be_given_back() && !gives_up_call {
+                self.has_waiters = true;
+            } else {
+                entry.answer(Outcome::Kept);
             }
-            waiter.take_if(|_| !is_job || gives_up_call);
-            self.has_waiters |= waiter.is_some();
-            true
-        });
+        }
     }
 
-    /// Only QoS 1 allows a second member to get a job.
+    /// The jobs that have not left, and the lent jobs of QoS 1: only that QoS allows a second member to get a job.
     fn recall(&mut self) -> Vec<Job> {
         let (again, kept): (BTreeMap<_, _>, _) =
             std::mem::take(&mut self.lent).into_iter().partition(|(_, job)| job.message.qos == 1);
         self.lent = kept;
-        again.into_values().collect()
+
+        let unsent = self.take_unsent(|entry| entry.is_job() && entry.waiter.is_none());
+        again.into_values().chain(unsent.iter().filter_map(|entry| entry.parcel.job())).collect()
+    }
+
+    fn take_unsent(&mut self, is_wanted: impl Fn(&Entry) -> bool) -> VecDeque<Entry> {
+        let (taken, mut others): (VecDeque<_>, _) = self.entries.drain(self.in_flight..).partition(is_wanted);
+        self.entries.append(&mut others);
+        taken.iter().for_each(|entry| self.bytes.remove(entry));
+        taken
     }
 }
 
-fn job_of(parcel: &Parcel) -> Option<Job> {
-    Some(Job { message: Arc::clone(&parcel.envelope.message), share: parcel.share.clone()?, _loan: None })
+impl Entry {
+    fn is_job(&self) -> bool {
+        self.parcel.share.is_some()
+    }
+
+    fn can_be_given_back(&self) -> bool {
+        self.if_unreachable == IfUnreachable::GiveBack && self.waiter.is_some()
+    }
+
+    /// For a job whose publisher has stopped waiting. At QoS 1, that publisher has offered the job again.
+    fn is_only_copy(&self) -> bool {
+        self.if_unreachable == IfUnreachable::Keep || self.parcel.envelope.message.qos != 1
+    }
+
+    /// Returns whether the publisher was still waiting.
+    fn answer(&mut self, outcome: Outcome) -> bool {
+        self.waiter.take().is_some_and(|waiter| waiter.send(outcome).is_ok())
+    }
 }
 
-#[cfg(test)]
-mod tests {
-    use oneshot::error::TryRecvError;
-
-    use super::*;
-    use crate::mqtt::message::Message;
-    use crate::mqtt::topic::Filter;
-    use crate::routing::service::Recipients;
-
-    fn push_job(backlog: &mut Backlog, qos: u8) -> oneshot::Receiver<bool> {
-        let mut parcel =
-            Parcel::new(&Arc::new(Message { qos, ..Message::default() }), Recipients::Sessions(Vec::new()));
-        parcel.share = Filter::parse("$share/g/t").map(Arc::new);
-        let (answer, receipt) = oneshot::channel();
-        backlog.push(parcel, answer, false);
-        receipt
+impl Sizes {
+    fn add(&mut self, entry: &Entry) {
+        let bytes = entry.parcel.bytes();
+        self.all += bytes;
+        self.jobs += if entry.is_job() { bytes } else { 0 };
     }
 
-    #[test]
-    fn only_a_job_that_may_have_arrived_is_in_doubt_when_its_broker_is_unreachable() {
-        for (may_have_run, first) in [(false, Ok(false)), (true, Err(TryRecvError::Closed))] {
-            let (mut backlog, now) = (Backlog::default(), Instant::now());
-            let mut sent = push_job(&mut backlog, 2);
-            backlog.begin_call(now);
-            let mut unsent = push_job(&mut backlog, 2);
-            backlog.call_failed(may_have_run);
-            backlog.observe(false, now);
-            assert_eq!((sent.try_recv(), unsent.try_recv()), (first, Ok(false)));
-            assert_eq!(backlog.end().jobs_lost, usize::from(may_have_run));
-        }
-    }
-
-    #[test]
-    fn open_loans_of_qos_1_are_recalled_and_those_of_qos_2_are_counted() {
-        let (mut backlog, now) = (Backlog::default(), Instant::now());
-        let _receipts = [1, 1, 2].map(|qos| push_job(&mut backlog, qos));
-        backlog.begin_call(now);
-        backlog.call_answered(7, Delivered { taken: vec![true; 3], ended_loans: vec![(7, 0)] }, true);
-        assert_eq!([now, now + RECALL_AFTER].map(|now| backlog.observe(false, now).len()), [0, 1]);
-        assert_eq!(backlog.end().jobs_lost, 1);
+    fn remove(&mut self, entry: &Entry) {
+        let bytes = entry.parcel.bytes();
+        self.all -= bytes;
+        self.jobs -= if entry.is_job() { bytes } else { 0 };
     }
 }

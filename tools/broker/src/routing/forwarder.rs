@@ -1,7 +1,8 @@
 //! Sends messages to other brokers: in order, in batches, and each once.
 //!
 //! A publisher waits for the other broker's answer, which is the backpressure. Nobody waits for a broker that is
-//! unreachable. Its messages are kept, up to a limit, until it answers again or its incarnation has ended.
+//! unreachable. Its messages are kept, up to a limit, until it answers again or its incarnation has ended. If the
+//! limit was exceeded, the next call says so, and that broker disconnects its subscribers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,18 +15,18 @@ use tabularaft::{CallError, Incarnation, Node, NodeName};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
 
-use super::backlog::{Backlog, Remains};
-use super::service::{Delivered, Parcel, Peer, SERVICE, Shipment};
+use super::backlog::{Backlog, IfUnreachable, Outcome, Remains};
+use super::service::{Delivered, Parcel, Peer, SERVICE, StampedShipment};
 use crate::clients::jobs::{Job, Orphans};
 use crate::metrics::Counters;
 use crate::mqtt::reason::Reason;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How often an idle link asks which of its jobs are done.
 pub(crate) const LOAN_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Whether the message was taken. An error: that is not known.
-pub(crate) type Receipt = oneshot::Receiver<bool>;
+pub(crate) type Receipt = oneshot::Receiver<Outcome>;
 
 pub(crate) struct Forwarder {
     node: Node,
@@ -45,25 +46,56 @@ struct Link {
     orphans: Arc<Orphans>,
 }
 
+/// The newest call for messages that the other broker may know.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum DeliveryCall {
+    DeliverStamped,
+    Deliver,
+    Forward,
+}
+
 impl Forwarder {
     pub(crate) fn new(node: Node, counters: Arc<Counters>, orphans: Arc<Orphans>) -> Self {
         Self { node, counters, orphans, links: Mutex::default() }
     }
 
-    /// What `may_wait` is kept for a broker that is unreachable, unless it is a job: another member takes that.
-    pub(crate) fn send(&self, to: &NodeName, parcel: Parcel, may_wait: bool) -> Receipt {
-        let ((answer, receipt), is_job) = (oneshot::channel(), parcel.share.is_some());
-        match self.link(to) {
+    pub(crate) fn send(&self, to: &NodeName, parcel: Parcel, if_unreachable: IfUnreachable) -> Receipt {
+        let (answer, receipt) = oneshot::channel();
+        let dropped = match self.link(to) {
             Some(link) => {
-                if link.backlog.lock().push(parcel, answer, may_wait && !is_job) {
-                    link.filled.notify_one();
-                    return receipt;
-                }
+                let dropped = link.backlog.lock().push(parcel, if_unreachable, answer);
+                link.filled.notify_one();
+                dropped
             }
-            None => drop(answer.send(false)),
+            // That broker has ended, or will learn that its records were purged.
+            None => {
+                let _ = answer.send(Outcome::Refused);
+                usize::from(parcel.share.is_none())
+            }
+        };
+
+        if dropped > 0 {
+            self.counters.messages_dropped.add(Reason::NodeUnreachable, dropped);
         }
-        self.counters.messages_dropped.add(Reason::NodeUnreachable, usize::from(!is_job));
         receipt
+    }
+
+    /// The brokers whose subscribers would have an unnoticed gap if this process ended now, in ascending order.
+    pub(super) fn keeps_messages_for(&self) -> Vec<Incarnation> {
+        let links = self.links.lock();
+        let late = links.values().filter(|(link, _)| link.backlog.lock().is_late());
+        let mut receivers: Vec<_> = late.map(|(link, _)| link.to).collect();
+        receivers.sort_unstable();
+        receivers
+    }
+
+    /// Waits until a broker has confirmed what was sent to it so far.
+    pub(crate) async fn until_delivered(&self, to: &NodeName) {
+        let Some(link) = self.link(to) else { return };
+        let end = link.backlog.lock().next_number();
+        while link.backlog.lock().has_parcel_below(end) {
+            tokio::time::sleep(BACKLOG_POLL_INTERVAL).await;
+        }
     }
 
     pub(crate) fn reaches(&self, node: &NodeName) -> bool {
@@ -116,26 +148,46 @@ impl Forwarder {
     }
 }
 
+impl DeliveryCall {
+    async fn send(self, peer: &Peer, stamped: &StampedShipment) -> Result<Delivered, CallError<String>> {
+        match self {
+            Self::DeliverStamped => peer.deliver_stamped(stamped).await,
+            Self::Deliver => peer.deliver(&stamped.shipment).await,
+            Self::Forward => {
+                let taken = peer.forward(&(&stamped.shipment).into()).await?;
+                Ok(Delivered { taken, ended_loans: Vec::new() })
+            }
+        }
+    }
+
+    fn older(self) -> Self {
+        match self {
+            Self::DeliverStamped => Self::Deliver,
+            Self::Deliver | Self::Forward => Self::Forward,
+        }
+    }
+}
+
 impl Link {
     async fn run(self: Arc<Self>, peer: Peer) {
-        let (link, mut number, mut is_current) = (rand::random(), 0, true);
+        let link = rand::random();
+        let mut number = 0;
+        let mut call = DeliveryCall::DeliverStamped;
         loop {
             self.until_call_is_due().await;
-            let shipment = Shipment { link, number, parcels: self.backlog.lock().begin_call(Instant::now()) };
-            let answer = if is_current {
-                peer.deliver(&shipment).await
-            } else {
-                let taken = peer.forward(&(&shipment).into()).await;
-                taken.map(|taken| Delivered { taken, ended_loans: Vec::new() })
-            };
-            match answer {
+            let sent = self.backlog.lock().begin_call(link, number, Instant::now());
+            match call.send(&peer, &sent).await {
                 Ok(answer) => {
-                    self.counters.forward_calls.add(usize::from(!shipment.parcels.is_empty()));
-                    self.counters.messages_forwarded.add(shipment.parcels.len());
-                    self.pass_on(self.backlog.lock().call_answered(number, answer, is_current));
+                    self.counters.forward_calls.add(usize::from(!sent.shipment.parcels.is_empty()));
+                    self.counters.messages_forwarded.add(sent.shipment.parcels.len());
+                    self.pass_on(self.backlog.lock().call_answered(
+                        &sent,
+                        answer,
+                        call != DeliveryCall::Forward,
+                    ));
                     number += 1;
                 }
-                Err(CallError::NoSuchMethod(_)) if is_current => is_current = false,
+                Err(CallError::NoSuchMethod(_)) if call != DeliveryCall::Forward => call = call.older(),
                 Err(error) => {
                     tracing::debug!(%error, "messages are forwarded again");
                     self.backlog.lock().call_failed(error.may_have_run());

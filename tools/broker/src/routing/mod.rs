@@ -1,8 +1,11 @@
 //! How a message finds the connections that want it, on this node and on others.
 
-mod backlog;
+pub(crate) mod backlog;
+#[cfg(test)]
+mod backlog_tests;
 pub(crate) mod broadcasts;
 pub(crate) mod forwarder;
+pub(crate) mod registration;
 pub(crate) mod route_writer;
 pub(crate) mod router;
 pub(crate) mod service;

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::time::Instant;
 
 use tabularaft::{Node, ReadError, TransactionError};
 
@@ -29,19 +30,8 @@ pub struct Router {
 impl Router {
     /// Opens the tables.
     pub fn open(node: &Node) -> Result<Self, ReadError> {
-        let (id, connection, user, connected_at_ms, mailbox, session_tables, ended) = Default::default();
-        let (address, version) = ((Ipv4Addr::LOCALHOST, 0).into(), Version::V5);
-        let client = Arc::new(Client {
-            id,
-            connection,
-            user,
-            address,
-            version,
-            connected_at_ms,
-            mailbox,
-            session_tables,
-            ended,
-        });
+        let client =
+            Arc::new(Client::new("", 0, (Ipv4Addr::LOCALHOST, 0).into(), Version::V5, Instant::now()));
         Ok(Self { node: node.clone(), routes: Routes::open(node)?, writer: RouteWriter::default(), client })
     }
 

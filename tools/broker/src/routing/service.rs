@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tabularaft::LogIndex;
+use tabularaft::{LogIndex, NodeName};
 
-use crate::clients::jobs::LoanId;
+use crate::clients::jobs::{Job, LoanId};
 use crate::mqtt::message::{Message, Terms};
 use crate::mqtt::topic::{Filter, Interest};
 use crate::store::tables::Channel;
@@ -18,6 +18,8 @@ pub(crate) const SERVER_REFERENCE: &str = "server_reference";
 tabularaft::interface! {
     pub(crate) struct Peer, version 1 {
         /// Hands messages to the broker's clients.
+        DELIVER_STAMPED: fn deliver_stamped(StampedShipment) -> Result<Delivered, String>, idempotent;
+        /// As `deliver_stamped`, from or to a broker of the releases 0.1.1 to 0.1.3.
         DELIVER: fn deliver(Shipment) -> Result<Delivered, String>, idempotent;
         /// As `deliver`, from or to a broker of release 0.1.0. Answers for each message whether it was taken.
         FORWARD: fn forward(Batch) -> Result<Vec<bool>, String>, idempotent;
@@ -25,9 +27,32 @@ tabularaft::interface! {
         AWAIT_INDEX: fn await_index(LogIndex) -> Result<(), String>, idempotent;
         /// Answers when these broadcasts have ended, with an index that has what they have queued.
         AWAIT_BROADCASTS: fn await_broadcasts(Vec<u64>) -> Result<LogIndex, String>, idempotent;
+        /// Answers when the named broker has all messages that were routed to it before this call.
+        AWAIT_BACKLOG: fn await_backlog(NodeName) -> Result<(), String>, idempotent;
         /// Closes a connection. Answers whether it was there, once it has released its client id.
         EVICT: fn evict(Channel) -> Result<bool, String>, idempotent;
     }
+}
+
+/// A shipment, and what its receiver needs to find messages that are out of order or missing.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StampedShipment {
+    pub(crate) shipment: Shipment,
+    /// For each parcel.
+    pub(crate) stamps: Vec<Option<Stamp>>,
+    /// The sender has kept parcels without waiting for the receiver. Other brokers may have done so too.
+    pub(crate) is_late: bool,
+    /// How often this link has dropped messages.
+    pub(crate) gaps: u64,
+}
+
+/// The place of a message in the log, which orders the messages of different brokers.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Stamp {
+    /// A log index at which the publisher had its client id. For a retained message or a will, that of the commit.
+    pub(crate) index: u64,
+    /// The logical time of the view in which the message was routed.
+    pub(crate) routed_at: u64,
 }
 
 /// A link has one batch in flight, so its `number` is enough to recognise one that is sent again.
@@ -45,6 +70,9 @@ pub(crate) struct Parcel {
     pub(crate) after: u64,
     /// The shared subscription of a job.
     pub(crate) share: Option<Arc<Filter>>,
+    /// `None` if no claim stands behind the message. Stamps travel beside the parcels, which older releases read too.
+    #[serde(skip)]
+    pub(crate) stamp: Option<Stamp>,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -81,7 +109,11 @@ pub(crate) enum Recipients {
 
 impl Parcel {
     pub(crate) fn new(message: &Arc<Message>, to: Recipients) -> Self {
-        Self { envelope: Envelope { message: Arc::clone(message), to }, after: 0, share: None }
+        Self { envelope: Envelope { message: Arc::clone(message), to }, after: 0, share: None, stamp: None }
+    }
+
+    pub(crate) fn job(&self) -> Option<Job> {
+        Some(Job { share: self.share.clone()?, message: Arc::clone(&self.envelope.message), _loan: None })
     }
 
     /// Whether the sender keeps a copy until the member has acknowledged it.
@@ -101,6 +133,12 @@ impl Parcel {
     }
 }
 
+impl From<Shipment> for StampedShipment {
+    fn from(shipment: Shipment) -> Self {
+        Self { shipment, stamps: Vec::new(), is_late: false, gaps: 0 }
+    }
+}
+
 impl From<Batch> for Shipment {
     fn from(Batch { link, number, envelopes }: Batch) -> Self {
         let parcel = |envelope: Envelope| {
@@ -110,7 +148,7 @@ impl From<Batch> for Shipment {
                 }
                 _ => None,
             };
-            Parcel { envelope, after: 0, share }
+            Parcel { envelope, after: 0, share, stamp: None }
         };
         Self { link, number, parcels: envelopes.into_iter().map(parcel).collect() }
     }

@@ -2,6 +2,7 @@
 
 mod hooks;
 mod http;
+mod losses;
 mod monitor;
 mod peer_service;
 mod reload;

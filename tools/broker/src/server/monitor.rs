@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tabularaft::services::Provider;
-use tabularaft::{ChangeKind, Lifecycle, Node, SubscribeError};
+use tabularaft::{ChangeKind, Node, SubscribeError};
 use tokio::time::{sleep, timeout};
 
 use crate::broker::Broker;
@@ -18,7 +18,7 @@ use crate::status::{OBSERVATION_LIFETIME, Quorum};
 use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Ban, Queued};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A broker that cannot keep up with the log stops acknowledging, since it may lack subscriptions.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(500);
 const AUDIT_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,10 +54,26 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
             tracing::info!(?quorum, policy = ?status.policy, "the quorum has changed");
             broker.clients.wake_sessions();
         }
-        if quorum == Quorum::Lost && status.policy == PartitionPolicy::Refuse {
-            let reason = broker.refusal().unwrap_or(Reason::Unavailable);
-            broker.clients.all().iter().for_each(|client| client.mailbox.close(reason));
+        if quorum == Quorum::Lost {
+            apply_partition_policy(&broker);
         }
+        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
+    }
+}
+
+fn apply_partition_policy(broker: &Broker) {
+    let reason = broker.refusal().unwrap_or(Reason::Unavailable);
+    for client in broker.clients.all() {
+        match broker.status.policy {
+            PartitionPolicy::Refuse => client.mailbox.close(reason),
+            PartitionPolicy::ServeLocal => client.set_served_locally(true),
+        }
+    }
+}
+
+pub(super) async fn detect_stalls(broker: Arc<Broker>) {
+    loop {
+        broker.stalls.tick(|| broker.inbox.hold());
         sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
@@ -127,18 +143,6 @@ pub(super) async fn follow_restores(broker: Arc<Broker>) {
     }
 }
 
-/// Writes the routes again when the leader has taken this node for dead.
-pub(super) async fn follow_lifecycle(broker: Arc<Broker>) {
-    let mut events = broker.node.lifecycle();
-    loop {
-        if let Ok(Lifecycle::OwnedRecordsDeleted { .. } | Lifecycle::Running { .. }) | Err(_) =
-            events.recv().await
-        {
-            broker.route_writer.invalidate();
-        }
-    }
-}
-
 /// Finds the clients that were banned, or have lost their ids while no call reached this node.
 pub(super) async fn audit_clients(broker: Arc<Broker>) {
     loop {
@@ -146,9 +150,12 @@ pub(super) async fn audit_clients(broker: Arc<Broker>) {
         broker.status.until(Quorum::Present).await;
         let has_bans = broker.count::<Ban>() > 0;
         for client in broker.clients.all() {
-            let holder = broker.sessions.channels.get(&*client.id);
-            if holder.is_ok_and(|holder| holder.is_none_or(|holder| holder.connection != client.connection)) {
-                client.mailbox.signal(|signals| signals.is_unclaimed = true);
+            match broker.sessions.channels.get(&*client.id) {
+                Ok(Some(holder)) if holder.connection == client.connection => {
+                    client.set_served_locally(false)
+                }
+                Ok(_) => client.mailbox.signal(|signals| signals.is_unclaimed = true),
+                Err(_) => {}
             }
             if has_bans && broker.is_banned(&client) == Ok(true) {
                 client.mailbox.close(Reason::Banned);

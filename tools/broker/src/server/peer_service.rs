@@ -1,64 +1,113 @@
 //! Answers the calls of other brokers.
 
 use std::collections::HashMap;
-use std::future::ready;
 use std::sync::Arc;
 
+use futures::TryFutureExt;
 use parking_lot::Mutex;
-use tabularaft::LogIndex;
 use tabularaft::services::{CallContext, Service};
+use tabularaft::{LogIndex, NodeName};
 
 use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::clients::jobs::{Loan, LoanId};
 use crate::clients::registry;
 use crate::mqtt::reason::Reason;
-use crate::publish::dispatch;
-use crate::routing::service::{Delivered, Parcel, Peer, Shipment};
+use crate::publish::inbox;
+use crate::routing::service::{Delivered, Parcel, Peer, Shipment, StampedShipment};
 use crate::store::tables::Channel;
 
 /// Take-overs that wait for their connections must not keep messages waiting.
 const CALLS_MAX: usize = 16 * SESSION_WRITES_MAX;
 
-/// The last shipment from one broker.
+/// Takes each shipment of the other brokers once.
+struct ShipmentReceiver {
+    broker: Arc<Broker>,
+    links: Mutex<HashMap<Option<NodeName>, IncomingLink>>,
+}
+
+/// What has come from one broker.
 #[derive(Default)]
-struct Answered {
+struct IncomingLink {
     link: u64,
-    number: u64,
+    /// The number of the last shipment, which has got `answer`.
+    number: Option<u64>,
     answer: Delivered,
+    gaps: u64,
     ended_loans: Arc<Mutex<Vec<LoanId>>>,
 }
 
 pub(super) fn build(broker: &Arc<Broker>) -> Service {
-    let [delivering, forwarding, awaiting, following, evicting] = [broker; 5].map(Arc::clone);
-    let [shipments, batches] = [(); 2].map(|()| Mutex::new(HashMap::new()));
+    let receiver = Arc::new(ShipmentReceiver { broker: Arc::clone(broker), links: Mutex::default() });
+    let [stamped, unstamped, batches] = [&receiver; 3].map(Arc::clone);
+    let [awaiting, following, sending, evicting] = [broker; 4].map(Arc::clone);
     Service::builder()
-        .on(Peer::DELIVER, move |shipment, context| {
-            ready(Ok(deliver(&delivering, shipments.lock().entry(context.caller).or_default(), shipment)))
-        })
+        .on(Peer::DELIVER_STAMPED, move |shipment, context| stamped.answer(shipment, context))
+        .on(Peer::DELIVER, move |shipment, context| unstamped.answer(shipment.into(), context))
         .on(Peer::FORWARD, move |batch, context| {
-            ready(Ok(
-                deliver(&forwarding, batches.lock().entry(context.caller).or_default(), batch.into()).taken
-            ))
+            batches.answer(Shipment::from(batch).into(), context).map_ok(|answer| answer.taken)
         })
         .on(Peer::AWAIT_INDEX, move |index, context| await_index(Arc::clone(&awaiting), index, context))
         .on(Peer::AWAIT_BROADCASTS, move |numbers, _| await_broadcasts(Arc::clone(&following), numbers))
+        .on(Peer::AWAIT_BACKLOG, move |receiver, _| await_backlog(Arc::clone(&sending), receiver))
         .on(Peer::EVICT, move |channel, _| evict(Arc::clone(&evicting), channel))
         .concurrency(CALLS_MAX)
         .build()
 }
 
-fn deliver(broker: &Broker, last: &mut Answered, Shipment { link, number, parcels }: Shipment) -> Delivered {
-    if link != last.link || number > last.number {
-        let ended = if link == last.link { Arc::clone(&last.ended_loans) } else { Arc::default() };
-        let take = |(position, parcel): (usize, Parcel)| {
-            let loan = parcel.is_lent().then(|| Loan { id: (number, position), ended: Arc::clone(&ended) });
-            dispatch(broker, parcel, loan)
-        };
-        let taken = parcels.into_iter().enumerate().map(take).collect();
-        let answer = Delivered { taken, ended_loans: std::mem::take(&mut *ended.lock()) };
-        *last = Answered { link, number, answer, ended_loans: ended };
+impl ShipmentReceiver {
+    fn answer(
+        &self,
+        shipment: StampedShipment,
+        context: CallContext,
+    ) -> impl Future<Output = Result<Delivered, String>> + use<> {
+        let broker = Arc::clone(&self.broker);
+        let answer = self.links.lock().entry(context.caller).or_default().receive(&broker, shipment);
+        async move {
+            broker.inbox.until_room().await;
+            Ok(answer)
+        }
     }
-    last.answer.clone()
+}
+
+impl IncomingLink {
+    fn receive(&mut self, broker: &Broker, stamped: StampedShipment) -> Delivered {
+        let StampedShipment { shipment: Shipment { link, number, parcels }, stamps, is_late, gaps } = stamped;
+        if link != self.link {
+            *self = Self { link, ..Self::default() };
+        }
+
+        // A repeated shipment may tell of a new gap. No subscriber gets a message from behind the gap first.
+        if gaps > self.gaps {
+            self.gaps = gaps;
+            broker.report_gap("another broker's backlog for this broker has overflowed");
+        }
+        if Some(number) <= self.number {
+            return self.answer.clone();
+        }
+
+        broker.hold_messages_after_stall();
+        if is_late {
+            broker.inbox.hold();
+        }
+
+        let mut taken = Vec::with_capacity(parcels.len());
+        for (position, parcel) in parcels.into_iter().enumerate() {
+            let stamp = stamps.get(position).copied().flatten();
+            let loan = parcel
+                .is_lent()
+                .then(|| Loan { id: (number, position), ended: Arc::clone(&self.ended_loans) });
+            taken.push(inbox::receive(broker, Parcel { stamp, ..parcel }, loan));
+        }
+
+        self.number = Some(number);
+        self.answer = Delivered { taken, ended_loans: std::mem::take(&mut *self.ended_loans.lock()) };
+        self.answer.clone()
+    }
+}
+
+async fn await_backlog(broker: Arc<Broker>, receiver: NodeName) -> Result<(), String> {
+    broker.forwarder.until_delivered(&receiver).await;
+    Ok(())
 }
 
 async fn await_broadcasts(broker: Arc<Broker>, numbers: Vec<u64>) -> Result<LogIndex, String> {

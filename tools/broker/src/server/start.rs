@@ -6,19 +6,20 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use store_admin::toolkit::{LogFormat, attend, check_backups, log_as, say, secret_in};
-use tabularaft::services::{Offer, Service};
+use tabularaft::services::Offer;
 use tabularaft::{Node, StopCause};
 use tokio::net::TcpSocket;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
-use super::{hooks, http, monitor, peer_service, reload, sweeper};
+use super::{hooks, http, losses, monitor, peer_service, reload, sweeper};
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::{Config, NodeSettings};
 use crate::control::{self, protocol::CONTROL};
 use crate::listener::{self, Listener};
-use crate::publish::hand_over;
+use crate::publish::{hand_over, inbox};
+use crate::routing::registration::register;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::{Quorum, Status};
 use crate::store::session_tables::SessionTables;
@@ -152,20 +153,24 @@ pub(crate) async fn open(
         .server_reference
         .clone()
         .unwrap_or_else(|| format!("{}:{port}", broker.node.name().host()));
-    register(&broker.node, Offer::group(SERVICE).with(SERVER_REFERENCE, reference), || {
-        peer_service::build(broker)
-    })
-    .await;
-    let listeners = || ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
-    register(&broker.node, Offer::group(CONTROL), || control::service(broker, listeners())).await;
     let shared = || Arc::clone(broker);
+    // A long wait for the registrations is no stall.
+    tasks.spawn(monitor::detect_stalls(shared()));
+    let offer = Offer::group(SERVICE).with(SERVER_REFERENCE, reference);
+    broker.registration.register(&broker.node, offer, peer_service::build(broker)).await;
+    let listeners = ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
+    register(&broker.node, &Offer::group(CONTROL), &control::service(broker, listeners)).await;
+
     tasks.spawn(monitor::follow_quorum(shared()));
     tasks.spawn(monitor::follow_obstacles(shared()));
     tasks.spawn(monitor::follow_queues(shared()));
     tasks.spawn(monitor::follow_restores(shared()));
-    tasks.spawn(monitor::follow_lifecycle(shared()));
     tasks.spawn(monitor::audit_clients(shared()));
     tasks.spawn(monitor::publish_sys_topics(shared()));
+    tasks.spawn(losses::follow_lifecycle(shared()));
+    tasks.spawn(losses::follow_senders(shared()));
+    tasks.spawn(losses::announce_backlogs(shared()));
+    tasks.spawn(inbox::run(shared()));
     tasks.spawn(hand_over::run(shared()));
     tasks.spawn(sweeper::run(shared()));
     let writer = shared();
@@ -178,15 +183,4 @@ pub(crate) async fn open(
         tasks.spawn(listener.run(socket, shared()));
     }
     Ok(())
-}
-
-/// The node keeps the name registered from then on, also in another cluster.
-async fn register(node: &Node, offer: Offer, service: impl Fn() -> Service) {
-    loop {
-        match node.serve(offer.clone(), service()).await {
-            Ok(registration) => return registration.keep(),
-            Err(error) => tracing::warn!(%error, "the listeners wait for the broker's registration"),
-        }
-        tokio::time::sleep(RETRY_PAUSE).await;
-    }
 }

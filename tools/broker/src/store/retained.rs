@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use tabularaft::{Node, NodeName, ReadError, ReadView, Rejection, TransactionError, Tx, TxError, WriteError};
+use tabularaft::{
+    Node, NodeName, ReadError, ReadView, Rejection, Transacted, TransactionError, TransactionOptions, Tx,
+    TxError, WriteError,
+};
 
 use super::messages::fence;
 use super::tables::{Channel, Retained};
@@ -29,9 +32,9 @@ pub(crate) async fn commit(
     holder: Option<&Channel>,
     messages: &[Arc<Message>],
     broadcast: &Broadcast,
-) -> Result<Vec<Broadcast>, TransactionError> {
+) -> Result<Transacted<Vec<Broadcast>>, TransactionError> {
     let run = |broadcast| {
-        node.transaction(move |tx| {
+        node.transaction_with(TransactionOptions::default(), move |tx| {
             holder.map_or(Ok(()), |holder| fence(tx, &holder.client, Some(holder.connection)))?;
             messages.iter().filter_map(|message| put(tx, message, broadcast).transpose()).collect()
         })
@@ -70,6 +73,26 @@ pub(crate) fn is_tombstone(row: &Retained) -> bool {
 
 fn broadcast_of(row: &Retained) -> Option<Broadcast> {
     from_extended_field::<Message, Broadcast>(&row.message)?.1
+}
+
+/// Whether the topic's retained message is still the message of this broadcast.
+pub(crate) fn is_current(node: &Node, topic: &str, broadcast: &Broadcast) -> Result<bool, ReadError> {
+    let row = node.table::<Retained>()?.get(topic)?;
+    Ok(row.as_ref().and_then(broadcast_of).is_some_and(|current| current == *broadcast))
+}
+
+/// Whether the client has set the topic's retained message at another broker, after `version`.
+pub(crate) fn is_set_elsewhere(
+    node: &Node,
+    topic: &str,
+    client: &str,
+    version: u64,
+) -> Result<bool, ReadError> {
+    let row = node.table::<Retained>()?.get_versioned(topic)?.filter(|row| row.version > version);
+    let stored = row.and_then(|row| from_extended_field::<Message, Broadcast>(&row.record.message));
+    Ok(stored.is_some_and(|(message, broadcast)| {
+        *message.publisher == *client && broadcast.is_none_or(|broadcast| broadcast.node != *node.name())
+    }))
 }
 
 pub(crate) fn count(view: &ReadView) -> Result<u64, ReadError> {

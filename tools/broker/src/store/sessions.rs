@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft::{
-    Node, ReadError, Rejection, Table, TransactionError, TransactionOptions, Tx, TxError, WriteError,
+    Node, ReadError, Rejection, Table, Transacted, TransactionError, TransactionOptions, Tx, TxError,
+    WriteError,
 };
 
 use super::messages::{Write, apply, fence};
@@ -82,7 +83,7 @@ impl Sessions {
         releases: bool,
         change: impl Fn(&mut Option<Session>) -> Option<Arc<Message>>,
         plan: &WillPlan,
-    ) -> Result<(Option<u64>, Option<TakenWill>), TransactionError> {
+    ) -> Result<Transacted<(Option<u64>, Option<TakenWill>)>, TransactionError> {
         let update = |tx: &Tx, (retains, queues)| {
             fence(tx, client, holder)?;
             if releases {
@@ -109,7 +110,7 @@ impl Sessions {
                 committed = run(parts).await;
             }
         }
-        Ok(committed?.value)
+        committed
     }
 
     pub(crate) fn has_subscriptions(&self, session: u64) -> Result<bool, ReadError> {

@@ -15,7 +15,12 @@ async fn packets_may_come_byte_by_byte_and_end_at_any_byte() {
     }
     peer.hears("20(0000) 40(0001)").await;
     for length in 0..input.len() {
-        Peer::open(broker.mqtt).await.client.send_bytes(&input[..length]).await;
+        let mut peer = Peer::open(broker.mqtt).await;
+        peer.client.send_bytes(&input[..length]).await;
+        // A whole CONNECT is accepted only while its socket is open.
+        if length >= 14 {
+            peer.hears("20(0000)").await;
+        }
     }
     broker.until_metric("connects_refused/connection_lost", 14).await;
     broker.until_metric("disconnects/connection_lost", 7).await;

@@ -97,7 +97,7 @@ async fn a_broker_that_has_left_takes_no_clients_after_an_undrain() {
 
 /// The grace period is longer than a test waits, so the routes stay until the removal.
 #[tokio::test]
-async fn messages_for_a_dead_node_are_counted_as_dropped_until_its_removal_takes_its_routes() {
+async fn messages_for_a_dead_node_are_kept_until_its_removal_and_then_counted_as_dropped() {
     let mut cluster = Cluster::start("").await;
     let (mut living, mut dying) = (cluster[1].client("living").await, cluster[2].client("dying").await);
     living.subscribe("$share/workers/jobs", AtLeastOnce).await;
@@ -106,13 +106,12 @@ async fn messages_for_a_dead_node_are_counted_as_dropped_until_its_removal_takes
     }
     cluster[2].kill();
     let (broker, mut publisher) = (&cluster[0], cluster[0].client("publisher").await);
-    for reason in ["messages_dropped/node_unreachable", "messages_dropped/no_member"] {
-        let is_counted = async || {
-            publisher.publish(message("news", AtMostOnce, "")).await;
-            broker.metric(reason).await > 0
-        };
-        broker.until(reason, is_counted).await;
+    // The first job may have left before the broker counted as unreachable.
+    for _ in 0..2 {
+        publisher.publish(message("news", AtMostOnce, "")).await;
+        publisher.ping().await;
     }
+    assert_eq!(broker.metric("messages_dropped").await, 0);
 
     let (admin, name) = (broker.admin().await, cluster[2].name.parse().unwrap());
     retry("the removal", PATIENCE, || admin.remove(&name, RemoveOptions::default(), |_| {})).await;
@@ -122,6 +121,9 @@ async fn messages_for_a_dead_node_are_counted_as_dropped_until_its_removal_takes
         assert_eq!(living.receive().await.payload, job);
     }
     until_routes(&cluster[..2], vec![route("jobs", &cluster[1])]).await;
+    for reason in ["messages_dropped/node_unreachable", "messages_dropped/no_member"] {
+        broker.until(reason, async || broker.metric(reason).await > 0).await;
+    }
 }
 
 /// What has arrived at the machine of a broker.

@@ -1,0 +1,164 @@
+//! Finds a message that would reach this broker's subscribers after a newer message.
+//!
+//! Two orders are promised: that of one client id's messages and wills, and that of one topic's retained messages. Each
+//! broker sends in order, but a client may move to another broker, and a topic may have publishers on several brokers.
+
+use parking_lot::Mutex;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::mqtt::message::Message;
+use crate::routing::service::Stamp;
+
+const SLOTS: u64 = 1 << 14;
+
+#[derive(Default)]
+pub(crate) struct DeliveryOrder {
+    /// What has gone into any mailbox, by log index.
+    dispatched: NewestTimes,
+    /// What each durable session has taken from its queue, by logical time.
+    dequeued: NewestTimes,
+}
+
+impl DeliveryOrder {
+    /// Notes a message on its way into mailboxes. Returns whether a newer message has gone there already.
+    pub(super) fn note_dispatched(&self, message: &Message, stamp: Stamp, was_held: bool) -> bool {
+        let mut is_overtaken = false;
+        for key in order_keys(message, 0) {
+            is_overtaken |= self.dispatched.note(key, stamp.index).overtakes(key, stamp.index, was_held);
+        }
+        is_overtaken
+    }
+
+    /// `queued_at` is the logical time in the key of the queued message.
+    pub(crate) fn note_dequeued(&self, session: u64, message: &Message, queued_at: u64) {
+        for key in order_keys(message, session) {
+            // A later message is routed in a view that has the queued message, and so has a greater time.
+            self.dequeued.note(key, queued_at.saturating_add(1));
+        }
+    }
+
+    /// Whether the session has taken a newer message from its queue.
+    pub(super) fn has_dequeued_newer(
+        &self,
+        session: u64,
+        message: &Message,
+        stamp: Stamp,
+        was_held: bool,
+    ) -> bool {
+        order_keys(message, session)
+            .any(|key| self.dequeued.slot(key).lock().overtakes(key, stamp.routed_at, was_held))
+    }
+
+    /// Log indexes begin again in another cluster.
+    pub(crate) fn clear(&self) {
+        for slot in self.dispatched.0.iter().chain(&self.dequeued.0) {
+            *slot.lock() = Newest::default();
+        }
+    }
+}
+
+/// The hashes of the orders that a message is part of.
+fn order_keys(message: &Message, seed: u64) -> impl Iterator<Item = u64> {
+    let of_publisher = xxh3_64_with_seed(message.publisher.as_bytes(), seed);
+    let of_topic = message.retain.then(|| xxh3_64_with_seed(message.topic.as_bytes(), !seed));
+    std::iter::once(of_publisher).chain(of_topic)
+}
+
+/// The newest time of each key, in a fixed amount of memory. Of the keys that share a slot, the newest key stays.
+struct NewestTimes(Box<[Mutex<Newest>]>);
+
+#[derive(Default, Clone, Copy)]
+struct Newest {
+    key: u64,
+    time: u64,
+}
+
+impl Default for NewestTimes {
+    fn default() -> Self {
+        Self((0..SLOTS).map(|_| Mutex::default()).collect())
+    }
+}
+
+impl NewestTimes {
+    fn slot(&self, key: u64) -> &Mutex<Newest> {
+        self.0.get((key % SLOTS) as usize).expect("it is below the number of slots")
+    }
+
+    fn note(&self, key: u64, time: u64) -> Newest {
+        let mut newest = self.slot(key).lock();
+        if newest.time <= time {
+            *newest = Newest { key, time };
+        }
+        *newest
+    }
+}
+
+impl Newest {
+    /// Another key may have displaced the newer message. That doubt counts only against a message that was held, because
+    /// the messages of different publishers pass each other all the time.
+    fn overtakes(self, key: u64, time: u64, was_held: bool) -> bool {
+        self.time > time && (self.key == key || was_held)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn message(publisher: u32, topic: u32, retain: bool) -> Message {
+        Message {
+            publisher: publisher.to_string().into(),
+            topic: topic.to_string(),
+            retain,
+            ..Message::default()
+        }
+    }
+
+    fn stamp(time: u64) -> Stamp {
+        Stamp { index: time, routed_at: time }
+    }
+
+    proptest! {
+        #[test]
+        fn a_message_is_overtaken_by_its_publisher_or_on_its_retained_topic(
+            all in prop::collection::vec((0..4u32, 0..4u32, any::<bool>(), 0..9u64), 0..20),
+        ) {
+            let order = DeliveryOrder::default();
+            for (position, &(publisher, topic, retain, time)) in all.iter().enumerate() {
+                let expected = all[..position].iter().any(|other| {
+                    other.3 > time && (other.0 == publisher || (other.1 == topic && other.2 && retain))
+                });
+                prop_assert_eq!(order.note_dispatched(&message(publisher, topic, retain), stamp(time), false), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn many_publishers_hide_no_overtaken_backlog_and_do_not_overtake_each_other() {
+        let order = DeliveryOrder::default();
+        for publisher in 0..100_000 {
+            assert!(!order.note_dispatched(
+                &message(publisher, 0, false),
+                stamp(2 + u64::from(publisher % 2)),
+                false
+            ));
+        }
+        assert!((0..100).all(|publisher| order.note_dispatched(
+            &message(publisher, 0, false),
+            stamp(1),
+            true
+        )));
+    }
+
+    #[test]
+    fn a_queue_overtakes_what_was_routed_to_its_session_without_seeing_the_queued_message() {
+        let order = DeliveryOrder::default();
+        let message = message(0, 0, false);
+        order.note_dequeued(7, &message, 5);
+        let overtaken = [(7, 5), (7, 6), (8, 5)]
+            .map(|(session, time)| order.has_dequeued_newer(session, &message, stamp(time), false));
+        assert_eq!(overtaken, [true, false, false]);
+    }
+}

@@ -1,0 +1,86 @@
+//! Notices that this process has not run for a while, as in a frozen virtual machine.
+//!
+//! After a stall, the sockets hold input of any age, and the tasks wake in any order. So each task asks for itself
+//! whether there was a stall, and does not rely on the task that ticks to wake first.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tabularaft::Node;
+
+/// Ticks that are so far apart are a stall. During a shorter pause, no other broker stops waiting for this broker.
+pub(crate) const STALL_MIN: Duration = Duration::from_secs(1);
+/// For so long after a stall, the broker may still be reading what has arrived during the stall.
+pub(crate) const RECOVERY_TIME: Duration = Duration::from_secs(1);
+/// From this feature level, the logical time of a view is its newest version.
+const VERSIONS_ARE_LOGICAL_TIME: u32 = 4;
+
+/// A point in time, by this process's clock and by the store's versions.
+#[derive(Clone, Copy)]
+pub(crate) struct Moment {
+    pub(crate) at: Instant,
+    /// A record up to this version was written earlier. A record with a higher version may have been written later.
+    pub(crate) version: u64,
+}
+
+impl Moment {
+    fn now(node: &Node) -> Self {
+        let is_comparable = node.feature_level().is_ok_and(|level| level >= VERSIONS_ARE_LOGICAL_TIME);
+        let version = node.view().ok().filter(|_| is_comparable).map_or(0, |view| view.logical_time());
+        Self { at: Instant::now(), version }
+    }
+}
+
+pub(crate) struct StallDetector {
+    node: Node,
+    began: Instant,
+    /// Counted from `began`. Each batch of messages reads this field, so it has no lock.
+    last_tick_ms: AtomicU64,
+    ticks: Mutex<Ticks>,
+}
+
+struct Ticks {
+    /// The last tick that was not part of a recovery.
+    last_regular: Moment,
+    recovers_until: Instant,
+}
+
+impl StallDetector {
+    pub(crate) fn new(node: Node) -> Self {
+        let now = Moment::now(&node);
+        let ticks = Mutex::new(Ticks { last_regular: now, recovers_until: now.at });
+        Self { node, began: now.at, last_tick_ms: AtomicU64::new(0), ticks }
+    }
+
+    /// To be called several times a second. `on_stall` runs while the tick still counts as overdue.
+    pub(crate) fn tick(&self, on_stall: impl FnOnce()) {
+        // The moment comes before the check, so a regular moment never lies after an unnoticed stall.
+        let now = Moment::now(&self.node);
+        let mut ticks = self.ticks.lock();
+        if self.is_tick_overdue() {
+            ticks.recovers_until = Instant::now() + RECOVERY_TIME;
+            on_stall();
+        } else if now.at >= ticks.recovers_until {
+            ticks.last_regular = now;
+        }
+
+        self.last_tick_ms.store((now.at - self.began).as_millis() as u64, Ordering::Release);
+    }
+
+    /// Whether a stall has ended, and no tick has followed yet.
+    pub(crate) fn is_tick_overdue(&self) -> bool {
+        let last_tick = Duration::from_millis(self.last_tick_ms.load(Ordering::Acquire));
+        self.began.elapsed() >= last_tick + STALL_MIN
+    }
+
+    pub(crate) fn is_recovering(&self) -> bool {
+        self.is_tick_overdue() || Instant::now() < self.ticks.lock().recovers_until
+    }
+
+    /// The earliest moment at which a connection that is accepted now may have reached this machine.
+    pub(crate) fn earliest_arrival(&self) -> Moment {
+        let now = Moment::now(&self.node);
+        if self.is_recovering() { self.ticks.lock().last_regular } else { now }
+    }
+}
