@@ -45,6 +45,11 @@ impl Options {
         self
     }
 
+    pub(crate) fn retained_will(mut self, topic: &str, payload: &str) -> Self {
+        self.will = Some(LastWill::new(topic, payload, QoS::AtLeastOnce, true, None));
+        self
+    }
+
     pub(crate) fn packet(&self) -> Packet {
         let Self { id, clean_start, keep_alive_s, properties, will, login } = self.clone();
         let connect =

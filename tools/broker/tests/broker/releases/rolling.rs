@@ -6,6 +6,7 @@ use tabularaft_tests::retry;
 
 use crate::commands::shell::ctl;
 use crate::harness::{Broker, Cluster, PATIENCE};
+use crate::scenarios::residents::Residents;
 use crate::scenarios::restarted_routes::subscribers_hear_after_restarts;
 use crate::scenarios::traffic::{self, Traffic};
 
@@ -34,6 +35,17 @@ async fn no_message_is_lost_on_the_way_to_todays_broker_and_back() {
         }
     }
     traffic.finish(&cluster).await;
+}
+
+#[tokio::test]
+#[ignore = "`cargo xtask upgrade` runs it"]
+async fn every_kind_of_subscriber_hears_from_brokers_of_both_versions() {
+    let mut cluster = Cluster::start_of(&program("RELEASE_BROKER"), "").await;
+    cluster[1].stop().await;
+    cluster[1].program = Broker::program();
+    cluster[1].restart().await;
+
+    Residents::start(&cluster).roll_call(&cluster).await;
 }
 
 #[tokio::test]

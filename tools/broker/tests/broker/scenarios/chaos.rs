@@ -1,4 +1,6 @@
-//! Random faults under [`Traffic`]. The seed fixes the faults and their lengths, not the timing of the processes.
+//! Random faults under [`Traffic`], each followed by a roll call of the [`Residents`].
+//!
+//! The seed fixes the faults and their lengths, not the timing of the processes.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,6 +13,7 @@ use tabularaft::admin::protocol::ControlRequest;
 use tabularaft_tests::retry;
 use tokio::time::sleep;
 
+use super::residents::Residents;
 use super::scale::{report, short_grace};
 use super::traffic::{self, Traffic};
 use crate::harness::{Broker, Cluster, PATIENCE};
@@ -20,6 +23,8 @@ const MESSAGES_PER_SECOND: u32 = 40;
 const CLIENT_PATIENCE: Duration = Duration::from_secs(2);
 /// Longer than the grace period, and than the wait before the partition policy applies.
 const FAULT_MS_MAX: u64 = 9_000;
+/// Long enough for a broker to count as unreachable, and shorter than the grace period.
+const STALL: Duration = Duration::from_millis(3_500);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
@@ -27,6 +32,7 @@ enum Fault {
     KillAll,
     Stop,
     Pause,
+    Stall,
     Isolate,
     IsolateAll,
     CutOneWay,
@@ -36,11 +42,12 @@ enum Fault {
 }
 
 impl Fault {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 11] = [
         Self::Kill,
         Self::KillAll,
         Self::Stop,
         Self::Pause,
+        Self::Stall,
         Self::Isolate,
         Self::IsolateAll,
         Self::CutOneWay,
@@ -55,7 +62,7 @@ impl Fault {
             Self::Kill => cluster[node].kill(),
             Self::KillAll => cluster.iter_mut().for_each(Broker::kill),
             Self::Stop => cluster[node].stop().await,
-            Self::Pause => cluster[node].pause(),
+            Self::Pause | Self::Stall => cluster[node].pause(),
             Self::Isolate => cluster.machines().isolate(this).unwrap(),
             Self::IsolateAll => {
                 cluster.machines().isolate(this).and(cluster.machines().isolate(next)).unwrap()
@@ -81,7 +88,7 @@ impl Fault {
         match self {
             Self::Kill | Self::Stop | Self::KillWhileAnotherIsIsolated => cluster[node].spawn(),
             Self::KillAll => cluster.iter_mut().for_each(Broker::spawn),
-            Self::Pause => cluster[node].resume(),
+            Self::Pause | Self::Stall => cluster[node].resume(),
             Self::Isolate | Self::IsolateAll | Self::CutOneWay => {}
             Self::Drain => cluster[node].admin().await.control(ControlRequest::Undrain).await.unwrap(),
             Self::Leave => {
@@ -105,6 +112,8 @@ async fn nothing_acknowledged_is_lost_under_random_faults() {
     let mut cluster = cluster.expect("chaos needs root and the program `ip`");
     let mut traffic = Traffic::start(&cluster, MESSAGES_PER_SECOND, CLIENT_PATIENCE).await;
     traffic.add_departures().await;
+    let residents = Residents::start(&cluster);
+    residents.roll_call(&cluster).await;
     let (mut random, began, mut counts) = (SmallRng::seed_from_u64(seed), Instant::now(), BTreeMap::new());
     // Each fault has its turn, also in a short run.
     let mut turns = Vec::new();
@@ -116,15 +125,18 @@ async fn nothing_acknowledged_is_lost_under_random_faults() {
         let (fault, node) = (turns.pop().unwrap(), random.random_range(0..3));
         // Short faults are the more frequent ones: they end in the middle of an election or a take-over.
         let length = Duration::from_millis(FAULT_MS_MAX).mul_f64(random.random::<f64>().powi(2));
+        let length = if fault == Fault::Stall { STALL } else { length };
         println!("{:>8.1?} {fault:?} at {} for {length:.1?}", began.elapsed(), cluster[node].name);
         fault.inject(&mut cluster, node, &traffic).await;
-        sleep(length).await;
+        residents.move_about(length).await;
         fault.heal(&mut cluster, node).await;
         cluster.ready().await;
         traffic.progress().await;
+        residents.roll_call(&cluster).await;
         sleep(Duration::from_millis(random.random_range(0..2_000))).await;
         *counts.entry(fault).or_insert(0) += 1;
     }
+    residents.finish(&cluster).await;
     traffic.finish(&cluster).await;
     report(&format!("no violation with seed {seed} after {counts:?}"));
 }

@@ -10,12 +10,15 @@
 //! | 11 partitions | `partitions` |
 //! | wills without a quorum | `wills` |
 //! | subscribers that return right after a restart | `restarted_routes` |
+//! | the subscribers of a broker that stalls | `stalls` |
+//! | connections that their clients have given up | `abandoned` |
 //! | members of shared subscriptions that go | `jobs` |
 //! | the order of the messages of a topic | `order` |
 //! | a broker that has left, was removed, or lacks a table | `readiness` |
 //! | a CONNECT while a broker lags behind the log | `lagging` |
 //! | restores, and the loss of all disks | `restores` |
 
+mod abandoned;
 mod chaos;
 mod crowds;
 mod durability;
@@ -27,12 +30,14 @@ mod order;
 mod other_clients;
 mod partitions;
 mod readiness;
+pub(crate) mod residents;
 pub(crate) mod restarted_routes;
 mod restored_packet_ids;
 mod restores;
 mod routing;
 pub(crate) mod scale;
 mod sessions;
+mod stalls;
 mod store;
 pub(crate) mod traffic;
 mod wills;

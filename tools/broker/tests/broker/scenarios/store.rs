@@ -26,6 +26,11 @@ pub(super) async fn routes(broker: &Broker) -> Vec<(String, String)> {
     routes
 }
 
+/// Client id and node of each claim in this broker's copy.
+pub(super) async fn claims(broker: &Broker) -> Vec<(String, String)> {
+    rows(broker, "channel").await
+}
+
 pub(super) fn route(filter: &str, broker: &Broker) -> (String, String) {
     (filter.to_owned(), broker.name.clone())
 }

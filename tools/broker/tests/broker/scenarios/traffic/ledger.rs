@@ -80,7 +80,7 @@ impl Ledger {
     }
 }
 
-/// A connection that got no CONNACK may have begun at any time, or never.
+/// A connection that got no CONNACK need not have a will. If it has one, the same order holds.
 fn check_wills(seen: &[(Presence, u64)], accepted: &BTreeSet<u64>) -> Result<(), String> {
     let (mut wills, mut latest) = (BTreeSet::new(), 0);
     for &(presence, connection) in seen {
@@ -89,7 +89,7 @@ fn check_wills(seen: &[(Presence, u64)], accepted: &BTreeSet<u64>) -> Result<(),
             Presence::Will if !wills.insert(connection) => {
                 return Err(format!("will {connection} came twice"));
             }
-            Presence::Will if connection < latest && accepted.contains(&connection) => {
+            Presence::Will if connection < latest => {
                 return Err(format!("will {connection} came after a message of {latest}"));
             }
             Presence::Will => {}
@@ -107,7 +107,7 @@ fn the_checker_finds_each_violation_of_a_will_or_a_job() {
             ledger.done.extend((0..PUBLISHERS).map(|publisher| ((group, publisher, 0), 1)));
         }
         ledger.accepted.insert(0, [1, 3].into());
-        ledger.seen.insert(0, vec![(Online, 1), (Will, 1), (Online, 3), (Will, 3), (Will, 2)]);
+        ledger.seen.insert(0, vec![(Online, 1), (Will, 1), (Online, 3), (Will, 3)]);
         damage(&mut ledger);
         ledger.check([1; PUBLISHERS]).err().unwrap_or_default()
     };
@@ -119,6 +119,11 @@ fn the_checker_finds_each_violation_of_a_will_or_a_job() {
     assert_eq!(
         verdict(|it| it.seen.get_mut(&0).unwrap().swap(1, 2)),
         "device 0: will 1 came after a message of 3"
+    );
+    assert_eq!(verdict(|it| it.seen.get_mut(&0).unwrap().insert(2, (Will, 2))), "");
+    assert_eq!(
+        verdict(|it| it.seen.get_mut(&0).unwrap().push((Will, 2))),
+        "device 0: will 2 came after a message of 3"
     );
     assert_eq!(verdict(|it| it.seen.get_mut(&0).unwrap().truncate(3)), "device 0: will 3 is lost");
 }
