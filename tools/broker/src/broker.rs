@@ -18,6 +18,7 @@ use crate::clients::jobs::Orphans;
 use crate::clients::pending_wills::PendingWills;
 use crate::clients::registry::Registry;
 use crate::config::Config;
+use crate::connection::arrivals::ArrivalLine;
 use crate::metrics::{Counters, Incident, Incidents, Party, Snapshot};
 use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
@@ -53,6 +54,7 @@ pub(crate) struct Broker {
     pub(crate) inbox: Inbox,
     pub(crate) order: DeliveryOrder,
     pub(crate) stalls: StallDetector,
+    pub(crate) arrivals: ArrivalLine,
     pub(crate) clients: Registry,
     pub(crate) passwords: Passwords,
     pub(crate) status: Arc<Status>,
@@ -88,6 +90,7 @@ impl Broker {
             inbox: Inbox::default(),
             order: DeliveryOrder::default(),
             stalls: StallDetector::new(node.clone()),
+            arrivals: ArrivalLine::default(),
             clients: Registry::default(),
             tracer: Tracer::default(),
             opening: Semaphore::new(SESSION_WRITES_MAX),

@@ -10,7 +10,7 @@ use crate::access::acl::Action;
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::Config;
-use crate::connection::{Arrival, ArrivalTime, serve};
+use crate::connection::{Arrival, serve};
 use crate::mqtt::decode::Frame;
 use crate::mqtt::encode::Encoder;
 use crate::mqtt::message::{Delivery, Message, Terms, from_field, to_field};
@@ -127,7 +127,7 @@ async fn converse(broker: &Broker, bytes: &[u8]) -> Vec<u8> {
     let arrival = Arrival {
         stream,
         address: ([127, 0, 0, 1], 0).into(),
-        time: ArrivalTime::now(broker),
+        place: Box::new(broker.arrivals.enter(broker.stalls.earliest_arrival())),
         certified_user: None,
         refusal: None,
     };

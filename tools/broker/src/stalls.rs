@@ -11,6 +11,8 @@ use tabularaft::Node;
 
 /// Ticks that are so far apart are a stall. During a shorter pause, no other broker stops waiting for this broker.
 pub(crate) const STALL_MIN: Duration = Duration::from_secs(1);
+/// Ticks that are so far apart are a pause, during which a client may have moved on.
+pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(250);
 /// For so long after a stall, the broker may still be reading what has arrived during the stall.
 pub(crate) const RECOVERY_TIME: Duration = Duration::from_secs(1);
 /// From this feature level, the logical time of a view is its newest version.
@@ -41,27 +43,33 @@ pub(crate) struct StallDetector {
 }
 
 struct Ticks {
-    /// The last tick that was not part of a recovery.
+    /// The last tick before a pause, until `irregular_until`. Otherwise the last tick.
     last_regular: Moment,
+    irregular_until: Instant,
     recovers_until: Instant,
 }
 
 impl StallDetector {
     pub(crate) fn new(node: Node) -> Self {
         let now = Moment::now(&node);
-        let ticks = Mutex::new(Ticks { last_regular: now, recovers_until: now.at });
+        let ticks = Mutex::new(Ticks { last_regular: now, irregular_until: now.at, recovers_until: now.at });
         Self { node, began: now.at, last_tick_ms: AtomicU64::new(0), ticks }
     }
 
-    /// To be called several times a second. `on_stall` runs while the tick still counts as overdue.
+    /// To be called ten times a second. `on_stall` runs while the tick still counts as overdue.
     pub(crate) fn tick(&self, on_stall: impl FnOnce()) {
         // The moment comes before the check, so a regular moment never lies after an unnoticed stall.
         let now = Moment::now(&self.node);
         let mut ticks = self.ticks.lock();
-        if self.is_tick_overdue() {
+        let silence = self.since_last_tick();
+        if silence >= STALL_MIN {
             ticks.recovers_until = Instant::now() + RECOVERY_TIME;
             on_stall();
-        } else if now.at >= ticks.recovers_until {
+        }
+
+        if silence >= PAUSE_MIN {
+            ticks.irregular_until = ticks.irregular_until.max(Instant::now() + silence.min(RECOVERY_TIME));
+        } else if now.at >= ticks.irregular_until {
             ticks.last_regular = now;
         }
 
@@ -70,8 +78,12 @@ impl StallDetector {
 
     /// Whether a stall has ended, and no tick has followed yet.
     pub(crate) fn is_tick_overdue(&self) -> bool {
+        self.since_last_tick() >= STALL_MIN
+    }
+
+    fn since_last_tick(&self) -> Duration {
         let last_tick = Duration::from_millis(self.last_tick_ms.load(Ordering::Acquire));
-        self.began.elapsed() >= last_tick + STALL_MIN
+        self.began.elapsed().saturating_sub(last_tick)
     }
 
     pub(crate) fn is_recovering(&self) -> bool {
@@ -81,6 +93,11 @@ impl StallDetector {
     /// The earliest moment at which a connection that is accepted now may have reached this machine.
     pub(crate) fn earliest_arrival(&self) -> Moment {
         let now = Moment::now(&self.node);
-        if self.is_recovering() { self.ticks.lock().last_regular } else { now }
+        let ticks = self.ticks.lock();
+        if self.since_last_tick() >= PAUSE_MIN || now.at < ticks.irregular_until {
+            ticks.last_regular
+        } else {
+            now
+        }
     }
 }

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
 
 use tokio::sync::SetOnce;
 
@@ -21,8 +20,8 @@ pub(crate) struct Client {
     pub(crate) address: SocketAddr,
     pub(crate) version: Version,
     pub(crate) connected_at_ms: u64,
-    /// Orders the connections of this node, whose tasks run in any order.
-    pub(crate) accepted_at: Instant,
+    /// Its number in the order in which this node has accepted its connections.
+    pub(crate) arrival: u64,
     /// A log index between its claim and its CONNACK. It stays unset if the connection began without a quorum.
     pub(crate) claimed_at: OnceLock<u64>,
     /// See [`Client::is_served_locally`].
@@ -40,7 +39,7 @@ impl Client {
         connection: u64,
         address: SocketAddr,
         version: Version,
-        accepted_at: Instant,
+        arrival: u64,
     ) -> Self {
         Self {
             id: id.into(),
@@ -49,7 +48,7 @@ impl Client {
             address,
             version,
             connected_at_ms: clock::unix_ms(),
-            accepted_at,
+            arrival,
             claimed_at: OnceLock::new(),
             is_served_locally: AtomicBool::new(false),
             mailbox: Mailbox::default(),

@@ -17,21 +17,15 @@ pub(crate) struct Registry {
 impl Registry {
     /// Closes the connection that has the same client id here, and waits for its end. So however many connections ask
     /// for an id, only one for each node competes in the store.
-    ///
-    /// False, and nothing is changed: the client `is_abandoned`, and the other connection is a later connection.
-    pub(crate) async fn insert(&self, client: &Arc<Client>, is_abandoned: bool) -> bool {
-        let previous = {
-            let mut by_id = self.by_id.write();
-            if is_abandoned
-                && by_id.get(&client.id).is_some_and(|other| other.accepted_at > client.accepted_at)
-            {
-                return false;
-            }
-            by_id.insert(Arc::clone(&client.id), Arc::clone(client))
-        };
-
+    pub(crate) async fn insert(&self, client: &Arc<Client>) {
+        let previous = self.by_id.write().insert(Arc::clone(&client.id), Arc::clone(client));
         close(previous.as_slice(), Reason::TakenOver).await;
-        true
+    }
+
+    /// False if another connection has the client id here.
+    pub(crate) fn insert_if_free(&self, client: &Arc<Client>) -> bool {
+        let mut by_id = self.by_id.write();
+        Arc::ptr_eq(by_id.entry(Arc::clone(&client.id)).or_insert_with(|| Arc::clone(client)), client)
     }
 
     pub(crate) fn attach(&self, session: u64, client: &Arc<Client>) {

@@ -12,6 +12,7 @@ use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
 use crate::mqtt::reason::Reason;
+use crate::publish::unsent::UnsentRetained;
 use crate::publish::wills::{Updated, update_session};
 use crate::routing::service::{Peer, SERVICE};
 use crate::stalls::Moment;
@@ -41,6 +42,7 @@ pub(super) struct Attachment<'a> {
     /// The store has got its session, if that needs a record.
     pub(super) is_stored: bool,
     pub(super) is_open: bool,
+    pub(super) unsent: UnsentRetained,
 }
 
 impl<'a> Attachment<'a> {
@@ -68,6 +70,7 @@ impl<'a> Attachment<'a> {
             has_claimed: false,
             is_stored: false,
             is_open: false,
+            unsent: UnsentRetained::default(),
         }
     }
 
@@ -85,11 +88,7 @@ impl<'a> Attachment<'a> {
             self.check(can_write)?;
         }
 
-        let is_abandoned = self.check_abandoned(wire)?;
-        if !broker.clients.insert(&self.client, is_abandoned).await {
-            return Err(self.yield_to_later_connection());
-        }
-
+        self.register(wire).await?;
         // A drain that begins after this check finds the client in the registry.
         broker.status.suspension().map_or(Ok(()), Err)?;
         let is_resumed = if can_write {

@@ -123,7 +123,7 @@ impl Inbound {
         if batch.iter().any(|publication| publication.message.qos == 0) {
             commit_copies(of, wire, writes).await?;
         }
-        let (can_write, broadcast) = retain(of.broker, &mut batch, || of.held_channel()).await?;
+        let (can_write, broadcast) = retain(of.broker, &mut batch, &of.unsent, || of.held_channel()).await?;
         loop {
             let routed = fan_out(of.broker, &mut batch, can_write).await?;
             for (publication, id) in batch.drain(..routed).zip(&mut ids).filter(|(_, id)| *id != 0) {
@@ -134,6 +134,7 @@ impl Inbound {
                 commit_copies(of, wire, writes).await?;
             }
             if batch.is_empty() {
+                of.unsent.clear();
                 return Ok(());
             }
         }

@@ -4,6 +4,7 @@
 //! only then write to the socket. So no client sees anything of a durable session that the store does not have.
 
 mod abandoned;
+pub(crate) mod arrivals;
 mod attachment;
 mod inbound;
 mod outbound;
@@ -16,4 +17,4 @@ mod subscriptions;
 mod task;
 pub(crate) mod wire;
 
-pub(crate) use task::{Arrival, ArrivalTime, serve};
+pub(crate) use task::{Arrival, serve};

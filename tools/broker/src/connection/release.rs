@@ -22,6 +22,11 @@ impl Attachment<'_> {
     /// Releases the client id, and publishes the will if it is due. Without a quorum it waits for one, and a new
     /// connection of the client does not wait for it.
     pub(super) async fn close(&mut self) {
+        self.give_up_client_id().await;
+        self.unsent.publish(self.broker, self.durable.is_some()).await;
+    }
+
+    async fn give_up_client_id(&mut self) {
         let (broker, client, durable) = (self.broker, Arc::clone(&self.client), self.durable);
         self.session.will.take_if(|_| !self.is_open);
         // No other node knows a connection that began without a quorum, so none would send its will to subscribers here.

@@ -74,6 +74,10 @@ impl<'c, 'a> Connection<'c, 'a> {
         })
     }
 
+    pub(super) fn has_ended(&self) -> bool {
+        self.wire.has_ended()
+    }
+
     pub(super) async fn run(&mut self) -> Result<Infallible, Reason> {
         // It is only moved forward when it fires, so a packet costs no change of the runtime's timers.
         let mut timer = std::pin::pin!(tokio::time::sleep(Duration::MAX));

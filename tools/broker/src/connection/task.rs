@@ -3,10 +3,11 @@
 use std::net::SocketAddr;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::FutureExt;
 
+use super::arrivals::ArrivalPlace;
 use super::attachment::Attachment;
 use super::round::Connection;
 use super::wire::{Stream, Wire};
@@ -19,7 +20,6 @@ use crate::mqtt::message::{Will, to_field};
 use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic;
-use crate::stalls::Moment;
 use crate::store::tables::Session;
 use crate::trace::Tap;
 
@@ -27,44 +27,35 @@ use crate::trace::Tap;
 pub(crate) struct Arrival {
     pub(crate) stream: Box<dyn Stream>,
     pub(crate) address: SocketAddr,
-    pub(crate) time: ArrivalTime,
+    pub(crate) place: Box<ArrivalPlace>,
     /// The common name of a verified client certificate.
     pub(crate) certified_user: Option<String>,
     /// The limit of the listener that it exceeds.
     pub(crate) refusal: Option<Reason>,
 }
 
-#[derive(Clone, Copy)]
-pub(crate) struct ArrivalTime {
-    accepted_at: Instant,
-    /// The connection may have waited in the kernel since then.
-    earliest: Moment,
-}
-
-impl ArrivalTime {
-    pub(crate) fn now(broker: &Broker) -> Self {
-        Self { accepted_at: Instant::now(), earliest: broker.stalls.earliest_arrival() }
-    }
-}
-
 /// The beginning and the end are boxed, so that an idle connection does not carry their state.
 pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
-    let Arrival { stream, address, time, certified_user, refusal } = arrival;
+    let Arrival { stream, address, mut place, certified_user, refusal } = arrival;
     let mut wire = Wire::new(stream, broker.config.limits.packet_bytes_max, &broker.counters);
     let (mut attachment, mut is_accepted, mut asked_as) = (None, false, None);
     let connection = async {
         let mut connect = Box::pin(read_connect(broker, &mut wire)).await?;
+        place.name(&connect.client);
         wire.tap = Tap::new(&broker.tracer, connect.client.as_str().into());
         wire.tap.connected(&connect, address);
         asked_as =
             Some(Box::new((connect.client.clone(), certified_user.clone().or_else(|| connect.user.clone()))));
         refusal.or_else(|| broker.refusal()).map_or(Ok(()), Err)?;
         let admitted =
-            Box::pin(admit(broker, &mut connect, &mut wire, address, time, certified_user)).await?;
+            Box::pin(admit(broker, &mut connect, &mut wire, address, &place, certified_user)).await?;
         asked_as = None;
         // The broker may have assigned the client id.
         wire.tap = Tap::new(&broker.tracer, Arc::clone(&admitted.client.id));
+        Box::pin(await_turn(broker, &place, &mut wire)).await;
         let mut connection = Box::pin(accept(attachment.insert(admitted), &mut wire, connect)).await?;
+        // A connection whose socket has ended keeps its place until its messages are published.
+        let _place = connection.has_ended().then_some(place);
         is_accepted = true;
         broker.counters.connects.add(1);
         connection.run().await
@@ -138,7 +129,7 @@ async fn admit<'a>(
     connect: &mut Connect,
     wire: &mut Wire<'_>,
     address: SocketAddr,
-    time: ArrivalTime,
+    place: &ArrivalPlace,
     certified_user: Option<String>,
 ) -> Result<Attachment<'a>, Reason> {
     let (limits, connection) = (&broker.config.limits, rand::random());
@@ -147,7 +138,7 @@ async fn admit<'a>(
     }
     let id =
         if connect.client.is_empty() { format!("auto{connection:016x}") } else { connect.client.clone() };
-    let mut client = Client::new(&id, connection, address, wire.encoder.version, time.accepted_at);
+    let mut client = Client::new(&id, connection, address, wire.encoder.version, place.number);
     client.user = certified_user.clone().or_else(|| connect.user.clone());
     // This comes first, so that a banned client costs no hash.
     if broker.is_banned(&client)? {
@@ -178,7 +169,7 @@ async fn admit<'a>(
         will: connect.will.as_ref().map(to_field),
         offline_since_ms: None,
     };
-    Ok(Attachment::new(broker, Arc::new(client), session, time.earliest, connect.is_bridge))
+    Ok(Attachment::new(broker, Arc::new(client), session, place.earliest, connect.is_bridge))
 }
 
 /// Nobody checks the password of a client that has given up.
@@ -200,6 +191,14 @@ async fn authenticate(
         && wire.read_ahead().is_none()
         && broker.clients.get(&client.id).is_some_and(|other| meanwhile.contains(&other.connected_at_ms));
     if is_outdated { Err(Reason::Busy) } else { Ok(user) }
+}
+
+/// Waits for the earlier connections of the client id, if their messages may still be unread.
+async fn await_turn(broker: &Broker, place: &ArrivalPlace, wire: &mut Wire<'_>) {
+    wire.read_ahead();
+    if wire.has_packet() || broker.stalls.is_recovering() {
+        let _ = tokio::time::timeout(connect_timeout(broker), place.until_first()).await;
+    }
 }
 
 async fn accept<'c, 'a>(

@@ -185,6 +185,10 @@ impl<'a> Wire<'a> {
         Some(Reason::ConnectionLost)
     }
 
+    pub(super) fn has_ended(&self) -> bool {
+        self.end.is_some()
+    }
+
     /// The packets that [`Wire::receive`] would return.
     pub(super) fn peek(&self) -> impl Iterator<Item = Incoming> {
         let mut position = self.parsed;

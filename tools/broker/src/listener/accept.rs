@@ -16,7 +16,7 @@ use crate::access::rate::RateLimit;
 use crate::broker::Broker;
 use crate::config::ListenerSettings;
 use crate::connection::wire::Stream;
-use crate::connection::{self, Arrival, ArrivalTime};
+use crate::connection::{self, Arrival};
 use crate::metrics::{Incident, Party};
 use crate::mqtt::reason::Reason;
 
@@ -110,15 +110,18 @@ impl Listener {
                 report_refusal(&broker, address, reason);
                 continue;
             }
-            let time = ArrivalTime::now(&broker);
+            let place = Box::new(broker.arrivals.enter(broker.stalls.earliest_arrival()));
             let (listener, broker) = (Arc::clone(&self), Arc::clone(&broker));
             tokio::spawn(async move {
                 let timeout = Duration::from_millis(broker.config.limits.connect_timeout_ms.into());
                 let opened = Box::pin(tokio::time::timeout(timeout, listener.handshake(stream))).await;
                 match opened.unwrap_or(Err(Reason::Timeout)) {
                     Ok((stream, certified_user)) => {
-                        connection::serve(&broker, Arrival { stream, address, time, certified_user, refusal })
-                            .await
+                        connection::serve(
+                            &broker,
+                            Arrival { stream, address, place, certified_user, refusal },
+                        )
+                        .await
                     }
                     Err(reason) => report_refusal(&broker, address, reason),
                 }

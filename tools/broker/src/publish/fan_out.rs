@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use futures::FutureExt;
-use tabularaft::{LogIndex, NodeName, ReadView};
+use tabularaft::{NodeName, ReadView};
 
 use super::audience::{Audience, Group, Member, Scope, is_entitled};
 use super::dispatch::dispatch;
@@ -27,10 +27,7 @@ pub(crate) struct Publication {
     pub(crate) refusal: Option<Reason>,
     /// What goes into queues. The caller must commit it before it acknowledges.
     pub(crate) writes: Vec<Write>,
-    /// See [`Stamp::index`].
-    pub(super) index: Option<LogIndex>,
-    /// See [`Stamp::routed_at`].
-    routed_at: u64,
+    pub(super) stamp: Option<Stamp>,
     /// It has gone to a recipient that needs no queue.
     is_sent: bool,
     scope: Scope,
@@ -42,16 +39,19 @@ impl Publication {
     }
 
     pub(super) fn within(message: Arc<Message>, scope: Scope) -> Self {
-        Self { message, refusal: None, writes: Vec::new(), index: None, routed_at: 0, is_sent: false, scope }
+        Self { message, refusal: None, writes: Vec::new(), stamp: None, is_sent: false, scope }
     }
 
     pub(super) fn is_taken(&self) -> bool {
         self.is_sent || !self.writes.is_empty()
     }
 
+    pub(super) fn stamped(self, stamp: Stamp) -> Self {
+        Self { stamp: Some(stamp), ..self }
+    }
+
     fn parcel(&self, to: Recipients) -> Parcel {
-        let stamp = self.index.map(|index| Stamp { index: index.0, routed_at: self.routed_at });
-        Parcel { stamp, ..Parcel::new(&self.message, to) }
+        Parcel { stamp: self.stamp, ..Parcel::new(&self.message, to) }
     }
 
     fn is_spare(&self) -> bool {
@@ -163,7 +163,9 @@ impl FanOut<'_> {
         let (broker, view) = (self.broker, self.broker.node.view()?);
         let Audience { here, nodes, sessions, groups } =
             Audience::of(broker, &view, &publication.message, &publication.scope)?;
-        publication.routed_at = view.logical_time();
+        if let Some(stamp) = &mut publication.stamp {
+            stamp.routed_at = view.logical_time();
+        }
         groups.into_iter().for_each(|group| self.offer(position, publication, group));
         if here {
             inbox::receive(broker, publication.parcel(Recipients::Subscribers), None);

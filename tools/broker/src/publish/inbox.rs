@@ -34,7 +34,7 @@ const HELD_BYTES_MAX: usize = 2 * BACKLOG_BYTES_MAX;
 const COLLECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long one release waits for subscribers in all.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A subscriber that makes no room for so long is a slow consumer.
+/// A subscriber that takes no message for so long is a slow consumer.
 const ROOM_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const ROOM_POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -177,11 +177,17 @@ async fn release(broker: &Broker) {
     }
 }
 
-async fn wait_for_room(broker: &Broker, mut crowded: Vec<Arc<Client>>) {
+async fn wait_for_room(broker: &Broker, crowded: Vec<Arc<Client>>) {
+    let mut crowded: Vec<_> = crowded.into_iter().map(|client| (client.mailbox.len(), client)).collect();
     let began = Instant::now();
     while !crowded.is_empty() && began.elapsed() < ROOM_TIMEOUT {
         sleep(ROOM_POLL_INTERVAL).await;
-        crowded.retain(|client| client.mailbox.is_crowded(&broker.config.limits));
+        crowded.retain(|(_, client)| client.mailbox.is_crowded(&broker.config.limits));
     }
-    crowded.iter().for_each(|client| client.mailbox.mark_slow());
+
+    for (_, client) in
+        crowded.iter().filter(|(letters_before, client)| client.mailbox.len() >= *letters_before)
+    {
+        client.mailbox.mark_slow();
+    }
 }

@@ -8,6 +8,7 @@ pub(crate) mod inbox;
 pub(crate) mod order;
 mod queues;
 mod retain;
+pub(crate) mod unsent;
 pub(crate) mod wills;
 
 pub(crate) use dispatch::dispatch;

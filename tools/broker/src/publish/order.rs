@@ -3,13 +3,18 @@
 //! Two orders are promised: that of one client id's messages and wills, and that of one topic's retained messages. Each
 //! broker sends in order, but a client may move to another broker, and a topic may have publishers on several brokers.
 
+use std::collections::HashMap;
+
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::mqtt::message::Message;
 use crate::routing::service::Stamp;
 
-const SLOTS: u64 = 1 << 14;
+/// Each has a lock of its own.
+const SHARDS: u64 = 64;
+/// So about the newest 100,000 keys are known, in 4 MB. A map of this length has just filled its table.
+const GENERATION_KEYS_MAX: usize = 1_792;
 
 #[derive(Default)]
 pub(crate) struct DeliveryOrder {
@@ -23,17 +28,19 @@ impl DeliveryOrder {
     /// Notes a message on its way into mailboxes. Returns whether a newer message has gone there already.
     pub(super) fn note_dispatched(&self, message: &Message, stamp: Stamp, was_held: bool) -> bool {
         let mut is_overtaken = false;
-        for key in order_keys(message, 0) {
-            is_overtaken |= self.dispatched.note(key, stamp.index).overtakes(key, stamp.index, was_held);
+        for key in order_keys(message, 0, stamp.has_claim) {
+            let mut shard = self.dispatched.shard(key).lock();
+            is_overtaken |=
+                shard.note(key, stamp.index) > stamp.index || (was_held && shard.forgotten > stamp.index);
         }
         is_overtaken
     }
 
     /// `queued_at` is the logical time in the key of the queued message.
     pub(crate) fn note_dequeued(&self, session: u64, message: &Message, queued_at: u64) {
-        for key in order_keys(message, session) {
+        for key in order_keys(message, session, true) {
             // A later message is routed in a view that has the queued message, and so has a greater time.
-            self.dequeued.note(key, queued_at.saturating_add(1));
+            self.dequeued.shard(key).lock().note(key, queued_at.saturating_add(1));
         }
     }
 
@@ -45,59 +52,66 @@ impl DeliveryOrder {
         stamp: Stamp,
         was_held: bool,
     ) -> bool {
-        order_keys(message, session)
-            .any(|key| self.dequeued.slot(key).lock().overtakes(key, stamp.routed_at, was_held))
+        order_keys(message, session, stamp.has_claim).any(|key| {
+            let shard = self.dequeued.shard(key).lock();
+            shard.newest(key) > stamp.routed_at || (was_held && shard.forgotten > stamp.routed_at)
+        })
     }
 
     /// Log indexes begin again in another cluster.
     pub(crate) fn clear(&self) {
-        for slot in self.dispatched.0.iter().chain(&self.dequeued.0) {
-            *slot.lock() = Newest::default();
+        for shard in self.dispatched.0.iter().chain(&self.dequeued.0) {
+            *shard.lock() = TimesShard::default();
         }
     }
 }
 
 /// The hashes of the orders that a message is part of.
-fn order_keys(message: &Message, seed: u64) -> impl Iterator<Item = u64> {
-    let of_publisher = xxh3_64_with_seed(message.publisher.as_bytes(), seed);
+fn order_keys(message: &Message, seed: u64, has_claim: bool) -> impl Iterator<Item = u64> {
+    let of_publisher = has_claim.then(|| xxh3_64_with_seed(message.publisher.as_bytes(), seed));
     let of_topic = message.retain.then(|| xxh3_64_with_seed(message.topic.as_bytes(), !seed));
-    std::iter::once(of_publisher).chain(of_topic)
+    of_publisher.into_iter().chain(of_topic)
 }
 
-/// The newest time of each key, in a fixed amount of memory. Of the keys that share a slot, the newest key stays.
-struct NewestTimes(Box<[Mutex<Newest>]>);
+/// The newest time of each key that was used lately.
+struct NewestTimes(Box<[Mutex<TimesShard>]>);
 
-#[derive(Default, Clone, Copy)]
-struct Newest {
-    key: u64,
-    time: u64,
+#[derive(Default)]
+struct TimesShard {
+    recent: HashMap<u64, u64>,
+    /// It is forgotten when `recent` is full.
+    former: HashMap<u64, u64>,
+    /// The highest time that was forgotten. A message of a backlog counts as overtaken if it is older.
+    forgotten: u64,
 }
 
 impl Default for NewestTimes {
     fn default() -> Self {
-        Self((0..SLOTS).map(|_| Mutex::default()).collect())
+        Self((0..SHARDS).map(|_| Mutex::default()).collect())
     }
 }
 
 impl NewestTimes {
-    fn slot(&self, key: u64) -> &Mutex<Newest> {
-        self.0.get((key % SLOTS) as usize).expect("it is below the number of slots")
-    }
-
-    fn note(&self, key: u64, time: u64) -> Newest {
-        let mut newest = self.slot(key).lock();
-        if newest.time <= time {
-            *newest = Newest { key, time };
-        }
-        *newest
+    fn shard(&self, key: u64) -> &Mutex<TimesShard> {
+        self.0.get((key % SHARDS) as usize).expect("it is below the number of shards")
     }
 }
 
-impl Newest {
-    /// Another key may have displaced the newer message. That doubt counts only against a message that was held, because
-    /// the messages of different publishers pass each other all the time.
-    fn overtakes(self, key: u64, time: u64, was_held: bool) -> bool {
-        self.time > time && (self.key == key || was_held)
+impl TimesShard {
+    fn newest(&self, key: u64) -> u64 {
+        self.recent.get(&key).or_else(|| self.former.get(&key)).copied().unwrap_or(0)
+    }
+
+    /// Returns the newest time of the key.
+    fn note(&mut self, key: u64, time: u64) -> u64 {
+        if self.recent.len() >= GENERATION_KEYS_MAX {
+            self.forgotten = self.former.drain().map(|(_, time)| time).fold(self.forgotten, u64::max);
+            std::mem::swap(&mut self.recent, &mut self.former);
+        }
+
+        let newest = self.recent.entry(key).or_insert_with(|| self.former.remove(&key).unwrap_or(0));
+        *newest = time.max(*newest);
+        *newest
     }
 }
 
@@ -117,7 +131,7 @@ mod tests {
     }
 
     fn stamp(time: u64) -> Stamp {
-        Stamp { index: time, routed_at: time }
+        Stamp { index: time, has_claim: true, routed_at: time }
     }
 
     proptest! {
@@ -139,11 +153,12 @@ mod tests {
     fn many_publishers_hide_no_overtaken_backlog_and_do_not_overtake_each_other() {
         let order = DeliveryOrder::default();
         for publisher in 0..100_000 {
-            assert!(!order.note_dispatched(
-                &message(publisher, 0, false),
-                stamp(2 + u64::from(publisher % 2)),
-                false
-            ));
+            let time = 2 + u64::from(publisher % 2);
+            assert!(!order.note_dispatched(&message(publisher, 0, false), stamp(time), true));
+        }
+
+        for publisher in 100_000..300_000 {
+            order.note_dispatched(&message(publisher, 0, false), stamp(4), false);
         }
         assert!((0..100).all(|publisher| order.note_dispatched(
             &message(publisher, 0, false),

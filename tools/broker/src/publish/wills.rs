@@ -15,6 +15,7 @@ use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
 use crate::routing::broadcasts::OwnBroadcast;
+use crate::routing::service::Stamp;
 use crate::status::Quorum;
 use crate::store::messages::Write;
 use crate::store::retained;
@@ -94,8 +95,8 @@ impl Updated<'_> {
             return broker.counters.messages_dropped.add(Reason::TakenOver, 1);
         }
 
-        let mut publication = Publication::within(message, Scope::Rest(Box::new(served)));
-        publication.index = Some(index);
+        let publication =
+            Publication::within(message, Scope::Rest(Box::new(served))).stamped(Stamp::at(index, true));
         Box::pin(publish_own(broker, vec![publication])).await;
     }
 }

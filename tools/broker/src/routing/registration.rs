@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use tabularaft::services::{Offer, Service};
-use tabularaft::system_tables::ServiceRecord;
+use tabularaft::system_tables::Metadata;
 use tabularaft::{Incarnation, Node};
 use tokio::sync::Mutex;
 
@@ -77,8 +77,8 @@ pub(crate) async fn register(node: &Node, offer: &Offer, service: &Service) {
     }
 }
 
-pub(crate) fn keeps_messages_for(sender: &ServiceRecord, receiver: Incarnation) -> bool {
-    let Some(named) = sender.metadata.get(KEEPS_MESSAGES_FOR) else { return false };
+pub(crate) fn keeps_messages_for(sender: &Metadata, receiver: Incarnation) -> bool {
+    let Some(named) = sender.get(KEEPS_MESSAGES_FOR) else { return false };
     named == ALL_BROKERS || named.split(' ').any(|word| word == name(&receiver))
 }
 

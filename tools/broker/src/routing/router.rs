@@ -3,7 +3,6 @@
 use std::error::Error;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::time::Instant;
 
 use tabularaft::{Node, ReadError, TransactionError};
 
@@ -30,8 +29,7 @@ pub struct Router {
 impl Router {
     /// Opens the tables.
     pub fn open(node: &Node) -> Result<Self, ReadError> {
-        let client =
-            Arc::new(Client::new("", 0, (Ipv4Addr::LOCALHOST, 0).into(), Version::V5, Instant::now()));
+        let client = Arc::new(Client::new("", 0, (Ipv4Addr::LOCALHOST, 0).into(), Version::V5, 0));
         Ok(Self { node: node.clone(), routes: Routes::open(node)?, writer: RouteWriter::default(), client })
     }
 

@@ -49,8 +49,10 @@ pub(crate) struct StampedShipment {
 /// The place of a message in the log, which orders the messages of different brokers.
 #[derive(Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct Stamp {
-    /// A log index at which the publisher had its client id. For a retained message or a will, that of the commit.
+    /// The log index at which the broker has accepted the message. For a retained message or a will, that of the commit.
     pub(crate) index: u64,
+    /// Whether the publisher had its client id at that index. Only then does the index order the publisher's messages.
+    pub(crate) has_claim: bool,
     /// The logical time of the view in which the message was routed.
     pub(crate) routed_at: u64,
 }
@@ -70,7 +72,7 @@ pub(crate) struct Parcel {
     pub(crate) after: u64,
     /// The shared subscription of a job.
     pub(crate) share: Option<Arc<Filter>>,
-    /// `None` if no claim stands behind the message. Stamps travel beside the parcels, which older releases read too.
+    /// `None` without a quorum, and if no client has just sent the message. Stamps travel beside the parcels, which older releases read too.
     #[serde(skip)]
     pub(crate) stamp: Option<Stamp>,
 }
@@ -105,6 +107,13 @@ pub(crate) enum Recipients {
     Member(Interest),
     /// Durable sessions, at QoS 0.
     Sessions(Vec<(u64, Terms)>),
+}
+
+impl Stamp {
+    /// For a message that is not routed yet.
+    pub(crate) fn at(index: LogIndex, has_claim: bool) -> Self {
+        Self { index: index.0, has_claim, routed_at: 0 }
+    }
 }
 
 impl Parcel {

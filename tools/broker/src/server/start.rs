@@ -169,6 +169,7 @@ pub(crate) async fn open(
     tasks.spawn(monitor::publish_sys_topics(shared()));
     tasks.spawn(losses::follow_lifecycle(shared()));
     tasks.spawn(losses::follow_senders(shared()));
+    tasks.spawn(losses::follow_silent_senders(shared()));
     tasks.spawn(losses::announce_backlogs(shared()));
     tasks.spawn(inbox::run(shared()));
     tasks.spawn(hand_over::run(shared()));

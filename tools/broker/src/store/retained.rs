@@ -81,7 +81,8 @@ pub(crate) fn is_current(node: &Node, topic: &str, broadcast: &Broadcast) -> Res
     Ok(row.as_ref().and_then(broadcast_of).is_some_and(|current| current == *broadcast))
 }
 
-/// Whether the client has set the topic's retained message at another broker, after `version`.
+/// Whether the client has set the topic's retained message at another broker, after `version`. A tombstone names no
+/// client, so any deletion counts.
 pub(crate) fn is_set_elsewhere(
     node: &Node,
     topic: &str,
@@ -91,7 +92,8 @@ pub(crate) fn is_set_elsewhere(
     let row = node.table::<Retained>()?.get_versioned(topic)?.filter(|row| row.version > version);
     let stored = row.and_then(|row| from_extended_field::<Message, Broadcast>(&row.record.message));
     Ok(stored.is_some_and(|(message, broadcast)| {
-        *message.publisher == *client && broadcast.is_none_or(|broadcast| broadcast.node != *node.name())
+        (*message.publisher == *client || message.payload.is_empty())
+            && broadcast.is_none_or(|broadcast| broadcast.node != *node.name())
     }))
 }
 

@@ -90,15 +90,20 @@ async fn a_client_that_does_not_wait_for_its_connack_has_its_message_published()
     let mut screen = subscriber(&cluster[1], Options::transient("screen"), "level").await;
     let _earlier = cluster[2].client("sensor").await;
     for number in 0..12 {
-        let options = Options::transient("sensor").expiry_s(number as u32 / 6 * 60);
+        let options = Options::transient(["sensor", "button"][number % 2]).expiry_s(number as u32 / 6 * 60);
         connect_and_go(&cluster[number / 2 % 3], &options, &last_words("level", &number.to_string())).await;
         assert_eq!(screen.receive().await.payload, number.to_string());
     }
 
     stall(&cluster).await;
-    connect_and_go(&cluster[0], &Options::transient("other"), &last_words("level", "late")).await;
+    let readings: Vec<_> = (0..10).map(|number| format!("late {number}")).collect();
+    for reading in &readings {
+        connect_and_go(&cluster[0], &Options::transient("other"), &last_words("level", reading)).await;
+    }
     cluster[0].resume();
-    assert_eq!(screen.receive().await.payload, "late");
+    for reading in readings {
+        assert_eq!(screen.receive().await.payload, reading);
+    }
 }
 
 #[tokio::test]

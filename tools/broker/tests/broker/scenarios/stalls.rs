@@ -138,6 +138,12 @@ async fn a_backlog_that_overflows_disconnects_the_subscribers_and_no_other_clien
 #[tokio::test]
 #[ignore = "`cargo xtask broker` runs it"]
 async fn a_broker_that_dies_disconnects_the_subscribers_of_another_broker_only_if_it_had_their_backlog() {
+    for restarts_at_once in [true, false] {
+        kill_broker_with_backlog(restarts_at_once).await;
+    }
+}
+
+async fn kill_broker_with_backlog(restarts_at_once: bool) {
     let mut cluster = start("partition.after_ms = 60000").await;
     let mut screen = subscriber(&cluster[0], Options::transient("screen"), "door").await;
     let mut healthy = subscriber(&cluster[2], Options::transient("healthy"), "door").await;
@@ -148,8 +154,14 @@ async fn a_broker_that_dies_disconnects_the_subscribers_of_another_broker_only_i
     cluster[1].kill();
 
     cluster[0].resume();
+    if !restarts_at_once {
+        assert_learns_of_gap(&mut screen).await;
+    }
     cluster[1].restart().await;
-    assert_learns_of_gap(&mut screen).await;
+    if restarts_at_once {
+        assert_learns_of_gap(&mut screen).await;
+    }
+
     cluster[1].client("door").await.publish(retained("door", "end")).await;
     assert_eq!(healthy.payloads_until("end").await, ["open", "closed"]);
     healthy.ping().await;
@@ -217,4 +229,27 @@ async fn a_kept_message_does_not_follow_the_newer_retained_message_of_a_later_su
     cluster.machines().restore_links().unwrap();
     sensor.publish(message("end", AtLeastOnce, "end")).await;
     assert_eq!(screen.payloads_until("end").await, ["new"]);
+}
+
+#[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
+async fn a_retained_message_whose_broker_has_missed_its_commit_still_reaches_the_subscribers() {
+    let Some(cluster) = Cluster::start_on_machines("").await else { return };
+    let first = leader(&cluster).await;
+    let [other, deaf] = [1, 2].map(|after| (first + after) % 3);
+    let mut screen = subscriber(&cluster[first], Options::transient("screen"), "door").await;
+    let mut sensor = cluster[deaf].client("sensor").await;
+
+    // The write still reaches the leader, unless the broker notices the cut first.
+    for from in [other, first] {
+        cluster.machines().cut(from as u8, deaf as u8).unwrap();
+    }
+    sensor.publish(Publish { retain: true, ..message("door", AtMostOnce, "open") }).await;
+    sensor.closed().await;
+    cluster.machines().restore_links().unwrap();
+    cluster.until_metric("cluster_connections", 1).await;
+
+    for stored in super::durability::replayed(&cluster[first], "door").await {
+        assert_eq!(screen.receive().await.payload, stored);
+    }
 }
