@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tabularaft::{Error, Lifecycle, Node, Record, Table};
 use tokio::sync::Mutex;
+use tokio::sync::broadcast::error::RecvError;
 
 /// The node is a part of the key, so a user can be connected to two nodes, and each node owns its own record.
 #[derive(Record, Serialize, Deserialize, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,9 +30,11 @@ impl Rooms {
         let restorer = rooms.clone();
         tokio::spawn(async move {
             loop {
-                // An error means that this task has missed events.
-                if let Ok(Lifecycle::OwnedRecordsDeleted { .. }) | Err(_) = events.recv().await {
-                    restorer.restore().await;
+                match events.recv().await {
+                    // A task that lags may have missed the event.
+                    Ok(Lifecycle::OwnedRecordsDeleted { .. }) | Err(RecvError::Lagged(_)) => restorer.restore().await,
+                    Ok(_) => {}
+                    Err(RecvError::Closed) => return,
                 }
             }
         });
