@@ -1,5 +1,6 @@
 //! The clients of this node as other tasks see them. None of this is in the store.
 
+pub(crate) mod arrivals;
 pub(crate) mod client;
 pub(crate) mod full_queues;
 pub(crate) mod jobs;

@@ -4,7 +4,6 @@
 //! only then write to the socket. So no client sees anything of a durable session that the store does not have.
 
 mod abandoned;
-pub(crate) mod arrivals;
 mod attachment;
 mod inbound;
 mod outbound;

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use futures::FutureExt;
 
-use super::arrivals::ArrivalPlace;
 use super::attachment::Attachment;
 use super::round::Connection;
 use super::wire::{Stream, Wire};
 use crate::access::acl::Action;
 use crate::broker::Broker;
+use crate::clients::arrivals::ArrivalPlace;
 use crate::clients::client::Client;
 use crate::clock;
 use crate::metrics::{Incident, Party};

@@ -15,6 +15,11 @@ pub(crate) fn dispatch(broker: &Broker, parcel: Parcel, loan: Option<Loan>) -> b
     Dispatch { broker, parcel: &parcel, loan, was_held: false, crowded: Vec::new() }.run()
 }
 
+/// As [`dispatch`], unless the inbox holds the parcel.
+pub(crate) fn dispatch_or_hold(broker: &Broker, parcel: Parcel, loan: Option<Loan>) -> bool {
+    broker.inbox.intercept(parcel, loan).is_none_or(|(parcel, loan)| dispatch(broker, parcel, loan))
+}
+
 /// For a parcel from the inbox. Returns the subscribers that should make room before the next parcel.
 pub(super) fn dispatch_held(broker: &Broker, parcel: Parcel, loan: Option<Loan>) -> Vec<Arc<Client>> {
     let mut dispatch = Dispatch { broker, parcel: &parcel, loan, was_held: true, crowded: Vec::new() };

@@ -7,8 +7,7 @@ use futures::FutureExt;
 use tabularaft::{NodeName, ReadView};
 
 use super::audience::{Audience, Group, Member, Scope, is_entitled};
-use super::dispatch::dispatch;
-use super::inbox;
+use super::dispatch::{dispatch, dispatch_or_hold};
 use super::queues::Queues;
 use crate::broker::Broker;
 use crate::chunks::CHUNK_RECORDS;
@@ -168,7 +167,7 @@ impl FanOut<'_> {
         }
         groups.into_iter().for_each(|group| self.offer(position, publication, group));
         if here {
-            inbox::receive(broker, publication.parcel(Recipients::Subscribers), None);
+            dispatch_or_hold(broker, publication.parcel(Recipients::Subscribers), None);
         }
         publication.is_sent |= !nodes.is_empty();
         for node in nodes.into_iter().filter(|node| *node != broker.node.name()) {
@@ -275,7 +274,7 @@ impl FanOut<'_> {
 
     fn send(&mut self, node: &NodeName, publication: &Publication, parcel: Parcel) {
         if node == self.broker.node.name() {
-            inbox::receive(self.broker, parcel, None);
+            dispatch_or_hold(self.broker, parcel, None);
         } else {
             let receipt = self.broker.forwarder.send(node, parcel, self.if_unreachable(publication));
             self.receipts.push_back((receipt, None));

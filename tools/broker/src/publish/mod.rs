@@ -4,13 +4,12 @@ mod audience;
 mod dispatch;
 mod fan_out;
 pub(crate) mod hand_over;
-pub(crate) mod inbox;
-pub(crate) mod order;
+pub(crate) mod held;
 mod queues;
 mod retain;
 pub(crate) mod unsent;
 pub(crate) mod wills;
 
-pub(crate) use dispatch::dispatch;
+pub(crate) use dispatch::{dispatch, dispatch_or_hold};
 pub(crate) use fan_out::{Publication, fan_out, publish_own};
 pub(crate) use retain::retain;

@@ -10,7 +10,7 @@ use crate::chunks::chunk_length;
 use crate::clients::jobs::{Job, LoanId};
 
 /// What is kept for a broker that does not answer.
-pub(crate) const BACKLOG_BYTES_MAX: usize = 64 << 20;
+pub(super) const BACKLOG_BYTES_MAX: usize = 64 << 20;
 /// An overflow discards no job, so jobs must leave room for other messages.
 const JOB_BYTES_MAX: usize = BACKLOG_BYTES_MAX / 2;
 /// A broker that others reach counts as unreachable when it has not answered for so long.

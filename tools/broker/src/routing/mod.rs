@@ -5,6 +5,8 @@ pub(crate) mod backlog;
 mod backlog_tests;
 pub(crate) mod broadcasts;
 pub(crate) mod forwarder;
+pub(crate) mod inbox;
+pub(crate) mod order;
 pub(crate) mod registration;
 pub(crate) mod route_writer;
 pub(crate) mod router;

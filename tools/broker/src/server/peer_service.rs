@@ -12,7 +12,7 @@ use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::clients::jobs::{Loan, LoanId};
 use crate::clients::registry;
 use crate::mqtt::reason::Reason;
-use crate::publish::inbox;
+use crate::publish::dispatch_or_hold;
 use crate::routing::service::{Delivered, Parcel, Peer, Shipment, StampedShipment};
 use crate::store::tables::Channel;
 
@@ -96,7 +96,7 @@ impl IncomingLink {
             let loan = parcel
                 .is_lent()
                 .then(|| Loan { id: (number, position), ended: Arc::clone(&self.ended_loans) });
-            taken.push(inbox::receive(broker, Parcel { stamp, ..parcel }, loan));
+            taken.push(dispatch_or_hold(broker, Parcel { stamp, ..parcel }, loan));
         }
 
         self.number = Some(number);

@@ -18,7 +18,7 @@ use crate::broker::Broker;
 use crate::config::{Config, NodeSettings};
 use crate::control::{self, protocol::CONTROL};
 use crate::listener::{self, Listener};
-use crate::publish::{hand_over, inbox};
+use crate::publish::{hand_over, held};
 use crate::routing::registration::register;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::{Quorum, Status};
@@ -171,7 +171,7 @@ pub(crate) async fn open(
     tasks.spawn(losses::follow_senders(shared()));
     tasks.spawn(losses::follow_silent_senders(shared()));
     tasks.spawn(losses::announce_backlogs(shared()));
-    tasks.spawn(inbox::run(shared()));
+    tasks.spawn(held::run(shared()));
     tasks.spawn(hand_over::run(shared()));
     tasks.spawn(sweeper::run(shared()));
     let writer = shared();

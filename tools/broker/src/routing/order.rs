@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use super::service::Stamp;
 use crate::mqtt::message::Message;
-use crate::routing::service::Stamp;
 
 /// Each has a lock of its own.
 const SHARDS: u64 = 64;
@@ -26,7 +26,7 @@ pub(crate) struct DeliveryOrder {
 
 impl DeliveryOrder {
     /// Notes a message on its way into mailboxes. Returns whether a newer message has gone there already.
-    pub(super) fn note_dispatched(&self, message: &Message, stamp: Stamp, was_held: bool) -> bool {
+    pub(crate) fn note_dispatched(&self, message: &Message, stamp: Stamp, was_held: bool) -> bool {
         let mut is_overtaken = false;
         for key in order_keys(message, 0, stamp.has_claim) {
             let mut shard = self.dispatched.shard(key).lock();
@@ -45,7 +45,7 @@ impl DeliveryOrder {
     }
 
     /// Whether the session has taken a newer message from its queue.
-    pub(super) fn has_dequeued_newer(
+    pub(crate) fn has_dequeued_newer(
         &self,
         session: u64,
         message: &Message,

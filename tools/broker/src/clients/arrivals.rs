@@ -29,9 +29,9 @@ struct Places {
 /// A connection's place in the line. Dropping the place lets the later connections pass.
 pub(crate) struct ArrivalPlace {
     places: Arc<Mutex<Places>>,
-    pub(super) number: u64,
+    pub(crate) number: u64,
     /// The connection may have waited in the kernel since then.
-    pub(super) earliest: Moment,
+    pub(crate) earliest: Moment,
     client: Option<Arc<str>>,
 }
 
@@ -47,7 +47,7 @@ impl ArrivalLine {
 
 impl ArrivalPlace {
     /// Connections without a client id have no order.
-    pub(super) fn name(&mut self, client: &str) {
+    pub(crate) fn name(&mut self, client: &str) {
         self.client = (!client.is_empty()).then(|| client.into());
 
         let mut places = self.places.lock();
@@ -55,7 +55,7 @@ impl ArrivalPlace {
         places.named.extend(self.client.clone().map(|client| (client, self.number)));
     }
 
-    pub(super) async fn until_first(&self) {
+    pub(crate) async fn until_first(&self) {
         while !self.is_first() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
