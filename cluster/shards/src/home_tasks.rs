@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tabularaft::{Node, ReadError};
 
 use crate::mover::{MOVER_SINGLETON, work};
@@ -19,6 +20,15 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// # Cancel safety
 /// If the future is dropped, another mover finishes or undoes the move.
 pub async fn run_mover(node: Node) {
+    boxed_home_tasks(node).await;
+}
+
+/// The box keeps each program that spawns a mover from compiling the mover again; see decision 0030.
+fn boxed_home_tasks(node: Node) -> BoxFuture<'static, ()> {
+    Box::pin(home_tasks(node))
+}
+
+async fn home_tasks(node: Node) {
     crate::backup::offer_to_schedule(&node);
 
     // All arms only wait.

@@ -23,6 +23,7 @@ pub mod toolkit;
 use std::process::ExitCode;
 
 use args::Cli;
+use futures::future::LocalBoxFuture;
 pub use log_output::log_to_stderr;
 
 /// The whole program: reads the command line and runs the command.
@@ -36,5 +37,10 @@ pub async fn main() -> ExitCode {
 /// # Cancel safety
 /// A change that was sent to a node continues there.
 pub async fn run(arguments: Vec<std::ffi::OsString>) -> ExitCode {
-    failure::exit_code(commands::run(Cli::read(arguments)).await)
+    run_boxed(arguments).await
+}
+
+/// The box keeps a program that calls [`run`] from compiling all commands again; see decision 0030.
+fn run_boxed(arguments: Vec<std::ffi::OsString>) -> LocalBoxFuture<'static, ExitCode> {
+    Box::pin(async { failure::exit_code(commands::run(Cli::read(arguments)).await) })
 }

@@ -1,11 +1,40 @@
 //! The parts that `broker ctl` and `broker demo` share with this program. Nothing of it is stable.
+//!
+//! The large futures are boxed, so that the broker does not compile them again; see decision 0030.
+
+use std::convert::Infallible;
+use std::path::Path;
+
+use futures::future::{BoxFuture, LocalBoxFuture};
+use tabularaft::Node;
+use tabularaft_http::Server;
+use tokio::signal::unix::Signal;
 
 pub use crate::args::{ClusterCommand, DiscoveryCommand, GlobalArgs, RemoveArgs, VERSION, wrap_long_help};
-pub use crate::commands::attend::{attend, check_backups};
-pub use crate::commands::cluster::run as cluster;
+use crate::commands;
+pub use crate::commands::attend::check_backups;
 pub use crate::commands::demo::{NodeProcess, Steps, interrupted, log_tail, until};
-pub use crate::commands::node::discovery;
 pub use crate::failure::{Context, Failure, Outcome, exit_code};
 pub use crate::log_output::{LogFormat, end_log, log_as, say};
 pub use crate::output::{Columns, duration, print, print_json, reason_not_ready, word};
 pub use crate::session::{connect, read_secret, secret_in};
+
+/// Runs a `cluster` command.
+pub fn cluster(global: &GlobalArgs, command: ClusterCommand) -> LocalBoxFuture<'_, Outcome> {
+    Box::pin(commands::cluster::run(global, command))
+}
+
+/// Runs a `discovery` command.
+pub fn discovery(global: &GlobalArgs, command: DiscoveryCommand) -> LocalBoxFuture<'_, Outcome> {
+    Box::pin(commands::node::discovery(global, command))
+}
+
+/// Serves HTTP, and reads the secret and the certificate again at each SIGHUP.
+pub fn attend<'a>(
+    node: &'a Node,
+    http: Option<&'a Server>,
+    secret_file: Option<&'a Path>,
+    hangups: Signal,
+) -> BoxFuture<'a, Infallible> {
+    Box::pin(commands::attend::attend(node, http, secret_file, hangups))
+}

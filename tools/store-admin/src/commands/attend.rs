@@ -13,7 +13,7 @@ use crate::failure::{Failure, Outcome};
 ///
 /// # Cancel safety
 /// Dropping the future closes the HTTP connections.
-pub async fn attend(
+pub(crate) async fn attend(
     node: &Node,
     http: Option<&Server>,
     secret_file: Option<&Path>,

@@ -18,7 +18,7 @@ use super::{status_watch, with_bar};
 ///
 /// # Cancel safety
 /// A change that was sent to a node continues there.
-pub async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
+pub(crate) async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
     match command {
         ClusterCommand::Status(args) => status(global, &args).await,
         ClusterCommand::Join(args) => join(global, &args).await,

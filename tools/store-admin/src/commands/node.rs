@@ -35,7 +35,7 @@ pub(super) async fn run(global: &GlobalArgs, command: NodeCommand) -> Outcome {
 ///
 /// # Cancel safety
 /// A change that was sent to a node continues there.
-pub async fn discovery(global: &GlobalArgs, command: DiscoveryCommand) -> Outcome {
+pub(crate) async fn discovery(global: &GlobalArgs, command: DiscoveryCommand) -> Outcome {
     match command {
         DiscoveryCommand::Status { json } => {
             let status = connect(global).await?.discovery_status().await?;
