@@ -13,6 +13,8 @@ use tabularaft::{Durability, Node, NodeConfig, Record, TxError};
 
 use super::clock::Clock;
 use super::discovering::trials::Figures;
+use super::driver::{Simulation as _, WorldDriver};
+use super::fault::Fault;
 use super::random::Random;
 use super::world::World;
 use crate::tables::{DiscOnlyWord, DiscWord, RamWord};
@@ -45,7 +47,7 @@ pub(super) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, Stri
         checkpoint_bytes: 64 * 1024,
         ..NodeConfig::default()
     };
-    let mut world = super::marks::counting_world(seed, nodes, config);
+    let mut world = WorldDriver::new(seed, nodes, config);
     bug.into_iter().for_each(simulation::mutate);
     for host in 0..nodes {
         world.start(host, (host > 0).then_some(0));
@@ -53,15 +55,14 @@ pub(super) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, Stri
     }
     let mut lost_most = 0;
     for round in 0..ROUNDS {
-        let lost =
-            round_of(&mut world, &mut random).map_err(|why| format!("seed {seed}, round {round}: {why}"))?;
-        lost_most = lost_most.max(lost);
+        let lost = round_of(&mut world, &mut random).map_err(|why| format!("round {round}: {why}"));
+        lost_most = lost_most.max(world.conclude(lost)?);
     }
     Ok(Figures::from([("age of the oldest lost write, ms", lost_most)]))
 }
 
 /// Returns the age of the oldest acknowledged write that is lost.
-fn round_of(world: &mut World, random: &mut Random) -> Result<u64, String> {
+fn round_of(world: &mut WorldDriver, random: &mut Random) -> Result<u64, String> {
     let (nodes, seen) = (world.machines().len(), Arc::new(Mutex::new(Seen::default())));
     let caller = Caller {
         seen: Arc::clone(&seen),
@@ -73,22 +74,21 @@ fn round_of(world: &mut World, random: &mut Random) -> Result<u64, String> {
     if !world.wait(30_000, |_| !seen.lock().counts.is_empty()) {
         return Err("no write was acknowledged".to_owned());
     }
-    world.wait(random.between(1, 1_500), |_| false);
+    world.pass(random.between(1, 1_500))?;
     if random.once_in(3) {
         counting.abort();
-        world.wait(random.between(1, 2 * UNSYNCED_MS_MAX), |_| false);
+        world.pass(random.between(1, 2 * UNSYNCED_MS_MAX))?;
     }
     let without_power =
         if random.once_in(3) { random.below(nodes.div_ceil(2) as u64) as usize } else { nodes };
     let (failed_ms, first) = (world.now_ms(), random.below(nodes as u64) as usize);
+    if without_power == nodes {
+        world.expect_blackout();
+    }
     for number in 0..nodes {
-        let machine = world.machine((first + number) % nodes);
-        if number < without_power {
-            machine.lose_power();
-            machine.power_up();
-        } else {
-            machine.kill();
-        }
+        let host = (first + number) % nodes;
+        world.apply(&if number < without_power { Fault::LosePower(host) } else { Fault::Kill(host) });
+        world.machine(host).power_up();
     }
     (0..nodes).for_each(|host| world.start(host, None));
     if !world.wait(60_000, |world| agreed_count(world).is_some()) {

@@ -38,6 +38,8 @@ pub(super) enum Fault {
     Disturb { slow_ms: u64, loses_one_in: u64 },
     /// The link between two machines has a low bandwidth and a high latency.
     Narrow { between: (Host, Host), bytes_per_ms: u64, delay_ms: u64 },
+    /// All links of a machine take this many milliseconds.
+    Lag(Host, u64),
     /// All links are fast again.
     Widen,
     /// Every disk operation takes this many milliseconds longer.
@@ -52,6 +54,8 @@ pub(super) enum Fault {
     SpaceForAll,
     /// The next sync fails.
     FailSync(Host),
+    /// A sync that was to fail, and has not happened yet, succeeds.
+    AllowSyncs(Host),
     /// Of the steps by which data is retired and restored, some succeed, and then some fail.
     FailDataDir { host: Host, after: u64, times: u64 },
     /// The time of day jumps.
@@ -143,7 +147,7 @@ impl Fault {
             Self::Break(..) => "broken connections",
             Self::Disturb { loses_one_in: 0, .. } => return None,
             Self::Disturb { .. } => "delay and loss",
-            Self::Narrow { .. } => "narrow link",
+            Self::Narrow { .. } | Self::Lag(..) => "narrow link",
             Self::SlowDisk(_, 0) => return None,
             Self::SlowDisk(..) => "slow disk",
             Self::FullDisk(_) => "full disk",
@@ -187,7 +191,7 @@ impl Fault {
             | Self::RamWritesOnly
             | Self::Feed
             | Self::Remember => return None,
-            Self::Space(_) | Self::SpaceForAll => return None,
+            Self::Space(_) | Self::SpaceForAll | Self::AllowSyncs(_) => return None,
         })
     }
 }

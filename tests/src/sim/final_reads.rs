@@ -35,7 +35,7 @@ pub(super) fn read_all(stage: &mut FleetState) -> Result<Holdings, String> {
         readings.iter().all(|(_, reading)| reading.is_finished())
     };
     if !stage.world.wait(READING_MS, |_| all_read(&readings)) {
-        return Err(format!("the final reads do not end: {}", stage.diagnosis()));
+        return Err(format!("the final reads do not end: {}", stage.world.diagnosis()));
     }
     let mut first: Option<Holdings> = None;
     for (host, reading) in readings {

@@ -12,22 +12,20 @@ use tabularaft::{Node, NodeName, ReadError};
 use super::client_log::ClientLog;
 use super::copy_modes::CopyModes;
 use super::data_dirs::DataDirs;
+use super::driver::WorldDriver;
 use super::event_counts::EventCounts;
 use super::faults::Situation;
 use super::network::Host;
 use super::ram_copies::RamCopies;
 use super::random::Random;
-use super::world::World;
 
 /// How long to wait before a machine is asked to join again.
 const JOIN_EVERY_MS: u64 = 3_000;
 
 /// The world, and the faults that were applied to it.
 pub(super) struct FleetState {
-    pub(super) world: World,
+    pub(super) world: WorldDriver,
     pub(super) ledger: ClientLog,
-    /// The faults and other actions, one per line.
-    pub(super) trace: Vec<String>,
     /// How often each kind of fault was applied.
     pub(super) tally: EventCounts,
     random: Random,
@@ -56,11 +54,10 @@ pub(super) struct Known {
 }
 
 impl FleetState {
-    pub(super) fn new(world: World, ledger: ClientLog, random: Random) -> Self {
+    pub(super) fn new(world: WorldDriver, ledger: ClientLog, random: Random) -> Self {
         Self {
             world,
             ledger,
-            trace: Vec::new(),
             tally: EventCounts::default(),
             random,
             cluster: 0,
@@ -205,7 +202,7 @@ impl FleetState {
     }
 
     pub(super) fn note(&mut self, what: &str) {
-        self.trace.push(format!("{:>7} ms  {what}", self.world.now_ms()));
+        self.world.note(what);
     }
 
     /// Notes the loss when no process has a copy of a ram table any more: its records are not guaranteed to
@@ -305,38 +302,5 @@ impl FleetState {
             }
         }
         Ok(())
-    }
-
-    /// The state of every machine, for a report.
-    pub(super) fn diagnosis(&self) -> String {
-        let mut lines = Vec::new();
-        for machine in self.world.machines() {
-            let state = match (machine.node(), machine.start_error()) {
-                (Some(node), _) => {
-                    let checks = machine.with_node(Node::health).into_iter().flat_map(|health| health.checks);
-                    let problems: Vec<String> = checks.filter_map(|check| check.problem).collect();
-                    let loading: Vec<String> = node
-                        .store_view()
-                        .map(|view| {
-                            let loading = view.tables().filter(|copy| !copy.is_ready());
-                            loading.map(|copy| format!("{} {:?}", copy.def().name, copy.state())).collect()
-                        })
-                        .unwrap_or_default();
-                    format!(
-                        "{:?}, leader {:?}, members {:?}, voters {:?}, loading {loading:?}, {problems:?}",
-                        node.standing(),
-                        node.leader_id(),
-                        node.members(),
-                        node.voters()
-                    )
-                }
-                (None, Some(error)) => format!("did not start: {error}"),
-                (None, None) if machine.is_stopped() => "stopped".to_owned(),
-                (None, None) if machine.has_process() => "starting".to_owned(),
-                (None, None) => "no process".to_owned(),
-            };
-            lines.push(format!("{}: {state}", machine.name));
-        }
-        lines.join(";\n")
     }
 }

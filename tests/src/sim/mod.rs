@@ -3,6 +3,7 @@
 //!
 //! | file | holds |
 //! |---|---|
+//! | `driver/` | what all simulations share: time, the watchdog, the trace, and the faults of machines and links |
 //! | `plan.rs`, `run.rs` | one run: forming, faults, healing, checks |
 //! | `operator/`, `run/operated.rs` | random administrative requests, and the promises that they must not break |
 //! | `fleet_state.rs`, `fault.rs`, `faults.rs` | how faults are applied to the cluster, their kinds, and their schedule |
@@ -16,7 +17,7 @@
 //! | `durability.rs` | what synced and written transactions survive |
 //! | `restores/` | deployments, restores and recoveries, against a ledger outside the clusters |
 //! | `shards/`, `shard_losses/` | sharded tables under moves and faults; under restores, losses and full volumes |
-//! | `scenarios/` | tests of chosen sequences of faults |
+//! | `scenarios/`, `seed_tests.rs` | tests of chosen sequences of faults, and of fixed seeds |
 //! | `discovering/` | nodes with a discovery: trials and tests of formation, membership, downing and drain |
 //! | `command.rs`, `history.rs` | the command line, and the histories that it writes |
 
@@ -26,6 +27,7 @@ mod command;
 mod copy_modes;
 mod data_dirs;
 mod discovering;
+mod driver;
 mod durability;
 pub(crate) mod execute;
 mod fault;
@@ -47,6 +49,8 @@ mod restores;
 mod run;
 #[cfg(test)]
 mod scenarios;
+#[cfg(test)]
+mod seed_tests;
 mod shard_losses;
 mod shards;
 mod watchdog;

@@ -12,6 +12,7 @@ use tokio::task::JoinHandle;
 
 use super::client_log::ClientLog;
 use super::clients::{BUSY_MS, Clients, IDLE_MS};
+use super::driver::{Simulation, WorldDriver};
 use super::event_counts::EventCounts;
 use super::execute::{self, LEASE_MS};
 use super::fault::Fault;
@@ -22,15 +23,13 @@ use super::history::History;
 use super::network::Host;
 use super::operator::{Operator, Swarm};
 use super::oracle::{self, Holdings};
-use super::panics::{PANICKED, PANICS, note_panics, unless_it_panics};
+use super::panics::unless_it_panics;
 use super::plan::{Failure, Plan, Report};
 use super::random::Random;
-use super::watchdog::{Watchdog, leases_are_gone};
+use super::watchdog::leases_are_gone;
 
 /// How often the invariants are checked.
 const LOOK_EVERY_MS: u64 = 25;
-/// How often logs and tables are compared beside an operator, whose runs are longer and have fewer entries.
-const COMPARE_CALM_EVERY_MS: u64 = 250;
 /// How long a cluster without faults may take to form.
 const FORMING_MS: u64 = 60_000;
 /// How long a healed cluster may take until every node serves again.
@@ -85,14 +84,13 @@ impl Plan {
 
     /// As [`run`](Self::run), with the history of the clients' operations.
     pub fn run_and_record(&self) -> (Result<Report, Failure>, History) {
-        note_panics();
         let mut run = Run::new(self);
         let checked = unless_it_panics(|| run.all());
         let failure = |why| Failure {
             seed: self.seed,
             at_ms: run.stage.world.now_ms(),
             why,
-            trace: run.stage.trace.clone(),
+            trace: run.stage.world.trace.clone(),
         };
         let outcome = match checked {
             Ok(()) => Ok(run.report()),
@@ -105,14 +103,12 @@ impl Plan {
 struct Run {
     stage: FleetState,
     clients: Clients,
-    watchdog: Watchdog,
     faults: Faults,
     election_ms: u64,
     plan: Plan,
     running: Vec<JoinHandle<()>>,
     /// The processes that have their clients, by machine and number of the start.
     served: BTreeSet<(Host, u64)>,
-    panics: u64,
     /// From the moment at which the cluster has formed, if the plan has one.
     operator: Option<Operator>,
 }
@@ -127,7 +123,11 @@ impl Run {
             Swarm::new(plan.seed).configure(&mut config);
         }
         let election_ms = config.election_ms;
-        let mut world = super::marks::counting_world(plan.seed, machines, config);
+        let mut world = WorldDriver::new(plan.seed, machines, config);
+        // The runs of an operator are longer, and have fewer entries.
+        if !plan.has_operator {
+            world.compare_every_ms = LOOK_EVERY_MS;
+        }
         if Random::new(plan.seed, "learner").once_in(2) {
             world.learners.insert(LEARNER);
         }
@@ -143,13 +143,11 @@ impl Run {
         Self {
             clients: Clients::new(ledger.clone(), Random::new(plan.seed, "workload").once_in(3)),
             stage: FleetState::new(world, ledger, Random::new(plan.seed, "stage")),
-            watchdog: Watchdog::default(),
             faults: Faults::new(plan.seed, 0, election_ms),
             election_ms,
             plan: plan.clone(),
             running: Vec::new(),
             served: BTreeSet::new(),
-            panics: PANICS.get(),
             operator: None,
         }
     }
@@ -213,7 +211,7 @@ impl Run {
             .spawn(|node| async move { execute::prepare(&node).await })
             .ok_or("node 1 is gone")?;
         if !self.stage.world.wait(FORMING_MS, |_| prepared.is_finished()) {
-            return Err(format!("the tables are not created: {}", self.stage.diagnosis()));
+            return Err(format!("the tables are not created: {}", self.stage.world.diagnosis()));
         }
         self.stage.begin();
         Ok(())
@@ -235,7 +233,7 @@ impl Run {
             }
             self.stage.world.wait(LOOK_EVERY_MS, |_| false);
         }
-        Err(format!("machine {host} does not start: {}", self.stage.diagnosis()))
+        Err(format!("machine {host} does not start: {}", self.stage.world.diagnosis()))
     }
 
     fn apply(&mut self, fault: &Fault) -> Result<(), String> {
@@ -243,37 +241,13 @@ impl Run {
             return Ok(());
         }
         if matches!(fault, Fault::Blackout | Fault::BlackoutOfVoters) {
-            self.watchdog.look(&self.stage.world)?;
-            self.watchdog.lose_what_was_not_synced();
-            self.watchdog.doubt(&self.stage.world);
+            self.stage.world.expect_blackout();
         }
         if matches!(fault, Fault::RamWritesOnly | Fault::BlackoutOfVoters) {
             self.clients.ram_only.store(*fault == Fault::RamWritesOnly, Ordering::Relaxed);
         }
         self.stage.apply(fault);
-        Ok(())
-    }
-
-    /// Simulates a millisecond, and checks the invariants now and then.
-    fn step(&mut self) -> Result<(), String> {
-        self.stage.world.tick();
-        self.serve();
-        let now_ms = self.stage.world.now_ms();
-        if now_ms.is_multiple_of(LOOK_EVERY_MS) {
-            if self.operator.is_none() || now_ms.is_multiple_of(COMPARE_CALM_EVERY_MS) {
-                self.watchdog.look(&self.stage.world)?;
-            }
-            self.stage.check_no_node_lacks_a_file()?;
-            self.stage.learn();
-            self.stage.count_ram_copies();
-            if let Some(operator) = &mut self.operator {
-                operator.look(&mut self.stage)?;
-            }
-        }
-        if PANICS.get() > self.panics {
-            return Err(PANICKED.to_owned());
-        }
-        Ok(())
+        self.stage.world.verdict()
     }
 
     /// Starts the clients of every process that has just started.
@@ -326,7 +300,7 @@ impl Run {
         let deadline = self.stage.world.now_ms() + HEALING_MS;
         while !self.stage.is_healed() || self.operator.as_ref().is_some_and(|it| !it.is_done(&self.stage)) {
             if self.stage.world.now_ms() > deadline {
-                return Err(format!("not healed within {HEALING_MS} ms: {}", self.stage.diagnosis()));
+                return Err(format!("not healed within {HEALING_MS} ms: {}", self.stage.world.diagnosis()));
             }
             self.stage.bring_back();
             self.follow_advice();
@@ -348,14 +322,15 @@ impl Run {
         let deadline = self.stage.world.now_ms() + ENDING_MS;
         while self.running.iter().any(|client| !client.is_finished()) {
             if self.stage.world.now_ms() > deadline {
-                return Err(format!("clients do not end: {}", self.stage.diagnosis()));
+                return Err(format!("clients do not end: {}", self.stage.world.diagnosis()));
             }
             self.step()?;
         }
         self.wait_for_leases()?;
         let holdings = self.read_all()?;
         self.stage.check_copy_modes()?;
-        self.watchdog.look(&self.stage.world)?;
+        self.stage.world.compare_nodes();
+        self.stage.world.verdict()?;
         let operations = self.stage.ledger.operations();
         if let Some(died_us) = self.stage.ledger.died_us() {
             oracle::check_dead(&operations, died_us, &holdings)?;
@@ -375,7 +350,7 @@ impl Run {
                 deadline = self.stage.world.now_ms() + LEASES_GO_MS;
             }
             if self.stage.world.now_ms() > deadline {
-                return Err(format!("leases outlive their time: {}", self.stage.diagnosis()));
+                return Err(format!("leases outlive their time: {}", self.stage.world.diagnosis()));
             }
             self.step()?;
         }
@@ -402,7 +377,7 @@ impl Run {
             delivered,
             operations: self.stage.ledger.operations().len(),
             successes: self.stage.ledger.successes(),
-            trace: self.stage.trace.clone(),
+            trace: self.stage.world.trace.clone(),
             tally: self.tally(),
         }
     }
@@ -418,6 +393,27 @@ impl Run {
             tally.add(&machine.disk.tally());
         }
         tally
+    }
+}
+
+impl Simulation for Run {
+    const PATIENCE_MS: u64 = HEALING_MS;
+
+    fn driver(&mut self) -> &mut WorldDriver {
+        &mut self.stage.world
+    }
+
+    fn after_tick(&mut self) -> Result<(), String> {
+        self.serve();
+        if self.stage.world.now_ms().is_multiple_of(LOOK_EVERY_MS) {
+            self.stage.check_no_node_lacks_a_file()?;
+            self.stage.learn();
+            self.stage.count_ram_copies();
+            if let Some(operator) = &mut self.operator {
+                operator.look(&mut self.stage)?;
+            }
+        }
+        Ok(())
     }
 }
 

@@ -44,7 +44,8 @@ impl Watchdog {
     /// The invariant that is violated.
     pub(super) fn look(&mut self, world: &World) -> Result<(), String> {
         for (_, node) in world.nodes() {
-            let Some(standing) = node.standing() else { continue };
+            // Nodes that are founding different clusters have no id yet by which they could be told apart.
+            let Some(standing) = node.standing().filter(|standing| standing.cluster != 0) else { continue };
             let checked = self.check_leader(&standing).and_then(|()| check_order(&standing));
             checked.map_err(|why| format!("{}: {why}", node.name()))?;
             if self.is_doubted(node, &standing) {
@@ -162,8 +163,9 @@ impl Watchdog {
                 ));
             }
         }
-        while self.contents.len() > CONTENTS_KEPT {
-            self.contents.pop_first();
+        let of_cluster = self.contents.range((standing.cluster, 0)..=(standing.cluster, u64::MAX));
+        if let Some((&oldest, _)) = of_cluster.rev().nth(CONTENTS_KEPT) {
+            self.contents.remove(&oldest);
         }
         Ok(())
     }

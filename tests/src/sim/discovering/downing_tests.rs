@@ -247,6 +247,7 @@ fn a_majority_asks_again_for_a_lease_that_panics_or_is_silent_and_a_minority_doe
     };
     let (mut fleet, logs) =
         Fleet::formed_with(3, settings, |builder| builder.lease(Unreliable(AtomicU32::new(0))));
+    fleet.world.allows_panics = true;
     fleet.world.partition(&[2]);
     fleet.pass(22_000);
     assert_eq!(hooks(&logs), ["", "", DOWNED]);
@@ -268,6 +269,7 @@ fn a_netsplit_heals_although_another_member_stays_dead() {
 fn a_hook_may_panic_or_wait_until_the_node_is_up() {
     let (node, log) = (Arc::new(OnceLock::<tabularaft::Node>::new()), HookLog::default());
     let (mut fleet, _) = Fleet::formed(2, quick);
+    fleet.world.allows_panics = true;
     let hook = {
         let (node, log) = (Arc::clone(&node), log.clone());
         move |_| {

@@ -117,6 +117,7 @@ fn after_prepare_shutdown_any_majority_serves_at_once_although_all_lost_power() 
             .unwrap();
         let last = fleet.node(1).applied().0;
         let acknowledged = fleet.node(1).log_entries(last..last + 1);
+        fleet.world.expect_blackout();
         (0..3).for_each(|host| fleet.world.machine(host).lose_power());
         order[..2].iter().for_each(|host| fleet.start(*host));
         let ready = fleet.run(order[1], async |node| node.wait_for_tables(&[], Duration::from_secs(8)).await);

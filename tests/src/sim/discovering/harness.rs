@@ -7,15 +7,14 @@ use tabularaft::{MemberStatus, Node, NodeBuilder, NodeConfig};
 
 use super::observer::Observer;
 use super::registry::Registry;
-use crate::sim::marks::counting_world;
+use crate::sim::driver::{Simulation as _, WorldDriver};
 use crate::sim::network::Host;
-use crate::sim::world::World;
 
 const LOOK_EVERY_MS: u64 = 10;
 const TIMEOUT_MS: u64 = 180_000;
 
 pub(super) struct Fleet {
-    pub(super) world: World,
+    pub(super) world: WorldDriver,
     /// The settings of the nodes that start from now on.
     pub(super) config: NodeConfig,
     pub(super) registry: Registry,
@@ -31,7 +30,7 @@ impl Fleet {
     pub(super) fn new(seed: u64, machines: usize, form: Form) -> Self {
         let mut config = NodeConfig::default();
         config.discovery.form = Some(form);
-        let (world, registry) = (counting_world(seed, machines, config.clone()), Registry::default());
+        let (world, registry) = (WorldDriver::new(seed, machines, config.clone()), Registry::default());
         registry.listing().addresses =
             world.machines().iter().map(|machine| machine.address.to_string()).collect();
         Self {
@@ -65,7 +64,7 @@ impl Fleet {
     /// Lets time pass, and checks the invariants.
     pub(super) fn advance(&mut self, ms: u64) -> Result<(), String> {
         for _ in 0..ms.div_ceil(LOOK_EVERY_MS) {
-            self.world.wait(LOOK_EVERY_MS, |_| false);
+            self.world.pass(LOOK_EVERY_MS)?;
             self.start_again_after_failed_lookups();
             for machine in self.world.machines() {
                 if let Some(why) = machine.start_error() {

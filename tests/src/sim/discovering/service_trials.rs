@@ -101,6 +101,7 @@ impl Testbed for Simulated {
 
     fn inject(&mut self, node: usize, fault: Fault) -> Result<(), String> {
         let world = &mut self.fleet.world;
+        let lag_ms = 100 + world.now_ms() % 801;
         match fault {
             Fault::Kill => world.machine(node).kill(),
             Fault::Pause => world.machine(node).stop(),
@@ -108,7 +109,7 @@ impl Testbed for Simulated {
             Fault::Partition => world.partition(&[node]),
             Fault::OneWay => world.network.wires().block(node, (node + 1) % NODES),
             Fault::Break => (0..NODES).for_each(|other| world.network.wires().break_between(node, other)),
-            Fault::Lag => world.lag(node, 100 + world.now_ms() % 801),
+            Fault::Lag => world.lag(node, lag_ms),
             Fault::Drain | Fault::Shutdown => {}
         }
         Ok(())

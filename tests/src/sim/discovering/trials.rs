@@ -8,6 +8,7 @@ use tabularaft::{DetectorMethod, DowningStrategy, LabelOverride, MemberEventKind
 use super::harness::Fleet;
 use super::{service_trials, upkeep_trial, views_trial};
 use crate::services::trials::{faults, leaders, singleton};
+use crate::sim::fault::Fault;
 use crate::sim::network::Host;
 use crate::sim::random::Random;
 
@@ -199,14 +200,14 @@ impl Run {
         let ends_at = world.now_ms() + self.random.between(50, longest_ms);
         tracing::info!(kind, host, other, ends_at, "fault");
         match kind {
-            0 | 1 => world.partition(&[host, other]),
-            2 if host != other => world.network.wires().block(host, other),
-            2 | 3 => return world.network.wires().break_between(host, other),
+            0 | 1 => world.apply(&Fault::Split(vec![host, other])),
+            2 if host != other => world.apply(&Fault::BlockOneWay(host, other)),
+            2 | 3 => return world.apply(&Fault::Break(host, other)),
             _ if self.starts_at.contains_key(&host) => return,
-            4 => world.machine(host).stop(),
-            5 => world.machine(host).kill(),
-            6 => world.machine(host).lose_power(),
-            7 => drop(world.machine(host).spawn(|node| async move { node.shutdown().await })),
+            4 => world.apply(&Fault::Stop(host)),
+            5 => world.apply(&Fault::Kill(host)),
+            6 => world.apply(&Fault::LosePower(host)),
+            7 => world.apply(&Fault::Shutdown(host)),
             _ => self.fleet.move_away(host),
         }
         match kind {

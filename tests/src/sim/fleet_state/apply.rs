@@ -1,4 +1,4 @@
-//! How each fault is applied to the simulated cluster.
+//! The faults that need to know the members of the cluster.
 
 use tabularaft::simulation::{self, NodeFault};
 use tabularaft::{CopyMode, LocalData, Node, RemoveOptions, TableDef, TableName};
@@ -6,7 +6,6 @@ use tabularaft::{CopyMode, LocalData, Node, RemoveOptions, TableDef, TableName};
 use super::FleetState;
 use crate::sim::fault::Fault;
 use crate::sim::network::Host;
-use crate::sim::pace::Pace;
 use crate::sim::polled::polled;
 
 /// Changes of how a node holds a table.
@@ -28,42 +27,15 @@ impl FleetState {
             self.tally.count(kind);
         }
         match fault {
-            Fault::Kill(host) | Fault::KillJoiner(host) => self.world.machine(*host).kill(),
-            Fault::LosePower(host) => self.world.machine(*host).lose_power(),
-            Fault::LosePowerAtSync(host) => self.world.machine(*host).disk.lose_power_at_sync(),
             Fault::Restart(host) => self.restart(*host),
             Fault::Move(host) => self.move_away(*host),
             Fault::Misadvertise(host) => self.misadvertise(*host),
             Fault::Readvertise(host) => self.readvertise(*host),
-            Fault::Stop(host) => self.world.machine(*host).stop(),
-            Fault::Resume(host) => self.world.machine(*host).resume(),
-            Fault::Split(cut) => self.world.partition(cut),
-            Fault::BlockOneWay(from, to) => self.world.network.wires().block(*from, *to),
-            Fault::Part(a, b) => self.part(*a, *b),
-            Fault::Star(center) => self.world.cut_to_star(*center),
-            Fault::CutAll => self.cut_all(),
             Fault::Depose => self.depose(),
             Fault::Starve(host) => self.inject_node_fault(NodeFault::Starved, *host),
             Fault::Feed => simulation::clear(NodeFault::Starved),
             Fault::Forget(host) => self.inject_node_fault(NodeFault::LosesRecords, *host),
             Fault::Remember => simulation::clear(NodeFault::LosesRecords),
-            Fault::Heal => self.world.network.wires().heal(),
-            Fault::Break(a, b) => self.world.network.wires().break_between(*a, *b),
-            &Fault::Disturb { slow_ms, loses_one_in } => self.disturb(slow_ms, loses_one_in),
-            &Fault::Narrow { between, bytes_per_ms, delay_ms } => {
-                self.narrow(between, bytes_per_ms, delay_ms)
-            }
-            Fault::Widen => self.world.network.wires().widen(),
-            Fault::SlowDisk(host, slow_ms) => self.world.machine(*host).slow_down(*slow_ms),
-            Fault::FullDisk(host) => self.world.machine(*host).disk.set_full(true),
-            Fault::Space(host) => self.world.machine(*host).disk.set_full(false),
-            Fault::FillAll => self.set_all_full(true),
-            Fault::SpaceForAll => self.set_all_full(false),
-            Fault::FailSync(host) => self.world.machine(*host).disk.fail_next_sync(true),
-            Fault::FailDataDir { host, after, times } => {
-                self.world.machine(*host).disk.fail_in_data_dir(*after, *times);
-            }
-            Fault::Jump(by_ms) => self.world.jump(*by_ms),
             Fault::Join(host) => self.join(*host),
             Fault::Leave(host) => self.leave(*host),
             Fault::Remove(host) => self.remove(*host),
@@ -82,14 +54,10 @@ impl FleetState {
             Fault::DamagePage(host) => self.damage_page(*host),
             Fault::ReplaceDamagedDisk(host) => self.replace_damaged_disk(*host),
             Fault::KillAll => self.kill_all(),
-            Fault::Shutdown(host) => self.shut_down(*host),
-            Fault::FailRead(host) => self.world.machine(*host).disk.fail_next_read(true),
             Fault::HangReads(host) => self.hang_reads(*host),
             Fault::EndHungReads => self.end_hung_reads(),
-            Fault::DropLargePackets { of, both_ways } => self.drop_large_packets(*of, *both_ways),
             Fault::EndSequencer(host) => self.inject_node_fault(NodeFault::SequencerEnds, *host),
-            Fault::DiskPeriod(host, ms) => self.world.machine(*host).disk_period_ms = *ms,
-            Fault::SmallVolume(host, bytes) => self.world.machine(*host).disk.leave_free(Some(*bytes)),
+            _ => self.world.apply_untraced(fault),
         }
         self.count_ram_copies();
     }
@@ -185,16 +153,6 @@ impl FleetState {
         drop(changing);
     }
 
-    fn set_all_full(&self, is_full: bool) {
-        for machine in self.world.machines() {
-            machine.disk.set_full(is_full);
-        }
-    }
-
-    fn shut_down(&mut self, host: Host) {
-        drop(self.world.machine(host).spawn(|node| async move { node.shutdown().await }));
-    }
-
     fn move_away(&mut self, host: Host) {
         self.world.machine(host).kill();
         self.world.machine(host).move_away();
@@ -220,20 +178,6 @@ impl FleetState {
         drop(leaving);
     }
 
-    fn part(&mut self, a: Host, b: Host) {
-        let mut wires = self.world.network.wires();
-        wires.block(a, b);
-        wires.block(b, a);
-    }
-
-    fn disturb(&self, slow_ms: u64, loses_one_in: u64) {
-        self.world.network.wires().disturb(slow_ms, loses_one_in);
-    }
-
-    fn narrow(&self, (a, b): (Host, Host), bytes_per_ms: u64, delay_ms: u64) {
-        self.world.network.wires().paces.set(a, b, Some(Pace { bytes_per_ms, delay_ms }));
-    }
-
     fn hang_reads(&mut self, host: Host) {
         self.hung_reads.insert(host);
         self.inject_node_fault(NodeFault::ReadsHang, host);
@@ -242,22 +186,6 @@ impl FleetState {
     fn end_hung_reads(&mut self) {
         self.hung_reads.clear();
         simulation::clear(NodeFault::ReadsHang);
-    }
-
-    fn drop_large_packets(&self, of: Host, both_ways: bool) {
-        let mut wires = self.world.network.wires();
-        for other in (0..self.world.machines().len()).filter(|other| *other != of) {
-            wires.drop_large_packets(of, other);
-            if both_ways {
-                wires.drop_large_packets(other, of);
-            }
-        }
-    }
-
-    fn cut_all(&mut self) {
-        for host in 0..self.world.machines().len() {
-            self.world.partition(&[host]);
-        }
     }
 
     fn depose(&mut self) {

@@ -10,6 +10,7 @@ use super::history::{History, Rules};
 use super::operator::{Backup, LEVEL_WITH_EPOCHS, Operator};
 use super::program::table_name;
 use super::site::admin_client;
+use crate::sim::driver::Simulation as _;
 use crate::sim::network::Host;
 
 impl Operator {
@@ -17,11 +18,13 @@ impl Operator {
     pub(super) fn back_up(&mut self) -> Result<(), String> {
         let number = self.backups.len();
         let file = self.backup_dir.path().join(self.site.world.now_ms().to_string());
+        // A backup reads the copy of its own node, which may lag behind the node of the last audit.
+        self.audit_at(0)?;
         let before = self.seen.clone();
         let target = file.clone();
-        let outcome = self
-            .site
-            .run(0, |node| async move { node.backup(&target, &BackupOptions::default()).await.map(drop) })?;
+        let outcome = self.site.try_run(0, |node| async move {
+            node.backup(&target, &BackupOptions::default()).await.map(drop)
+        })?;
         if !matches!(outcome, Some(Ok(()))) {
             return Err(format!("a sound cluster gives no backup: {outcome:?}"));
         }
@@ -39,6 +42,7 @@ impl Operator {
         let Some(backup) = self.site.random.pick(&self.backups).cloned() else { return Ok(()) };
         let settings = self.settings(on_existing);
         let host = self.site.any_host();
+        self.site.maybe_disturb(host);
         let is_done = self.restore(host, &backup, settings)?;
         if !is_done || on_existing != OnExisting::Replace {
             return Ok(());
@@ -80,7 +84,14 @@ impl Operator {
         let mut settings = self.settings(OnExisting::Replace);
         settings.epoch = self.epoch_to_name(&backup);
         settings.skip_ids = self.choose_gap(&backup);
-        if !self.restore(0, &backup, settings)? {
+        let mut is_done = false;
+        if self.site.maybe_disturb(0) {
+            is_done = self.restore(0, &backup, settings.clone())?;
+            self.site.wait("the fault is over", |site| {
+                site.world.is_calm() && site.look(0, Node::is_ready) == Some(true)
+            })?;
+        }
+        if !is_done && !self.restore(0, &backup, settings)? {
             return Err("a new cluster refuses a backup".to_owned());
         }
 
@@ -131,7 +142,7 @@ impl Operator {
             backup.number, backup.seen.record_version, backup.seen.rules
         );
         let outcome =
-            self.site.run(host, |node| restore_at(node, backup.file.clone(), settings, is_remote))?;
+            self.site.try_run(host, |node| restore_at(node, backup.file.clone(), settings, is_remote))?;
         let is_done = matches!(outcome, Some(Ok(())));
         if is_done {
             let history = &mut self.site.outside.lock().ledger.history;

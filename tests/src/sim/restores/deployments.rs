@@ -7,6 +7,7 @@ use super::history::Rules;
 use super::operator::{LEVEL_WITH_EPOCHS, Operator};
 use super::program::{Declare, table_name};
 use super::site::admin_client;
+use crate::sim::driver::Simulation as _;
 
 impl Operator {
     /// Deploys a build on all machines, or only on the first.
@@ -79,7 +80,8 @@ impl Operator {
             self.site.builds().into_iter().for_each(|other| self.authorize(other.rules));
         }
 
-        let outcome = self.site.run(host, |node| async move { build.program.declare(&node, how).await })?;
+        let outcome =
+            self.site.try_run(host, |node| async move { build.program.declare(&node, how).await })?;
         self.note_outcome("contractions and transformations", format!("{how:?} by {build:?}"), outcome);
         Ok(())
     }
@@ -93,7 +95,7 @@ impl Operator {
             builds.for_each(|build| self.authorize(build.rules));
         }
 
-        let outcome = self.site.run(host, |node| async move {
+        let outcome = self.site.try_run(host, |node| async move {
             admin_client(node).contract_table_to(&table_name(), version, |_| {}).await
         })?;
         self.note_outcome("contractions by the operator", format!("contract to version {version}"), outcome);
@@ -109,7 +111,7 @@ impl Operator {
         self.authorize(Rules { ttl_ms, ..Rules::NONE });
 
         let host = self.site.any_host();
-        let outcome = self.site.run(host, |node| async move {
+        let outcome = self.site.try_run(host, |node| async move {
             node.set_table_option(&table_name(), TableOption::TtlMs(ttl_ms)).await.map(drop)
         })?;
         if matches!(outcome, Some(Ok(()))) {
@@ -134,7 +136,7 @@ impl Operator {
             return Ok(());
         }
 
-        let outcome = self.site.run(0, |node| async move { node.upgrade_cluster().await.map(drop) })?;
+        let outcome = self.site.try_run(0, |node| async move { node.upgrade_cluster().await.map(drop) })?;
         self.note_outcome("upgrades", "raise the feature level".to_owned(), outcome);
         Ok(())
     }

@@ -10,6 +10,7 @@ use tabularaft::{FoundingOptions, Node, OnExisting};
 use super::clients::Outside;
 use super::operator::{Backup, Operator};
 use super::program::table_name;
+use crate::sim::driver::Simulation as _;
 use crate::sim::network::Host;
 
 const FOUNDER: Host = 0;
@@ -83,6 +84,7 @@ impl Operator {
             "the founder crashes; restoring: {is_restoring}, command ended: {has_ended}, loss of power: {loses_power}"
         ));
         if loses_power {
+            self.site.world.expect_blackout();
             self.site.cut_power(FOUNDER);
         }
         self.site.kill(FOUNDER);
@@ -103,7 +105,7 @@ impl Operator {
         if !is_member {
             let outcome = self
                 .site
-                .run(FOUNDER, |node| async move { node.form_cluster_from(options).await.map(drop) })?;
+                .try_run(FOUNDER, |node| async move { node.form_cluster_from(options).await.map(drop) })?;
             if !matches!(outcome, Some(Ok(()))) {
                 return Err(format!("a node without a cluster refuses a backup: {outcome:?}"));
             }

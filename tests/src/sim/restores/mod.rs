@@ -1,4 +1,4 @@
-//! Deployments, restores and recoveries in a random order, under writes and crashes: `cargo xtask sim --trial restores`.
+//! Deployments, restores and recoveries in a random order, under writes and faults: `cargo xtask sim --trial restores`.
 //!
 //! Records may go back in time. Numbers and the rules that delete records may not. A ledger outside the clusters checks that.
 //!

@@ -14,6 +14,7 @@ use super::history::{Found, History, Rules, Stamp};
 use super::program::{Cache, Reading, Write, WriteKind, table_name};
 use super::site::Site;
 use crate::sim::disk::DiskCopy;
+use crate::sim::driver::Simulation as _;
 use crate::sim::network::Host;
 
 /// The first feature level at which every history begins above the earlier ones.
@@ -194,7 +195,7 @@ impl Operator {
         let build = self.site.build(host);
         let mut last_error = None;
         for _ in 0..READS_MAX {
-            match self.site.run(host, |node| read_all(node, build, cache.clone()))? {
+            match self.site.try_run(host, |node| read_all(node, build, cache.clone()))? {
                 Some(Ok(read)) => return Ok(Some(read)),
                 Some(Err(error)) => last_error = Some(error),
                 None => {}

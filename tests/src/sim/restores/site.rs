@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft::admin::gateway::Link;
@@ -14,12 +13,12 @@ use tabularaft::{LocalData, Node, NodeConfig};
 
 use super::builds::Build;
 use super::clients::{Activity, Application, Outside};
-use crate::sim::machine::Machine;
+use crate::sim::driver::{Simulation, WorldDriver};
 use crate::sim::network::Host;
 use crate::sim::random::Random;
-use crate::sim::world::World;
 
-const PATIENCE_MS: u64 = 40_000;
+/// About the time that a restore takes for each node.
+const DISTURBED_WITHIN_MS: u64 = 25;
 
 /// The application of one machine.
 struct Seat {
@@ -29,7 +28,7 @@ struct Seat {
 }
 
 pub(super) struct Site {
-    pub(super) world: World,
+    pub(super) world: WorldDriver,
     pub(super) random: Random,
     pub(super) outside: Arc<Mutex<Outside>>,
     /// The newest feature level that nodes understand from their next start on.
@@ -39,7 +38,6 @@ pub(super) struct Site {
     seats: Vec<Seat>,
     /// When the next crash happens.
     crash_ms: Option<u64>,
-    pub(super) trace: Vec<String>,
 }
 
 pub(in crate::sim) fn config() -> NodeConfig {
@@ -58,14 +56,13 @@ pub(in crate::sim) fn config() -> NodeConfig {
 impl Site {
     pub(super) fn new(seed: u64, machines: usize, understood_level: u8, build: Build) -> Self {
         Self {
-            world: World::new(seed, machines, config()),
+            world: WorldDriver::new(seed, machines, config()),
             random: Random::new(seed, "site"),
             outside: Arc::default(),
             understood_level,
             runs_application: true,
             seats: (0..machines).map(|_| Seat { build, activity: None }).collect(),
             crash_ms: None,
-            trace: Vec::new(),
         }
     }
 
@@ -91,9 +88,7 @@ impl Site {
     }
 
     pub(super) fn note(&mut self, what: impl std::fmt::Display) {
-        let line = format!("{:>7} ms  {what}", self.world.now_ms());
-        tracing::info!(target: "tabularaft::operator", "{what}");
-        self.trace.push(line);
+        self.world.note(what);
     }
 
     /// Starts a node on its machine's disk. On an empty disk the node joins `peer`, or founds a cluster.
@@ -169,7 +164,9 @@ impl Site {
         let size = self.seats.len();
         let is_sound = |node: &Node| node.is_ready() && node.voters().len() == size;
         self.wait("all nodes are ready voters", |site| {
-            site.crash_ms.is_none() && site.hosts().all(|host| site.look(host, is_sound) == Some(true))
+            site.crash_ms.is_none()
+                && site.world.is_calm()
+                && site.hosts().all(|host| site.look(host, is_sound) == Some(true))
         })
     }
 
@@ -182,12 +179,29 @@ impl Site {
         self.crash_ms = Some(self.world.now_ms() + self.random.between(1, within_ms));
     }
 
+    /// Sometimes lets a fault of the network or of a disk strike the command that begins next at `caller`.
+    pub(super) fn maybe_disturb(&mut self, caller: Host) -> bool {
+        // A crash restarts its node at once, which a failing disk would prevent.
+        if self.crash_ms.is_some() {
+            return false;
+        }
+
+        let running: Vec<Host> = self.world.nodes().map(|(host, _)| host).collect();
+        let is_disturbed =
+            self.world.maybe_disturb(&running, caller, DISTURBED_WITHIN_MS * running.len() as u64);
+        self.outside.lock().count("disturbed commands", u64::from(is_disturbed));
+        is_disturbed
+    }
+
     fn crash(&mut self) {
         let victims: Vec<Host> =
             if self.random.once_in(4) { self.hosts().collect() } else { vec![self.any_host()] };
         let loses_power = self.random.once_in(4);
         self.note(format!("crash of the machines {victims:?}, with a loss of power: {loses_power}"));
         self.outside.lock().count("crashes", 1);
+        if loses_power && victims.len() == self.seats.len() {
+            self.world.expect_blackout();
+        }
         for &host in &victims {
             if loses_power {
                 self.cut_power(host);
@@ -197,21 +211,6 @@ impl Site {
         for host in victims {
             self.start(host, None);
         }
-    }
-
-    fn tick(&mut self) -> Result<(), String> {
-        self.world.tick();
-        self.outside.lock().unix_ms = self.world.unix_ms();
-        if self.crash_ms.take_if(|at_ms| *at_ms <= self.world.now_ms()).is_some() {
-            self.crash();
-        }
-        for host in self.hosts() {
-            if let Some(error) = self.world.machine(host).start_error() {
-                return Err(format!("the node of machine {host} does not start: {error}"));
-            }
-            self.start_application(host);
-        }
-        self.outside.lock().ledger.violation.take().map_or(Ok(()), Err)
     }
 
     fn start_application(&mut self, host: Host) {
@@ -231,50 +230,36 @@ impl Site {
         drop(self.world.machine(host).spawn(|node| application.run(node)));
     }
 
-    pub(super) fn pass(&mut self, ms: u64) -> Result<(), String> {
-        (0..ms).try_for_each(|_| self.tick())
-    }
-
     pub(super) fn pass_up_to(&mut self, ms_max: u64) -> Result<(), String> {
         let ms = self.random.between(1, ms_max);
         self.pass(ms)
     }
+}
 
-    pub(super) fn wait(&mut self, what: &str, is_so: impl Fn(&Self) -> bool) -> Result<(), String> {
-        let deadline_ms = self.world.now_ms() + PATIENCE_MS;
-        while !is_so(self) {
-            if self.world.now_ms() > deadline_ms {
-                let states: Vec<String> = self.world.machines().iter().map(|it| self.describe(it)).collect();
-                return Err(format!("waited in vain until {what}:\n{}", states.join("\n")));
-            }
-            self.tick()?;
+impl Simulation for Site {
+    const PATIENCE_MS: u64 = 40_000;
+
+    fn driver(&mut self) -> &mut WorldDriver {
+        &mut self.world
+    }
+
+    fn after_tick(&mut self) -> Result<(), String> {
+        self.outside.lock().unix_ms = self.world.unix_ms();
+        if self.crash_ms.take_if(|at_ms| *at_ms <= self.world.now_ms()).is_some() {
+            self.crash();
         }
-        Ok(())
+        for host in self.hosts() {
+            if let Some(error) = self.world.machine(host).start_error() {
+                return Err(format!("the node of machine {host} does not start: {error}"));
+            }
+            self.start_application(host);
+        }
+        self.outside.lock().ledger.violation.take().map_or(Ok(()), Err)
     }
 
-    fn describe(&self, machine: &Machine) -> String {
-        let state = machine.with_node(|node| (node.voters(), node.health()));
-        let host = machine.number;
-        format!(
-            "machine {host}, {:?}, {:?}: voters and health {state:?}",
-            self.build(host),
-            self.activity(host)
-        )
-    }
-
-    /// Runs a command at a node, and lets time pass until the command ends. `None` if the process has died meanwhile.
-    pub(super) fn run<T, F>(
-        &mut self,
-        host: Host,
-        command: impl FnOnce(Node) -> F,
-    ) -> Result<Option<T>, String>
-    where
-        T: Send + 'static,
-        F: Future<Output = T> + Send + 'static,
-    {
-        let Some(task) = self.world.machine(host).spawn(command) else { return Ok(None) };
-        self.wait("a command ends", |_| task.is_finished())?;
-        Ok(task.now_or_never().and_then(Result::ok))
+    fn diagnosis(&mut self) -> String {
+        let applications: Vec<_> = self.hosts().map(|host| (self.build(host), self.activity(host))).collect();
+        format!("{}\nthe applications are {applications:?}", self.world.diagnosis())
     }
 }
 

@@ -8,6 +8,7 @@ use super::operator::{LEVEL_WITH_EPOCHS, Operator};
 use super::program::Declare;
 use super::site::Site;
 use crate::sim::discovering::trials::Figures;
+use crate::sim::driver::Simulation as _;
 use crate::sim::random::Random;
 
 /// The bugs that this trial finds.
@@ -111,11 +112,10 @@ pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figur
     operator.authorize(build.rules);
     let outcome = operator.run_events(&mut random);
 
-    let site = &operator.site;
-    let now_ms = site.world.now_ms();
-    outcome.map_err(|why| format!("at {now_ms} ms of seed {seed}: {why}\n{}", site.trace.join("\n")))?;
+    let site = &mut operator.site;
+    site.world.conclude(outcome)?;
     let mut figures = site.outside.lock().counts.clone();
-    figures.insert("simulated ms", now_ms);
+    figures.insert("simulated ms", site.world.now_ms());
     Ok(figures)
 }
 

@@ -12,6 +12,7 @@ use futures::FutureExt;
 use tabularaft::admin::protocol::{AdminRequest, ControlRequest};
 
 use super::{LOOK_EVERY_MS, Run};
+use crate::sim::driver::Simulation as _;
 use crate::sim::fault::Fault;
 use crate::sim::network::Host;
 use crate::sim::operator::{
@@ -167,7 +168,7 @@ impl Run {
         }
         Err(format!(
             "{assurance:?} at machine {asked} let machine {victim} stop, and writes have stopped: {}",
-            self.stage.diagnosis()
+            self.stage.world.diagnosis()
         ))
     }
 
@@ -228,14 +229,10 @@ impl Run {
             }
             let backlog_ms = if term(self) == before { BACKLOG_MS } else { 0 };
             if since_ms > deadline + backlog_ms {
-                return Err(format!("slow disks keep no leader: {}", self.stage.diagnosis()));
+                return Err(format!("slow disks keep no leader: {}", self.stage.world.diagnosis()));
             }
         }
         Ok(())
-    }
-
-    pub(super) fn pass(&mut self, ms: u64) -> Result<(), String> {
-        (0..ms).try_for_each(|_| self.step())
     }
 
     /// Runs a command at a node, and lets time pass until it has ended. The outer error is a broken invariant.
@@ -249,10 +246,7 @@ impl Run {
         let task = machine
             .and_then(|machine| machine.spawn(|node| command(operator.session(&self.stage, node)).boxed()));
         let Some(task) = task else { return Ok(Err("the node does not run".into())) };
-        let deadline = self.stage.world.now_ms() + PATIENCE_MS;
-        while !task.is_finished() && self.stage.world.now_ms() < deadline {
-            self.step()?;
-        }
+        self.wait_up_to(PATIENCE_MS, |_| task.is_finished())?;
         Ok(task.now_or_never().and_then(Result::ok).unwrap_or_else(|| Err("the command does not end".into())))
     }
 }

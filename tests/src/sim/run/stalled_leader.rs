@@ -5,6 +5,7 @@ use std::time::Duration;
 use tabularaft::Node;
 
 use super::Run;
+use crate::sim::driver::Simulation as _;
 use crate::sim::fault::Fault;
 use crate::sim::operator::probe;
 use crate::sim::random::Random;
@@ -52,7 +53,7 @@ impl Run {
                 return Ok(());
             }
         }
-        Err(format!("no write for {OUTAGE_MS_MAX} ms after {fault:?}: {}", self.stage.diagnosis()))
+        Err(format!("no write for {OUTAGE_MS_MAX} ms after {fault:?}: {}", self.stage.world.diagnosis()))
     }
 }
 

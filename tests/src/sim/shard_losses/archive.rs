@@ -13,6 +13,7 @@ use super::ledger::{Histories, OWNERS};
 use super::operator::Operator;
 use super::ownership::Name;
 use crate::sim::disk::DiskCopy;
+use crate::sim::driver::Simulation as _;
 use crate::sim::network::Host;
 use crate::sim::restores::recoveries::recover_offline;
 

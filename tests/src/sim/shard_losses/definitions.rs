@@ -8,6 +8,7 @@ use super::ledger::Table;
 use super::operator::Operator;
 use super::ownership::Name;
 use super::records::{NEWEST_VERSION, declare, declare_sessions, part_name, table_name};
+use crate::sim::driver::Simulation as _;
 use crate::sim::restores::history::Rules;
 
 /// How long the operator watches a move before repeating a change of the tables.

@@ -10,6 +10,7 @@ use super::operator::Operator;
 use super::ownership::Name;
 use super::records::Item;
 use super::site::{NAMES, drill_machine_of};
+use crate::sim::driver::Simulation as _;
 
 /// How long the drill's mover is watched.
 const WATCH_MS: u64 = 700;

@@ -7,6 +7,7 @@ use super::ledger::{OWNERS, Table};
 use super::operator::Operator;
 use super::ownership::Name;
 use super::records::{part_name, slot_of_owner};
+use crate::sim::driver::Simulation as _;
 
 /// So little that the volume takes only deletions.
 const FREE_BYTES: u64 = 12 << 20;

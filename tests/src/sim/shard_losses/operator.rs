@@ -16,6 +16,7 @@ use super::ledger::{OWNERS, Place, Table};
 use super::ownership::Name;
 use super::records::{DECLARED_RULES, Item, Mark, declare, read_all};
 use super::site::{OUTSIDE, Site, machines_of};
+use crate::sim::driver::Simulation as _;
 use crate::sim::random::Random;
 use crate::sim::restores::history::{Found, Rules, Stamp};
 
@@ -181,20 +182,30 @@ impl Operator {
         self.insist(what, command)
     }
 
-    /// Sometimes begins a command, and drops the command at any of its steps.
+    /// Sometimes begins a command, and at any of its steps drops the command, or lets a link or a disk fail.
     pub(super) fn maybe_interrupt(
         &mut self,
         what: &str,
         command: BoxFuture<'static, ()>,
     ) -> Result<(), String> {
         if !self.site.random.once_in(3) {
-            return Ok(());
+            return self.maybe_run_disturbed(what, command);
         }
         let limit = Duration::from_millis(self.site.random.between(1, INTERRUPTED_WITHIN_MS));
         let ended = self.site.run(OUTSIDE, what, |_| tokio::time::timeout(limit, command))?;
         self.site.note(format!("{what}: a first call has ended: {}", ended.is_ok()));
         self.site.outside.lock().count("interrupted commands", u64::from(ended.is_err()));
         Ok(())
+    }
+
+    fn maybe_run_disturbed(&mut self, what: &str, command: BoxFuture<'static, ()>) -> Result<(), String> {
+        if !self.site.maybe_disturb(INTERRUPTED_WITHIN_MS) {
+            return Ok(());
+        }
+
+        self.site.run(OUTSIDE, what, |_| command)?;
+        self.site.note(format!("{what}: a disturbed call has ended"));
+        self.site.await_calm()
     }
 
     pub(super) fn insist_outside<T, F>(

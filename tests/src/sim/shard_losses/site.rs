@@ -5,7 +5,6 @@ use std::fmt::Display;
 use std::ops::Range;
 use std::sync::Arc;
 
-use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tabularaft::store::View;
 use tabularaft::{Node, NodeConfig};
@@ -16,17 +15,16 @@ use super::inspection::{Inspector, StoredCatalog};
 use super::ledger::{Histories, OWNERS};
 use super::ownership::{Name, Ownership};
 use super::records::slot_of_owner;
+use crate::sim::driver::{Simulation, WorldDriver};
 use crate::sim::network::Host;
 use crate::sim::random::Random;
 use crate::sim::restores;
-use crate::sim::world::World;
 
 /// The clusters that a run may have. Each has three machines of its own, and one more for drills.
 pub(super) const NAMES: [Name; 4] = ["a", "b", "c", "home"];
 const MACHINES_PER_NAME: usize = 4;
 /// The machine of the callers and the operator. It never fails.
 pub(super) const OUTSIDE: Host = NAMES.len() * MACHINES_PER_NAME;
-const PATIENCE_MS: u64 = 40_000;
 
 /// A cluster of the production.
 #[derive(Default)]
@@ -38,7 +36,7 @@ pub(super) struct Cluster {
 }
 
 pub(super) struct Site {
-    pub(super) world: World,
+    pub(super) world: WorldDriver,
     pub(super) random: Random,
     pub(super) outside: Arc<Mutex<Outside>>,
     /// `"a"` if the home is a shard too.
@@ -52,7 +50,6 @@ pub(super) struct Site {
     level: u8,
     /// The processes that offer a mover.
     movers: BTreeSet<(Host, u64)>,
-    pub(super) trace: Vec<String>,
 }
 
 /// The machines on which a cluster of this name may run in production.
@@ -73,7 +70,7 @@ fn config() -> NodeConfig {
 
 impl Site {
     pub(super) fn new(seed: u64, home: Name, level: u8) -> Self {
-        let mut world = World::new(seed, OUTSIDE + 1, config());
+        let mut world = WorldDriver::new(seed, OUTSIDE + 1, config());
         world.machine(OUTSIDE).is_diskless = true;
         Self {
             world,
@@ -86,13 +83,11 @@ impl Site {
             filling: None,
             level,
             movers: BTreeSet::new(),
-            trace: Vec::new(),
         }
     }
 
     pub(super) fn note(&mut self, what: impl Display) {
-        tracing::info!(target: "tabularaft::operator", "{what}");
-        self.trace.push(format!("{:>7} ms  {what}", self.world.now_ms()));
+        self.world.note(what);
     }
 
     pub(super) fn hosts(&self, name: Name) -> Vec<Host> {
@@ -178,6 +173,9 @@ impl Site {
             }
         }
 
+        if loses_power && victims == hosts {
+            self.world.expect_blackout();
+        }
         for &host in &victims {
             if loses_power {
                 self.world.machine(host).lose_power();
@@ -187,6 +185,24 @@ impl Site {
             self.start(host, None);
         }
         self.await_ready(&hosts, hosts.len())
+    }
+
+    /// Sometimes lets a fault of the network or of a disk strike a cluster within `within_ms`.
+    pub(super) fn maybe_disturb(&mut self, within_ms: u64) -> bool {
+        let victims: Vec<Host> = self.clusters.values().flat_map(|cluster| cluster.hosts.clone()).collect();
+        let is_disturbed = self.world.maybe_disturb(&victims, OUTSIDE, within_ms);
+        self.outside.lock().count("disturbed commands", u64::from(is_disturbed));
+        is_disturbed
+    }
+
+    /// Waits until that fault has ended, and all clusters are ready again.
+    pub(super) fn await_calm(&mut self) -> Result<(), String> {
+        self.wait("the fault is over", |site| site.world.is_calm())?;
+        for name in NAMES {
+            let hosts = self.hosts(name);
+            self.await_ready(&hosts, hosts.len())?;
+        }
+        Ok(())
     }
 
     /// Ends a cluster for good.
@@ -204,18 +220,6 @@ impl Site {
     pub(super) fn erase(&mut self, host: Host) {
         self.world.machine(host).kill();
         self.world.machine(host).disk.wipe();
-    }
-
-    fn tick(&mut self) -> Result<(), String> {
-        self.world.tick();
-        self.outside.lock().unix_ms = self.world.unix_ms();
-
-        // All clusters first: the source of a move and its target may have changed within one tick.
-        let mut has_changed = false;
-        for name in NAMES {
-            has_changed |= self.inspect(name);
-        }
-        if has_changed { self.follow_servers() } else { Ok(()) }
     }
 
     /// Returns whether the cluster's slots or its list of shards may have changed.
@@ -269,45 +273,27 @@ impl Site {
         Ok(())
     }
 
-    pub(super) fn pass(&mut self, ms: u64) -> Result<(), String> {
-        (0..ms).try_for_each(|_| self.tick())
-    }
-
     pub(super) fn pass_up_to(&mut self, ms_max: u64) -> Result<(), String> {
         let ms = self.random.between(1, ms_max);
         self.pass(ms)
     }
+}
 
-    /// Returns whether the condition holds in time.
-    pub(super) fn wait_up_to(&mut self, ms_max: u64, is_so: impl Fn(&Self) -> bool) -> Result<bool, String> {
-        let deadline_ms = self.world.now_ms() + ms_max;
-        while !is_so(self) && self.world.now_ms() < deadline_ms {
-            self.tick()?;
-        }
-        Ok(is_so(self))
+impl Simulation for Site {
+    const PATIENCE_MS: u64 = 40_000;
+
+    fn driver(&mut self) -> &mut WorldDriver {
+        &mut self.world
     }
 
-    pub(super) fn wait(&mut self, what: &str, is_so: impl Fn(&Self) -> bool) -> Result<(), String> {
-        if self.wait_up_to(PATIENCE_MS, is_so)? {
-            return Ok(());
-        }
-        let errors: Vec<_> = self.world.machines().iter().filter_map(|it| it.start_error()).collect();
-        Err(format!("waited in vain until {what}; the failed starts are {errors:?}"))
-    }
+    fn after_tick(&mut self) -> Result<(), String> {
+        self.outside.lock().unix_ms = self.world.unix_ms();
 
-    /// Runs a task at a node, and lets time pass until the task ends.
-    pub(super) fn run<T, F>(
-        &mut self,
-        host: Host,
-        what: &str,
-        task: impl FnOnce(Node) -> F,
-    ) -> Result<T, String>
-    where
-        T: Send + 'static,
-        F: Future<Output = T> + Send + 'static,
-    {
-        let task = self.world.machine(host).spawn(task).ok_or_else(|| format!("{what}: no node runs"))?;
-        self.wait(&format!("this ends: {what}"), |_| task.is_finished())?;
-        task.now_or_never().and_then(Result::ok).ok_or_else(|| format!("{what}: the task has panicked"))
+        // All clusters first: the source of a move and its target may have changed within one tick.
+        let mut has_changed = false;
+        for name in NAMES {
+            has_changed |= self.inspect(name);
+        }
+        if has_changed { self.follow_servers() } else { Ok(()) }
     }
 }

@@ -68,11 +68,10 @@ fn run_events(seed: u64, bug: Option<Mutation>, events: &[Event]) -> Result<Figu
     operator.site.note(format!("the home is {home}, the level is {level}, and three voters are in {trio:?}"));
     let outcome = operator.begin(trio).and_then(|()| operator.carry_out_all(events));
 
-    let site = &operator.site;
-    let now_ms = site.world.now_ms();
-    outcome.map_err(|why| format!("at {now_ms} ms of seed {seed}: {why}\n{}", site.trace.join("\n")))?;
+    let site = &mut operator.site;
+    site.world.conclude(outcome)?;
     let mut figures = site.outside.lock().counts.clone();
-    figures.insert("simulated ms", now_ms);
+    figures.insert("simulated ms", site.world.now_ms());
     Ok(figures)
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use parking_lot::Mutex;
 use tabularaft::simulation::{self, Mutation};
 use tabularaft::{Node, NodeConfig};
@@ -13,8 +12,9 @@ use tokio::task::JoinSet;
 
 use super::callers::{Caller, Counter, Ledger, Mark, OWNERS};
 use crate::sim::discovering::trials::Figures;
+use crate::sim::driver::{Simulation, WorldDriver};
+use crate::sim::fault::Fault;
 use crate::sim::random::Random;
-use crate::sim::world::World;
 
 pub(in crate::sim) const BUGS: [Mutation; 3] =
     [Mutation::WritesUnfenced, Mutation::ReadsUnfenced, Mutation::OwnedEarly];
@@ -24,10 +24,9 @@ const SHARDS: [(&str, &[usize]); 3] = [("a", &[0, 1, 2]), ("b", &[3, 4, 5]), ("c
 /// The machine of the callers, the operator and the second mover. It is cut off at times, and never dies.
 const OUTSIDE: usize = 7;
 const FAULTS_MS: u64 = 12_000;
-const PATIENCE_MS: u64 = 120_000;
 
 struct Run {
-    world: World,
+    world: WorldDriver,
     random: Random,
     ledger: Arc<Mutex<Ledger>>,
     /// The processes of the home that offer a mover.
@@ -46,13 +45,14 @@ pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figur
         ..NodeConfig::default()
     };
     let mut run = Run {
-        world: World::new(seed, OUTSIDE + 1, config),
+        world: WorldDriver::new(seed, OUTSIDE + 1, config),
         random: Random::new(seed, "faults"),
         ledger: Arc::default(),
         movers: BTreeSet::new(),
     };
     simulation::mutate(bug);
-    run.all(seed).map_err(|why| format!("at {} ms of seed {seed}: {why}", run.world.now_ms()))
+    let outcome = run.all(seed);
+    run.world.conclude(outcome)
 }
 
 impl Run {
@@ -64,7 +64,7 @@ impl Run {
                     self.world.start(*host, hosts.first().copied().filter(|_| place > 0));
                 }
             }
-            self.wait("the nodes start", |world| world.machines().iter().all(|it| !it.is_starting()))?;
+            self.wait("the nodes start", |run| run.world.machines().iter().all(|it| !it.is_starting()))?;
         }
         let address = |host: &usize| self.world.machines().get(*host).map(|it| it.address.to_string());
         let seeds = SHARDS.map(|(name, hosts)| (name, hosts.iter().filter_map(address).collect()));
@@ -73,12 +73,12 @@ impl Run {
             self.outside("the shards are created", |node| begin(node, seeds, ledger, seed))?;
         let end_ms = self.world.now_ms() + FAULTS_MS;
         while self.world.now_ms() < end_ms {
-            self.pass(1_500)?;
+            self.pass_up_to(1_500)?;
             for _ in 0..self.random.between(1, 2) {
                 self.disturb();
             }
             let is_long = self.random.once_in(4);
-            self.pass(if is_long { 6_000 } else { 800 })?;
+            self.pass_up_to(if is_long { 6_000 } else { 800 })?;
             self.heal();
         }
         drop(tasks);
@@ -111,22 +111,26 @@ impl Run {
             .iter()
             .filter(|(_, hosts)| hosts.contains(&host))
             .flat_map(|(_, hosts)| hosts.iter().copied());
-        match self.random.below(10) {
-            0 | 1 => self.world.machine(host).kill(),
-            2 => its_shard.for_each(|host| self.world.machine(host).lose_power()),
-            3 => self.world.machine(host).stop(),
-            4 => self.world.partition(&[host, other]),
-            5 => self.world.partition(&its_shard.collect::<Vec<_>>()),
-            6 => self.world.network.wires().block(host, other),
-            7 => self.world.network.wires().break_between(host, other),
-            8 => self.world.machine(host).disk_period_ms = 200,
-            _ => self.world.lag(host, 150),
-        }
+        let fault = match self.random.below(10) {
+            0 | 1 => Fault::Kill(host),
+            2 => {
+                self.world.expect_blackout();
+                return its_shard.for_each(|host| self.world.apply(&Fault::LosePower(host)));
+            }
+            3 => Fault::Stop(host),
+            4 => Fault::Split(vec![host, other]),
+            5 => Fault::Split(its_shard.collect()),
+            6 => Fault::BlockOneWay(host, other),
+            7 => Fault::Break(host, other),
+            8 => Fault::DiskPeriod(host, 200),
+            _ => Fault::Lag(host, 150),
+        };
+        self.world.apply(&fault);
     }
 
     fn heal(&mut self) {
-        self.world.network.wires().heal();
-        self.world.network.wires().widen();
+        self.world.apply(&Fault::Heal);
+        self.world.apply(&Fault::Widen);
         for host in 0..OUTSIDE {
             let machine = self.world.machine(host);
             machine.disk_period_ms = 1;
@@ -138,39 +142,33 @@ impl Run {
         }
     }
 
-    fn pass(&mut self, most_ms: u64) -> Result<(), String> {
-        let until_ms = self.world.now_ms() + self.random.between(1, most_ms);
-        self.wait("time passes", |world| world.now_ms() >= until_ms)
-    }
-
-    fn wait(&mut self, what: &str, holds: impl Fn(&World) -> bool) -> Result<(), String> {
-        for _ in 0..PATIENCE_MS {
-            self.world.tick();
-            for machine in self.world.machines().iter().take(3) {
-                if machine.node().is_some() && self.movers.insert((machine.number, machine.starts)) {
-                    machine.spawn(run_mover);
-                }
-            }
-            if let Some(why) = self.ledger.lock().violation.take() {
-                return Err(why);
-            }
-            if holds(&self.world) {
-                return Ok(());
-            }
-        }
-        Err(format!("not in time: {what}"))
+    fn pass_up_to(&mut self, ms_max: u64) -> Result<(), String> {
+        let ms = self.random.between(1, ms_max);
+        self.pass(ms)
     }
 
     fn outside<T: Send + 'static, F>(&mut self, what: &str, task: impl FnOnce(Node) -> F) -> Result<T, String>
     where
         F: Future<Output = Result<T, tabularaft::Error>> + Send + 'static,
     {
-        let task = self.world.machine(OUTSIDE).spawn(task).ok_or("the callers have no node")?;
-        self.wait(what, |_| task.is_finished())?;
-        task.now_or_never()
-            .and_then(Result::ok)
-            .ok_or("a task has panicked")?
-            .map_err(|why| format!("{what}: {why}"))
+        self.run(OUTSIDE, what, task)?.map_err(|why| format!("{what}: {why}"))
+    }
+}
+
+impl Simulation for Run {
+    const PATIENCE_MS: u64 = 120_000;
+
+    fn driver(&mut self) -> &mut WorldDriver {
+        &mut self.world
+    }
+
+    fn after_tick(&mut self) -> Result<(), String> {
+        for machine in self.world.machines().iter().take(3) {
+            if machine.node().is_some() && self.movers.insert((machine.number, machine.starts)) {
+                machine.spawn(run_mover);
+            }
+        }
+        self.ledger.lock().violation.take().map_or(Ok(()), Err)
     }
 }
 
@@ -247,10 +245,15 @@ mod tests {
 
     #[test]
     #[ignore = "`cargo xtask trials` runs it"]
-    fn sharded_tables_stay_linearizable_under_moves_and_faults_and_each_bug_is_found() {
+    fn sharded_tables_stay_linearizable_under_moves_and_faults() {
         for seed in 0..2 {
             run(seed).unwrap();
         }
+    }
+
+    #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
+    fn the_trial_of_shards_finds_its_bugs() {
         for bug in BUGS {
             assert!((0..20).any(|seed| run_with(seed, Some(bug)).is_err()), "{bug:?}");
         }

@@ -1,6 +1,6 @@
 //! A bounded set of seeds of the simulation. `cargo xtask sim` runs more of them, and longer.
 
-use tabularaft_tests::sim::{MUTATIONS, Plan, Report, hunt};
+use super::{MUTATIONS, Plan, Report, hunt};
 
 /// Without optimisation a simulated second takes about half a second.
 const FAULTS_MS: u64 = 5_000;
