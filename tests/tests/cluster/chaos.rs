@@ -1,6 +1,5 @@
 //! Node processes that are killed, paused, cut off, restarted, joined and removed while clients use them: the
 //! outcomes that clients received are true. A longer run is `cargo xtask chaos --minutes 30`.
-#![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::time::Duration;
 
