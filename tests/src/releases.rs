@@ -53,6 +53,55 @@ pub fn archive_to_write(name: &str) -> Option<PathBuf> {
     Some(archive(&env::var("RELEASE").ok()?, name)).filter(|path| !path.is_file())
 }
 
+/// What the release under test has offered, such as its flags, with one fact in each line of a stored file.
+pub struct InterfaceList(PathBuf);
+
+impl InterfaceList {
+    /// The list of this name.
+    ///
+    /// # Panics
+    ///
+    /// When `cargo xtask compat` has not started the test.
+    pub fn named(name: &str) -> Self {
+        let release = env::var("RELEASE").expect("`cargo xtask compat` names the release");
+        Self(archive(&release, name).with_file_name(format!("{name}.txt")))
+    }
+
+    /// The stored facts. `None` if the release's programs are built: the test then asks those programs.
+    ///
+    /// # Panics
+    ///
+    /// When the file cannot be read.
+    pub fn stored(&self) -> Option<BTreeSet<String>> {
+        if env::var_os("RELEASE_STORE_ADMIN").is_some() {
+            return None;
+        }
+
+        let text = std::fs::read_to_string(&self.0).unwrap_or_else(|error| {
+            panic!("{}: {error}; RELEASING.md says how to write the list", self.0.display())
+        });
+        Some(text.lines().map(str::to_owned).collect())
+    }
+
+    /// Returns the facts of the release's programs. Stores the facts if the file is missing and fixtures are to be written.
+    ///
+    /// # Panics
+    ///
+    /// When the file cannot be written.
+    pub fn found(&self, facts: BTreeSet<String>) -> BTreeSet<String> {
+        if env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() && !self.0.is_file() {
+            let lines: String = facts.iter().map(|fact| format!("{}\n", fact.trim_end())).collect();
+            std::fs::write(&self.0, lines).expect("the folder of the fixtures is writable");
+        }
+        facts
+    }
+
+    /// The stored facts, or those that `ask_release` finds.
+    pub fn stored_or(&self, ask_release: impl FnOnce() -> BTreeSet<String>) -> BTreeSet<String> {
+        self.stored().unwrap_or_else(|| self.found(ask_release()))
+    }
+}
+
 /// A new folder with the content of the archive.
 ///
 /// # Panics

@@ -2,21 +2,46 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use tabularaft_tests::releases::{assert_kept, program};
+use tabularaft_tests::releases::{InterfaceList, assert_kept, program};
 
 use crate::every_command::{SINCE_LEVEL_TWO, Session};
 use crate::mixed::{cluster_of, released, todays};
 
-/// `store-admin` and the broker: the release's, today's, and the arguments that make each read `probe.toml` and fail.
-fn programs() -> [(std::path::PathBuf, std::path::PathBuf, &'static str); 2] {
-    let run = "node run --name n@h --listen 127.0.0.1:0 --diskless --config probe.toml --secret-file absent";
-    [
-        (released(), todays(), run),
-        (program("RELEASE_BROKER"), todays().with_file_name("broker"), "run --config probe.toml"),
-    ]
+struct Tool {
+    name: &'static str,
+    /// Names the release's program.
+    variable: &'static str,
+    todays: fn() -> PathBuf,
+    /// The arguments that make the program read `probe.toml` and fail.
+    probe: &'static str,
+}
+
+const STORE_ADMIN: Tool = Tool {
+    name: "store-admin",
+    variable: "RELEASE_STORE_ADMIN",
+    todays,
+    probe: "node run --name n@h --listen 127.0.0.1:0 --diskless --config probe.toml --secret-file absent",
+};
+const BROKER: Tool = Tool {
+    name: "broker",
+    variable: "RELEASE_BROKER",
+    todays: || todays().with_file_name("broker"),
+    probe: "run --config probe.toml",
+};
+
+impl Tool {
+    fn released_commands(&self) -> BTreeSet<String> {
+        InterfaceList::named(&format!("{}-commands", self.name))
+            .stored_or(|| commands(&program(self.variable), ""))
+    }
+
+    fn released_settings(&self) -> BTreeSet<String> {
+        let list = InterfaceList::named(&format!("{}-settings", self.name));
+        list.stored_or(|| all_settings(&program(self.variable), self.probe))
+    }
 }
 
 /// Each command below these words, and each of its flags, variables, named values and required arguments.
@@ -99,9 +124,9 @@ fn all_settings(program: &Path, line: &str) -> BTreeSet<String> {
 #[test]
 #[ignore = "`cargo xtask compat` runs it"]
 fn every_command_flag_and_variable_is_kept() {
-    for (old, new, _) in programs() {
-        let (old_required, old_rest) = split_off_required(commands(&old, ""));
-        let (new_required, new_rest) = split_off_required(commands(&new, ""));
+    for tool in [STORE_ADMIN, BROKER] {
+        let (old_required, old_rest) = split_off_required(tool.released_commands());
+        let (new_required, new_rest) = split_off_required(commands(&(tool.todays)(), ""));
         assert_kept("commands, flags and variables", &old_rest, &new_rest);
         for (command, mut before) in old_required {
             for argument in &new_required[&command] {
@@ -125,32 +150,36 @@ fn split_off_required(facts: BTreeSet<String>) -> (BTreeMap<String, Vec<String>>
 #[test]
 #[ignore = "`cargo xtask compat` runs it"]
 fn every_setting_is_kept() {
-    for (old, new, line) in programs() {
-        assert_kept("settings", &all_settings(&old, line), &all_settings(&new, line));
+    for tool in [STORE_ADMIN, BROKER] {
+        assert_kept("settings", &tool.released_settings(), &all_settings(&(tool.todays)(), tool.probe));
     }
+}
+
+/// Uses all commands that the release has.
+fn session_of(store_admin: &Path, application: &Path, commands: &BTreeSet<String>) -> Session {
+    let nodes = cluster_of(store_admin, "");
+    let more = if commands.contains("command cluster upgrade") { SINCE_LEVEL_TWO } else { "" };
+    let mut session = Session { more, ..Session::default() };
+
+    if commands.contains("command shards") {
+        session.run_since_level_three(store_admin);
+    }
+    if commands.contains("command shards reconcile") {
+        session.run_since_level_four(store_admin);
+    }
+    session.run_with_absent_seed(store_admin);
+    session.run(&nodes[0], application);
+    session
 }
 
 #[test]
 #[ignore = "`cargo xtask compat` runs it"]
 fn every_json_field_of_store_admin_is_kept() {
-    let all = commands(&released(), "");
-    let more = if all.contains("command cluster upgrade") { SINCE_LEVEL_TWO } else { "" };
-    let [old, new] = [(released(), "RELEASE_APPLICATION"), (todays(), "TODAYS_APPLICATION")].map(
-        |(store_admin, application)| {
-            let nodes = cluster_of(&store_admin, "");
-            let mut session = Session { more, ..Session::default() };
-            if all.contains("command shards") {
-                session.run_since_level_three(&store_admin);
-            }
-            if all.contains("command shards reconcile") {
-                session.run_since_level_four(&store_admin);
-            }
-            session.run_with_absent_seed(&store_admin);
-            session.run(&nodes[0], &program(application));
-            session
-        },
-    );
-    assert_kept("JSON fields", &old.fields, &new.fields);
+    let all = STORE_ADMIN.released_commands();
+    let old_fields = InterfaceList::named("store-admin-fields")
+        .stored_or(|| session_of(&released(), &program("RELEASE_APPLICATION"), &all).fields);
+    let new = session_of(&todays(), &program("TODAYS_APPLICATION"), &all);
+    assert_kept("JSON fields", &old_fields, &new.fields);
 
     // These have tests of their own: one needs the data of an older build, the other a program with a changed record type.
     let all = all
@@ -158,7 +187,7 @@ fn every_json_field_of_store_admin_is_kept() {
         .filter_map(|line| line.strip_prefix("command "))
         .filter(|command| !["migrate", "table contract"].contains(command));
     let is_used =
-        |command: &&str| old.lines.iter().any(|line| format!("{line} ").starts_with(&format!("{command} ")));
+        |command: &&str| new.lines.iter().any(|line| format!("{line} ").starts_with(&format!("{command} ")));
     assert_eq!(
         all.filter(|command| !is_used(command)).collect::<Vec<_>>(),
         ["demo", "node run"],

@@ -32,7 +32,7 @@ usage: cargo xtask COMMAND
   package packages the published crates, installs store-admin from the packages, and runs its demo; uploads nothing.
           --into FOLDER: keeps the installation in FOLDER, and runs no demo. --no-install: only packages
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
-  compat  [--short] [fixtures|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
+  compat  [--short] [fixtures|lists|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   systems the crates compile for macOS and Windows; needs the standard library of both targets
   unlocked a user's crate compiles without our lock file

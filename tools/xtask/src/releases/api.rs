@@ -10,11 +10,12 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use super::api_list::ApiList;
 use super::build::{Build, items, library_name, text};
-use super::history;
+use super::history::{self, Profile};
 use super::list::Release;
 use super::signature::render;
-use crate::step;
+use crate::{files, step};
 
 /// Only what `tabularaft` re-exports of this crate is public.
 const INTERNAL: &str = "tabularaft_store";
@@ -34,6 +35,7 @@ struct Item<'a> {
     json: &'a Value,
 }
 
+/// Compares with a build of the release, and stores the release's list if fixtures are to be written.
 pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(), String> {
     let folder = history::folder(release);
     let (old_folder, finished) = (folder.join("api"), folder.join("api/finished"));
@@ -47,16 +49,56 @@ pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(),
         document(&hooked.completed_by(today), &old_folder)?;
         fs::write(&finished, "").map_err(|error| error.to_string())?;
     }
-    document(today, &folder.join("api-today"))?;
-    let (old_api, api) = (Crates::read(old, &old_folder)?, Crates::read(today, &folder.join("api-today"))?);
-    let (count, mut broken) = differences(&old_api, &api);
-    for package in old.published() {
-        let (name, now) = (text(package, "/name"), today.package(text(package, "/name"))?);
-        let gone = features(package).into_iter().filter(|feature| !features(now).contains(feature));
-        broken.extend(gone.map(|feature| format!("removed: feature {feature} of {name}")));
+
+    let mut released = Crates::read(old, &old_folder)?.list();
+    released.facts.extend(feature_facts(old));
+    if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() && !release.api_list().is_file() {
+        files::write(&release.api_list(), released.to_string())?;
     }
-    eprintln!("{count} facts of the API of {} were compared", release.name());
+    compare(release, &released, &todays_crates(today)?, today)
+}
+
+/// Compares with the release's stored list.
+pub(super) fn check_list(release: &Release, today: &Build) -> Result<(), String> {
+    let file = release.api_list();
+    let released =
+        ApiList::parse(&files::read(&file)?).map_err(|why| format!("{}: {why}", file.display()))?;
+    let crates = todays_crates(today)?;
+
+    let compared = compare(release, &released, &crates, today);
+    if compared.is_err() && released.rustdoc_format != crates.rustdoc_format() {
+        eprintln!(
+            "another rustdoc has written {}, so the release is built for the comparison",
+            file.display()
+        );
+        return check(release, &history::build(release, Profile::Quick)?, today);
+    }
+    compared
+}
+
+fn todays_crates(today: &Build) -> Result<Crates, String> {
+    let folder = step::target_folder().join("releases/api-today");
+    document(today, &folder)?;
+    Crates::read(today, &folder)
+}
+
+fn compare(release: &Release, released: &ApiList, crates: &Crates, today: &Build) -> Result<(), String> {
+    let mut facts = crates.facts_named_as(released);
+    facts.extend(feature_facts(today));
+
+    let broken = broken_facts(&released.facts, &facts);
+    eprintln!("{} facts of the API of {} were compared", released.facts.len(), release.name());
     if broken.is_empty() { Ok(()) } else { Err(broken.join("\n")) }
+}
+
+fn feature_facts(build: &Build) -> Facts {
+    let mut facts = Facts::new();
+    for package in build.published() {
+        for feature in features(package) {
+            facts.insert(format!("feature {feature} of {}", text(package, "/name")), String::new());
+        }
+    }
+    facts
 }
 
 fn features(package: &Value) -> Vec<&str> {
@@ -77,25 +119,17 @@ fn as_json<'a>(rustdoc: &'a mut std::process::Command, folder: &Path) -> &'a mut
         .arg(folder)
 }
 
-/// How many facts the old API has, and a line for each that no longer holds.
-fn differences(old: &Crates, new: &Crates) -> (usize, Vec<String>) {
-    let (old_items, new_items) = (old.public_items(), new.public_items());
-    // A type may have several paths. Both sides name it by the first that it had in the release.
-    let old_names = names(old_items.iter().map(|(path, item)| (*item, path)));
-    let former =
-        |path| old_names.get(&old_items.get(path)?.definition(old_items.get(path)?.json.get("id")?)?);
-    let kept = new_items.iter().filter_map(|(path, item)| Some((*item, former(path)?)));
-    let new_names = names(kept);
-    let (old_facts, new_facts) = (facts(old, &old_items, &old_names), facts(new, &new_items, &new_names));
+/// A line for each old fact that no longer holds.
+fn broken_facts(old_facts: &Facts, new_facts: &Facts) -> Vec<String> {
     let broken = old_facts.iter().filter_map(|(what, then)| match new_facts.get(what) {
         None => Some(format!("removed: {what}")),
         // Of a re-export that the release's documents do not resolve, only the name is known.
-        Some(now) if now != then && then.trim_end() != "use" => {
+        Some(now) if now.trim_end() != then.trim_end() && then.trim_end() != "use" => {
             Some(format!("changed: {what}\n    was: {then}\n    is:  {now}"))
         }
         Some(_) => None,
     });
-    (old_facts.len(), broken.collect())
+    broken.collect()
 }
 
 /// The first name of each item, by where it is defined.
@@ -139,6 +173,34 @@ impl Crates {
             Ok((name, serde_json::from_slice(&json).map_err(|error| format!("{}: {error}", file.display()))?))
         };
         build.published().map(library_name).map(read).collect::<Result<_, String>>().map(Self)
+    }
+
+    fn rustdoc_format(&self) -> String {
+        self.0
+            .values()
+            .find_map(|document| document.get("format_version"))
+            .map(Value::to_string)
+            .unwrap_or_default()
+    }
+
+    fn list(&self) -> ApiList {
+        let items = self.public_items();
+        let names = names(items.iter().map(|(path, item)| (*item, path)));
+        let first_paths = items.iter().filter_map(|(path, item)| {
+            Some((path.clone(), names.get(&item.definition(item.json.get("id")?)?)?.clone()))
+        });
+        ApiList {
+            rustdoc_format: self.rustdoc_format(),
+            first_paths: first_paths.collect(),
+            facts: facts(self, &items, &names),
+        }
+    }
+
+    /// A type may have several paths. These facts name the type by the first path that it had in the release.
+    fn facts_named_as(&self, released: &ApiList) -> Facts {
+        let items = self.public_items();
+        let kept = items.iter().filter_map(|(path, item)| Some((*item, released.first_paths.get(path)?)));
+        facts(self, &items, &names(kept))
     }
 
     /// The items of modules, by each of their public paths. A macro's path ends in `!`.
@@ -326,6 +388,11 @@ mod tests {
         Crates(BTreeMap::from([("sample".to_owned(), document)]))
     }
 
+    fn differences(old: &Crates, new: &Crates) -> Vec<String> {
+        let released = ApiList::parse(&old.list().to_string()).unwrap();
+        broken_facts(&released.facts, &new.facts_named_as(&released))
+    }
+
     #[test]
     #[ignore = "`cargo xtask trials` runs it"]
     fn each_kind_of_break_is_found() {
@@ -347,7 +414,7 @@ mod tests {
                 "changed: the required items of sample::Hook",
             ),
         ] {
-            let (_, broken) = differences(&released, &api(&RELEASED.replace(then, now)));
+            let broken = differences(&released, &api(&RELEASED.replace(then, now)));
             assert!(broken.iter().any(|line| line.starts_with(expected)), "{now}: {broken:#?}");
         }
     }
@@ -357,8 +424,8 @@ mod tests {
         let hidden = "#[doc(hidden)] pub mod a { pub mod b { pub struct X; pub struct Y; } }
             #[doc(inline)] pub use a::b; pub fn get() -> b::X { todo!() }";
         let shown = "pub mod b { pub struct X; pub struct Y; } pub fn get() -> b::X { todo!() }";
-        assert_eq!(differences(&api(hidden), &api(shown)).1, [""; 0]);
-        assert_eq!(differences(&api(hidden), &api(&shown.replace("-> b::X", "-> b::Y"))).1.len(), 1);
+        assert_eq!(differences(&api(hidden), &api(shown)), [""; 0]);
+        assert_eq!(differences(&api(hidden), &api(&shown.replace("-> b::X", "-> b::Y"))).len(), 1);
     }
 
     #[test]
@@ -373,6 +440,6 @@ mod tests {
             ("impl Node {", "impl Node { pub fn leave(&self) {}"),
         ];
         let later = changes.iter().fold(RELEASED.to_owned(), |source, (then, now)| source.replace(then, now));
-        assert_eq!(differences(&api(RELEASED), &api(&later)).1, [""; 0]);
+        assert_eq!(differences(&api(RELEASED), &api(&later)), [""; 0]);
     }
 }

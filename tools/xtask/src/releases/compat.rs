@@ -8,7 +8,7 @@ use super::list::{self, Release};
 use super::{api, programs, trials};
 use crate::{step, tidy};
 
-const PARTS: [&str; 6] = ["fixtures", "builds", "api", "programs", "commands", "stored"];
+const PARTS: [&str; 7] = ["fixtures", "lists", "builds", "api", "programs", "commands", "stored"];
 
 /// Runs the named parts, or all. A part that fails does not stop the others.
 ///
@@ -28,6 +28,10 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         let started = Instant::now();
         let outcome = match part {
             "fixtures" => tidy::check_fixtures(),
+            "lists" => releases
+                .iter()
+                .filter(|release| *release == newest || release.api_list().is_file())
+                .try_for_each(check_lists),
             _ => releases.iter().try_for_each(|release| {
                 if is_built(release) { check(part, release) } else { check_unbuilt(part, release, newest) }
             }),
@@ -37,6 +41,15 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         }
     }
     if failed.is_empty() { Ok(()) } else { Err(format!("failed: {}", failed.join(", "))) }
+}
+
+/// The API, the commands, the settings and the JSON fields, without a build of the release.
+fn check_lists(release: &Release) -> Result<(), String> {
+    let today = Build::of_today()?;
+    let checked = [api::check_list(release, &today), trials::check_lists(release, &today)];
+
+    let problems: Vec<String> = checked.into_iter().filter_map(Result::err).collect();
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("\n")) }
 }
 
 fn check(part: &str, release: &Release) -> Result<(), String> {

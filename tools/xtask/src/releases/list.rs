@@ -1,7 +1,7 @@
 //! `releases.toml`, the one list of releases.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 pub(crate) const FILE: &str = "releases.toml";
 
@@ -13,7 +13,7 @@ pub(crate) struct Release {
     pub(crate) needs_migration: bool,
     /// It has the typed client, whose protocol is among its formats.
     pub(crate) has_client: bool,
-    /// Archives of what it has stored, which were added after it: the path and the git hash of each.
+    /// Archives of what it has stored, and lists of its interface, which were added after it: the path and the git hash of each.
     pub(crate) stored: Vec<(String, String)>,
 }
 
@@ -44,6 +44,11 @@ fn release(entry: &toml::Value) -> Result<Release, String> {
 }
 
 impl Release {
+    /// The list of its public API. The lists of its commands, settings and JSON fields lie beside that file.
+    pub(super) fn api_list(&self) -> PathBuf {
+        crate::step::root().join("tests/fixtures/releases").join(self.name()).join("api.txt")
+    }
+
     /// The first digits of its commit.
     pub(crate) fn name(&self) -> &str {
         self.commit.get(..7).unwrap_or(&self.commit)

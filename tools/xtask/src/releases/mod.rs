@@ -1,6 +1,7 @@
 //! `cargo xtask compat` and `upgrade`: today's tree against the releases that `releases.toml` lists.
 
 mod api;
+mod api_list;
 mod build;
 mod compat;
 mod history;

@@ -43,11 +43,23 @@ pub(super) fn run(release: &Release, old: &Build, today: &Build, filters: &[&str
     step::run(command(release, old, today)?.args(filters))
 }
 
-fn command(release: &Release, old: &Build, today: &Build) -> Result<Command, String> {
+/// Without the programs of the release, these tests read the release's stored lists.
+pub(super) fn check_lists(release: &Release, today: &Build) -> Result<(), String> {
+    let mut tests = tests_of(release);
+    add_program(&mut tests, "TODAYS_APPLICATION", APPLICATION, release, today)?;
+    step::run(tests.env_remove("RELEASE_STORE_ADMIN").arg("interface::every_"))
+}
+
+fn tests_of(release: &Release) -> Command {
     let mut tests =
         step::cargo(&["test", "--workspace", "--no-fail-fast", "--test", "releases", "--test", "broker"]);
-    tests.args(["--", "--include-ignored", "--nocapture"]);
-    tests.env("RELEASE", release.name()).env("RELEASE_STORE_ADMIN", old.program("store-admin")?);
+    tests.args(["--", "--include-ignored", "--nocapture"]).env("RELEASE", release.name());
+    tests
+}
+
+fn command(release: &Release, old: &Build, today: &Build) -> Result<Command, String> {
+    let mut tests = tests_of(release);
+    tests.env("RELEASE_STORE_ADMIN", old.program("store-admin")?);
     if !release.needs_migration {
         tests.env("RELEASE_BROKER", old.program("broker")?);
         add_program(&mut tests, "RELEASE_APPLICATION", APPLICATION, release, old)?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use tabularaft_tests::PATIENCE;
-use tabularaft_tests::releases::{assert_kept, fields, program};
+use tabularaft_tests::releases::{InterfaceList, assert_kept, fields, program};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use super::sample::filled_broker;
@@ -59,6 +59,12 @@ async fn documents(program: PathBuf) -> BTreeSet<String> {
 #[tokio::test]
 #[ignore = "`cargo xtask compat` runs it"]
 async fn every_json_field_and_metric_of_the_broker_is_kept() {
-    let (old, new) = (documents(program("RELEASE_BROKER")).await, documents(Broker::program()).await);
+    let list = InterfaceList::named("broker-fields");
+    let old = match list.stored() {
+        Some(stored) => stored,
+        None => list.found(documents(program("RELEASE_BROKER")).await),
+    };
+
+    let new = documents(Broker::program()).await;
     assert_kept("JSON fields and metrics", &old, &new);
 }
