@@ -1,4 +1,4 @@
-# Runs .ci/run, which holds all checks and installs the tools that they need.
+# Runs each section of `.ci/run --all` as a job. That script holds all checks and installs the tools that they need.
 #
 # This workflow has not run on GitHub yet. It is only checked with actionlint, by .ci/run.
 name: CI
@@ -16,7 +16,25 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
+  sections:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "names=$(bash .ci/run --list | jq --raw-input --null-input --compact-output '[inputs]')" >>"$GITHUB_OUTPUT"
+
   ci:
+    name: ${{ matrix.section }}
+    needs: sections
+    strategy:
+      fail-fast: false
+      matrix:
+        section: ${{ fromJSON(needs.sections.outputs.names) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -36,4 +54,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: bash .ci/run --all
+      # Keeps the downloaded and the compiled dependencies.
+      - uses: Swatinem/rust-cache@v2
+        with:
+          key: ${{ matrix.section }}
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      - run: bash .ci/run --all "$SECTION"
+        env:
+          SECTION: ${{ matrix.section }}

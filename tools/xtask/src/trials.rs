@@ -1,6 +1,6 @@
 //! `cargo xtask sim`, `chaos`, `form`, `soak` and `services`: seeds of simulated clusters and faults on real ones,
-//! optimised, since a run is mostly computing, and with overflow checks. And `cargo xtask trials`: the long tests, which
-//! `cargo test` ignores.
+//! optimised, since a run is mostly computing, and with overflow checks and assertions.
+//! And `cargo xtask trials`: the long tests, which `cargo test` ignores.
 
 use crate::{files, step};
 
@@ -24,11 +24,7 @@ pub(crate) fn form(words: &[&str]) -> Result<(), String> {
 /// Runs the trials whose names contain one of `words`, or all of them, with the build of `cargo test --workspace`.
 pub(crate) fn long_tests(words: &[&str]) -> Result<(), String> {
     let found = step::git(&step::root(), &["grep", "--untracked", "-hF", "-A1", MARK, "--", "*.rs"])?;
-    let mut names = names(&found)?;
-    names.retain(|name| words.is_empty() || words.iter().any(|word| name.contains(word)));
-    if names.is_empty() {
-        return Err(format!("no trial has {} in its name", words.join(" or ")));
-    }
+    let names = select(names(&found)?, words)?;
 
     // The tutorial's trial compiles a program against the libraries that the messages of the build name.
     let tests = ["test", "--workspace", "--tests"];
@@ -40,6 +36,16 @@ pub(crate) fn long_tests(words: &[&str]) -> Result<(), String> {
     let mut cargo = step::cargo(&tests);
     cargo.env("TABULARAFT_BUILD_MESSAGES", messages_file);
     step::run(cargo.args(["--no-fail-fast", "--", "--ignored"]).args(names))
+}
+
+/// Each word must find a trial, so that a renamed trial does not drop out of CI.
+fn select<'a>(mut names: Vec<&'a str>, words: &[&str]) -> Result<Vec<&'a str>, String> {
+    if let Some(word) = words.iter().find(|word| !names.iter().any(|name| name.contains(**word))) {
+        return Err(format!("no trial has {word} in its name"));
+    }
+
+    names.retain(|name| words.is_empty() || words.iter().any(|word| name.contains(word)));
+    Ok(names)
 }
 
 /// The names of the functions that follow the mark.
@@ -57,6 +63,12 @@ fn names(source: &str) -> Result<Vec<&str>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_word_must_select_a_trial() {
+        assert_eq!(select(vec!["first", "second"], &["sec"]).unwrap(), ["second"]);
+        assert!(select(vec!["first", "second"], &["sec", "third"]).unwrap_err().contains("third"));
+    }
 
     #[test]
     fn a_trial_is_found_by_its_mark_and_never_silently_left_out() {
