@@ -130,7 +130,7 @@ impl CheckpointControl {
     pub(crate) fn set_checkpointed(&self, position: Option<Position>, applied: Option<Position>) {
         let mut state = self.lock();
         let before = state.checkpointed;
-        debug_assert!(
+        assert!(
             before <= position && position <= applied,
             "the checkpoint moves from {before:?} to {position:?}, applied is {applied:?}"
         );
@@ -150,7 +150,7 @@ impl CheckpointControl {
     }
 }
 
-#[cfg(all(test, debug_assertions))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -15,11 +15,7 @@ impl Bounds {
     /// Asserted wherever one of the ends has moved.
     pub(super) fn assert_ordered(&self) {
         let purged = self.purged.map(|purged| purged.index);
-        debug_assert!(
-            purged.is_none() || purged < self.next,
-            "purged up to {purged:?}, next is {:?}",
-            self.next
-        );
+        assert!(purged.is_none() || purged < self.next, "purged up to {purged:?}, next is {:?}", self.next);
     }
 
     pub(super) fn append(&mut self, index: u64) {
@@ -42,7 +38,7 @@ impl Bounds {
     }
 }
 
-#[cfg(all(test, debug_assertions))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -46,14 +46,11 @@ impl PurgeLimit {
 
     pub(super) fn assert_allows(&self, upto: Position) {
         let first_kept = self.first_kept.load(Ordering::Acquire);
-        debug_assert!(
-            upto.index < first_kept,
-            "purging up to {upto}, the checkpoint lacks index {first_kept}"
-        );
+        assert!(upto.index < first_kept, "purging up to {upto}, the checkpoint lacks index {first_kept}");
     }
 }
 
-#[cfg(all(test, debug_assertions))]
+#[cfg(test)]
 mod tests {
     use super::*;
     use crate::log::{LogOptions, RaftLog};

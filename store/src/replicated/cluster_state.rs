@@ -56,10 +56,7 @@ impl ClusterState {
     /// hold them. So each term begins above all versions that the one before may have assigned without a sync.
     pub(crate) fn advance(&mut self, position: Position) {
         let expected = self.next_index();
-        debug_assert!(
-            self.applied.is_none() || position.index == expected,
-            "applying {position}, not {expected}"
-        );
+        assert!(self.applied.is_none() || position.index == expected, "applying {position}, not {expected}");
         // The founder's first entry is of term 0, which has no leader.
         if self.applied.is_some_and(|applied| applied.term > 0 && applied.term < position.term) {
             self.last_version = self.last_version.saturating_add(VERSIONS_UNSYNCED_MAX);
@@ -210,7 +207,6 @@ mod tests {
     }
 
     #[test]
-    #[cfg(debug_assertions)]
     #[should_panic(expected = "applying T1-N3, not 5")]
     fn applying_an_entry_twice_is_a_bug() {
         let mut state = ClusterState { applied: Some(Position::new(1, 4)), ..ClusterState::default() };

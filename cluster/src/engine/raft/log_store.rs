@@ -163,7 +163,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         if let Some(committed) = committed {
-            debug_assert!(
+            assert!(
                 self.log.bounds().last.is_some_and(|last| committed.index <= last.index),
                 "committing {committed}, which is after the end of the log"
             );
@@ -230,7 +230,6 @@ mod tests {
     }
 
     #[tokio::test]
-    #[cfg(debug_assertions)]
     #[should_panic(expected = "after the end of the log")]
     async fn committing_more_than_the_log_has_is_a_bug() {
         let log = RaftLog::in_memory(LogOptions::default());

@@ -79,6 +79,7 @@ impl StateMachine {
         run: &mut std::vec::IntoIter<EntryResponder<TypeConfig>>,
     ) -> io::Result<Vec<(ApplyResponder<TypeConfig>, Applied)>> {
         let mut answers = Vec::with_capacity(run.len());
+        let committed = self.log.committed();
         let mut writer = self.store.writer();
         let (mut bytes, mut published_bytes) = (0, 0);
         for (entry, responder) in run {
@@ -89,8 +90,8 @@ impl StateMachine {
             if let EntryPayload::Normal(payload) = &entry.payload {
                 bytes += payload.0.len();
             }
-            debug_assert!(
-                self.log.committed().is_none_or(|committed| entry.log_id.index <= committed.index),
+            assert!(
+                committed.is_none_or(|committed| entry.log_id.index <= committed.index),
                 "applying {}, which is not committed",
                 entry.log_id
             );
@@ -248,7 +249,6 @@ impl RaftSnapshotBuilder<TypeConfig> for ViewBuilder {
     }
 }
 
-#[cfg(debug_assertions)]
 #[cfg(test)]
 mod tests {
     use tabularaft_store::log::LogOptions;
