@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures::future::BoxFuture;
 use tabularaft::Progress;
 use tabularaft::remote::raw::{RawTable, Slotted, UntypedTable as _};
 
@@ -59,20 +60,32 @@ impl Shards {
         options: &RefillOptions,
         mut progress: impl FnMut(Progress) + Send,
     ) -> Result<ShardsBackupReport, ShardError> {
-        let slots = self.slots_to_refill(options).await?;
-        if slots.is_empty() {
-            return Ok(ShardsBackupReport::default());
-        }
-        let files = backup.check(&slots).await?;
+        self.boxed_refill(backup, options, &mut progress).await
+    }
 
-        let slots = Vec::from_iter(slots);
-        let assignment = self.begin_assignment(&slots, &options.to).await?;
-        let refill = Refill { assignment: &assignment, backup, files: &files };
-        let filled = refill.run(options.converts, &mut progress).await;
-        let report = filled.map_err(|error| error.at(&options.to))?;
+    /// Boxed, so that callers do not compile the body again.
+    fn boxed_refill<'a>(
+        &'a self,
+        backup: &'a ShardsBackup,
+        options: &'a RefillOptions,
+        progress: &'a mut (dyn FnMut(Progress) + Send),
+    ) -> BoxFuture<'a, Result<ShardsBackupReport, ShardError>> {
+        Box::pin(async move {
+            let slots = self.slots_to_refill(options).await?;
+            if slots.is_empty() {
+                return Ok(ShardsBackupReport::default());
+            }
+            let files = backup.check(&slots).await?;
 
-        assignment.finish().await?;
-        Ok(report)
+            let slots = Vec::from_iter(slots);
+            let assignment = self.begin_assignment(&slots, &options.to).await?;
+            let refill = Refill { assignment: &assignment, backup, files: &files };
+            let filled = refill.run(options.converts, progress).await;
+            let report = filled.map_err(|error| error.at(&options.to))?;
+
+            assignment.finish().await?;
+            Ok(report)
+        })
     }
 
     async fn slots_to_refill(&self, options: &RefillOptions) -> Result<BTreeSet<u16>, ShardError> {

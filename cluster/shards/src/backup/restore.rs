@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use futures::future::BoxFuture;
 use tabularaft::remote::raw::{SLOTS, Selection, UntypedTable as _, Writes};
 use tabularaft::store::IndexBounds;
 use tabularaft::{Progress, TableName};
@@ -49,25 +50,37 @@ impl Shards {
         merges: bool,
         mut progress: impl FnMut(Progress) + Send,
     ) -> Result<ShardsBackupReport, ShardError> {
-        self.survey_whole().await?;
-        let slots: BTreeSet<u16> = (0..SLOTS).collect();
-        let files = backup.check(&slots).await?;
-        if !merges {
-            self.check_empty(backup).await?;
-        }
+        self.boxed_restore_from(backup, merges, &mut progress).await
+    }
 
-        let mut restore = Restore {
-            shards: self,
-            backup,
-            records_total: records_total(&files),
-            steps: Steps::default(),
-            report: ShardsBackupReport { tables: backup.tables().len(), ..ShardsBackupReport::default() },
-        };
-        for file in &files {
-            let loaded = restore.load_file(file, &mut progress).await;
-            restore.steps.check(loaded)?;
-        }
-        Ok(restore.report)
+    /// Boxed, so that callers do not compile the body again.
+    fn boxed_restore_from<'a>(
+        &'a self,
+        backup: &'a ShardsBackup,
+        merges: bool,
+        progress: &'a mut (dyn FnMut(Progress) + Send),
+    ) -> BoxFuture<'a, Result<ShardsBackupReport, ShardError>> {
+        Box::pin(async move {
+            self.survey_whole().await?;
+            let slots: BTreeSet<u16> = (0..SLOTS).collect();
+            let files = backup.check(&slots).await?;
+            if !merges {
+                self.check_empty(backup).await?;
+            }
+
+            let mut restore = Restore {
+                shards: self,
+                backup,
+                records_total: records_total(&files),
+                steps: Steps::default(),
+                report: ShardsBackupReport { tables: backup.tables().len(), ..ShardsBackupReport::default() },
+            };
+            for file in &files {
+                let loaded = restore.load_file(file, progress).await;
+                restore.steps.check(loaded)?;
+            }
+            Ok(restore.report)
+        })
     }
 
     async fn check_empty(&self, backup: &ShardsBackup) -> Result<(), ShardError> {

@@ -69,28 +69,40 @@ impl Shards {
         folder: &Path,
         mut progress: impl FnMut(&str, Progress) + Send,
     ) -> Result<ShardsBackupReport, ShardError> {
-        if folder.try_exists().map_err(|error| unwritable(folder, error))? {
-            return refused(format!("{} exists; name a new folder", folder.display()));
-        }
-        if self.catalog().await?.record.tables.is_empty() {
-            return refused("there is no sharded table to back up");
-        }
+        self.boxed_backup(folder, &mut progress).await
+    }
 
-        let unfinished =
-            parent_of(folder).and_then(tempfile::tempdir_in).map_err(|error| unwritable(folder, error))?;
-        let manifest = self.take(&ShardFiles::in_folder(unfinished.path()), &mut progress).await?;
-        let report = ShardsBackupReport {
-            tables: manifest.tables.len(),
-            records: manifest.records,
-            ..ShardsBackupReport::default()
-        };
+    /// Boxed, so that callers do not compile the body again.
+    fn boxed_backup<'a>(
+        &'a self,
+        folder: &'a Path,
+        progress: OnProgress<'a>,
+    ) -> BoxFuture<'a, Result<ShardsBackupReport, ShardError>> {
+        Box::pin(async move {
+            if folder.try_exists().map_err(|error| unwritable(folder, error))? {
+                return refused(format!("{} exists; name a new folder", folder.display()));
+            }
+            if self.catalog().await?.record.tables.is_empty() {
+                return refused("there is no sharded table to back up");
+            }
 
-        let folder = folder.to_owned();
-        blocking(move || {
-            complete(&manifest, unfinished.path(), &folder).map_err(|error| unwritable(&folder, error))
+            let unfinished = parent_of(folder)
+                .and_then(tempfile::tempdir_in)
+                .map_err(|error| unwritable(folder, error))?;
+            let manifest = self.take(&ShardFiles::in_folder(unfinished.path()), progress).await?;
+            let report = ShardsBackupReport {
+                tables: manifest.tables.len(),
+                records: manifest.records,
+                ..ShardsBackupReport::default()
+            };
+
+            let folder = folder.to_owned();
+            blocking(move || {
+                complete(&manifest, unfinished.path(), &folder).map_err(|error| unwritable(&folder, error))
+            })
+            .await?;
+            Ok(report)
         })
-        .await?;
-        Ok(report)
     }
 
     /// Stores the files, and returns their manifest.

@@ -1,5 +1,6 @@
 //! Reconciling the shards, and rebuilding their home.
 
+use futures::future::BoxFuture;
 use tabularaft::remote::Client;
 use tabularaft::{Rejection, WriteError};
 
@@ -29,9 +30,19 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn reconcile(&self, options: &ReconcileOptions) -> Result<ReconcileReport, ShardError> {
-        let (catalog, is_current) = self.stored_catalog().await?;
-        let inquiry = inquire(&self.router.home, &catalog.record, is_current, options).await?;
-        Box::pin(Execution::run(self, &catalog.record, inquiry, options)).await
+        self.boxed_reconcile(options).await
+    }
+
+    /// Boxed, so that callers do not compile the body again.
+    fn boxed_reconcile<'a>(
+        &'a self,
+        options: &'a ReconcileOptions,
+    ) -> BoxFuture<'a, Result<ReconcileReport, ShardError>> {
+        Box::pin(async move {
+            let (catalog, is_current) = self.stored_catalog().await?;
+            let inquiry = inquire(&self.router.home, &catalog.record, is_current, options).await?;
+            Execution::run(self, &catalog.record, inquiry, options).await
+        })
     }
 
     /// Makes this cluster the home of shards whose home is lost, and [reconciles](Self::reconcile) them. One shard in
@@ -43,37 +54,49 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn rebuild(home: &Client, options: &ReconcileOptions) -> Result<ReconcileReport, ShardError> {
-        home.check_secret()?;
-        let empty = Catalog {
-            key: ONLY,
-            id: catalog_id(home, options).await?,
-            is_complete: true,
-            home: Some(Listed::new(Listed::NO_CLUSTER, Vec::new())),
-            ..Catalog::default()
-        };
-        if has_catalog_table(home).await? {
-            let shards = Self::of(home).await?;
-            shards.router.catalogs.linearize().await?;
-            match shards.router.catalogs.get(ONLY).await? {
-                Some(stored) if stored.id == empty.id => return shards.reconcile(options).await,
-                Some(_) => return refused("this cluster is the home of other shards; use another cluster"),
-                None => {}
-            }
-        }
+        Self::boxed_rebuild(home, options).await
+    }
 
-        // The inquiry comes first, so that a refusal leaves the cluster as it was.
-        let inquiry = inquire(home, &empty, false, options).await?;
-        create_tables(home).await?;
-        let shards = Self::of(home).await?;
-        match shards.router.catalogs.insert_new(&empty).await {
-            Err(WriteError::Rejected(Rejection::KeyExists { .. })) => {
-                Err(ShardError::Busy("the cluster has become a home meanwhile; try again".to_owned()))
+    /// Boxed, so that callers do not compile the body again.
+    fn boxed_rebuild<'a>(
+        home: &'a Client,
+        options: &'a ReconcileOptions,
+    ) -> BoxFuture<'a, Result<ReconcileReport, ShardError>> {
+        Box::pin(async move {
+            home.check_secret()?;
+            let empty = Catalog {
+                key: ONLY,
+                id: catalog_id(home, options).await?,
+                is_complete: true,
+                home: Some(Listed::new(Listed::NO_CLUSTER, Vec::new())),
+                ..Catalog::default()
+            };
+            if has_catalog_table(home).await? {
+                let shards = Self::of(home).await?;
+                shards.router.catalogs.linearize().await?;
+                match shards.router.catalogs.get(ONLY).await? {
+                    Some(stored) if stored.id == empty.id => return shards.reconcile(options).await,
+                    Some(_) => {
+                        return refused("this cluster is the home of other shards; use another cluster");
+                    }
+                    None => {}
+                }
             }
-            inserted => {
-                inserted?;
-                Box::pin(Execution::run(&shards, &empty, inquiry, options)).await
+
+            // The inquiry comes first, so that a refusal leaves the cluster as it was.
+            let inquiry = inquire(home, &empty, false, options).await?;
+            create_tables(home).await?;
+            let shards = Self::of(home).await?;
+            match shards.router.catalogs.insert_new(&empty).await {
+                Err(WriteError::Rejected(Rejection::KeyExists { .. })) => {
+                    Err(ShardError::Busy("the cluster has become a home meanwhile; try again".to_owned()))
+                }
+                inserted => {
+                    inserted?;
+                    Execution::run(&shards, &empty, inquiry, options).await
+                }
             }
-        }
+        })
     }
 }
 
