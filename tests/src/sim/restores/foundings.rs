@@ -29,7 +29,8 @@ impl Operator {
         options.epoch = self.epoch_to_name(&backup);
         options.skip_ids = self.choose_gap(&backup);
         let crashes = self.site.random.below(CRASHES_MAX + 1);
-        let request = self.announce_founding(&backup, crashes > 0);
+        let is_disturbed = self.site.random.once_in(2);
+        let request = self.announce_founding(&backup, crashes > 0 || is_disturbed);
         self.site.note(format!(
             "found a cluster from backup {} (record version {}, {:?}), epoch {:?}, {} ids skipped",
             backup.number, backup.seen.record_version, backup.seen.rules, options.epoch, options.skip_ids
@@ -39,6 +40,9 @@ impl Operator {
         self.call_founder_eagerly()?;
         for _ in 0..crashes {
             self.crash_during_founding(options.clone())?;
+        }
+        if is_disturbed && self.site.maybe_disturb(FOUNDER) {
+            self.found_despite_fault(options.clone())?;
         }
         self.complete_founding(options)?;
 
@@ -96,6 +100,19 @@ impl Operator {
         } else {
             self.site.start_waiting(FOUNDER);
         }
+        self.call_founder_eagerly()
+    }
+
+    /// The command may fail. The operator then restarts the founder, whose disk may have failed.
+    fn found_despite_fault(&mut self, options: FoundingOptions) -> Result<(), String> {
+        let outcome = self
+            .site
+            .try_run(FOUNDER, |node| async move { node.form_cluster_from(options).await.map(drop) })?;
+        self.site.note(format!("a disturbed founding has ended: {outcome:?}"));
+        self.site.wait("the fault is over", |site| site.world.is_calm())?;
+
+        self.site.kill(FOUNDER);
+        self.site.start_waiting(FOUNDER);
         self.call_founder_eagerly()
     }
 
