@@ -41,7 +41,7 @@ struct Wish {
     minutes: Option<u32>,
     /// Puts each known bug back in turn, or only the one named, and checks that it is found within 300 seeds, counted
     /// from the first of --seeds
-    #[arg(long, value_name = "BUG", num_args = 0..=1, value_parser = |name: &str| mutation_named(name).ok_or("no such bug"))]
+    #[arg(long, value_name = "BUG", num_args = 0..=1, value_parser = |name: &str| mutation_named(name).ok_or("no variant of `Mutation` has this name"))]
     mutations: Option<Vec<Mutation>>,
     /// Runs the seeds as this trial of durability, of restores, of shards, of nodes with a discovery, or of services
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(TRIALS.iter().map(|(name, _)| *name)))]
@@ -53,9 +53,9 @@ struct Wish {
     #[arg(long)]
     keep_going: bool,
     /// Writes the requests of clients and their outcomes, as JSON lines
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", conflicts_with = "trial")]
     history: Option<PathBuf>,
-    /// Prints what was done to the cluster, also when the run passes
+    /// Prints what was done to the cluster, also when the run passes; not with --trial, for which there is --log
     #[arg(long)]
     trace: bool,
     /// Prints what the nodes log, with the simulated time: `tabularaft=debug`
@@ -65,7 +65,9 @@ struct Wish {
 
 fn seed_range(text: &str) -> Result<Range<u64>, &'static str> {
     let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    range.ok_or("expected two numbers such as 0..100")
+    range
+        .filter(|range: &Range<u64>| !range.is_empty())
+        .ok_or("expected two ascending numbers such as 0..100")
 }
 
 impl Wish {

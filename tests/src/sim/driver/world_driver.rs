@@ -105,7 +105,11 @@ impl WorldDriver {
     /// Ends a run with a last comparison. A failure gets the seed and the trace.
     pub(in crate::sim) fn conclude<T>(&mut self, outcome: Result<T, String>) -> Result<T, String> {
         self.compare_nodes();
-        let outcome = outcome.and_then(|value| self.verdict().map(|()| value));
+        // A violation during a wait is the cause of the timeout that follows.
+        let outcome = match (outcome, self.verdict()) {
+            (Err(why), Err(violation)) if !why.contains(&violation) => Err(format!("{violation}; {why}")),
+            (outcome, verdict) => outcome.and_then(|value| verdict.map(|()| value)),
+        };
         outcome.map_err(|why| {
             format!("at {} ms of seed {}: {why}\n{}", self.now_ms(), self.seed, self.trace.join("\n"))
         })

@@ -111,9 +111,19 @@ impl Operator {
         self.site.note(format!("a disturbed founding has ended: {outcome:?}"));
         self.site.wait("the fault is over", |site| site.world.is_calm())?;
 
+        if self.site.random.once_in(2) {
+            self.site.world.expect_blackout();
+            self.site.cut_power(FOUNDER);
+        }
         self.site.kill(FOUNDER);
         self.site.start_waiting(FOUNDER);
-        self.call_founder_eagerly()
+        self.call_founder_eagerly()?;
+
+        let is_member = self.site.look(FOUNDER, |node| node.store_view().is_some()) == Some(true);
+        if matches!(outcome, Some(Ok(()))) && !is_member {
+            return Err("an acknowledged founding has not survived a restart".to_owned());
+        }
+        Ok(())
     }
 
     fn complete_founding(&mut self, options: FoundingOptions) -> Result<(), String> {

@@ -55,7 +55,7 @@ impl Run {
             self.stall_the_leader()?;
             self.heal()?;
         }
-        if swarm.diskless().is_none() && random.once_in(3) {
+        if swarm.diskless().is_none() && (random.once_in(3) || self.only_disks_of_a_table().is_some()) {
             self.restart_unevenly(&mut random)?;
         }
         self.end()?;
@@ -198,10 +198,12 @@ impl Run {
         Ok(false)
     }
 
-    /// Restarts all machines, and a random minority of them long after the others.
+    /// Restarts all machines, and a minority of them long after the others: the only disks of a table, or random machines.
     fn restart_unevenly(&mut self, random: &mut Random) -> Result<(), String> {
         let machines = self.hosts().len() as u64;
-        let late: Vec<Host> = (0..(machines - 1) / 2).map(|_| random.below(machines) as Host).collect();
+        let any = (0..(machines - 1) / 2).map(|_| random.below(machines) as Host).collect();
+        let late = self.only_disks_of_a_table().unwrap_or(any);
+
         self.stage.apply(&Fault::KillAll);
         self.pass(LOOK_EVERY_MS)?;
         for host in self.hosts().filter(|host| !late.contains(host)) {
@@ -209,6 +211,19 @@ impl Run {
         }
         self.pass(LATE_MS)?;
         self.heal()
+    }
+
+    /// The machines that have some table on disk, if the other machines have a quorum without them.
+    fn only_disks_of_a_table(&self) -> Option<Vec<Host>> {
+        let known = &self.stage.known;
+        known.tables.iter().find_map(|table| {
+            let disks = self
+                .hosts()
+                .filter(|host| table.mode_on(&self.stage.name(*host)).is_some_and(|mode| mode.is_on_disk()));
+            let disks: Vec<Host> = disks.collect();
+            let voting = disks.iter().filter(|host| known.voters.contains(host)).count();
+            (!disks.is_empty() && 2 * voting < known.voters.len()).then_some(disks)
+        })
     }
 
     /// Slow disks are the only fault that is left. One leader must take write after write.
