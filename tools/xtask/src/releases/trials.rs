@@ -13,6 +13,8 @@ use crate::step;
 const APPLICATION: &str = "tests/fixtures/releases/application.rs";
 /// A program that uses the typed client through the API of the first release that has the client.
 const CLIENT: &str = "tests/tests/releases/client_program.rs";
+const LIST_TESTS: &str = "interface::every_";
+const LIST_TESTS_MIN: usize = 4;
 
 /// Rolling upgrades between each release and today's tree. The short form takes only the newest release, and
 /// measures no failover.
@@ -45,9 +47,15 @@ pub(super) fn run(release: &Release, old: &Build, today: &Build, filters: &[&str
 
 /// Without the programs of the release, these tests read the release's stored lists.
 pub(super) fn check_lists(release: &Release, today: &Build) -> Result<(), String> {
+    // A filter that finds nothing passes, so a renamed test would drop out unnoticed.
+    let listed = step::output(tests_of(release).args([LIST_TESTS, "--list"]))?;
+    if listed.matches(LIST_TESTS).count() < LIST_TESTS_MIN {
+        return Err(format!("fewer than {LIST_TESTS_MIN} tests have {LIST_TESTS} in their names"));
+    }
+
     let mut tests = tests_of(release);
     add_program(&mut tests, "TODAYS_APPLICATION", APPLICATION, release, today)?;
-    step::run(tests.env_remove("RELEASE_STORE_ADMIN").arg("interface::every_"))
+    step::run(tests.env_remove("RELEASE_STORE_ADMIN").arg(LIST_TESTS))
 }
 
 fn tests_of(release: &Release) -> Command {
