@@ -14,9 +14,7 @@ use tabularaft::Record;
 use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::TableRef;
 use tabularaft_processes::binary::store_admin;
-use tabularaft_processes::{
-    NodeProcess, OwnedChild, PATIENCE, eventually, join_cluster, leader_of, wait_for_blocking,
-};
+use tabularaft_processes::{NodeProcess, OwnedChild, PATIENCE, eventually, join_cluster, leader_of};
 
 /// A running `store-admin watch`.
 struct Watcher(OwnedChild);
@@ -298,12 +296,17 @@ async fn a_watch_that_nobody_reads_any_more_ends_without_a_word() {
     stdout.read_line(&mut line).unwrap();
     assert!(line.contains("000"), "{line}");
     drop(stdout);
-    write_numbers(&client, 1..2).await;
-    let mut status = None;
-    wait_for_blocking("the watcher ends", PATIENCE, || {
-        status = child.try_wait().unwrap();
-        status.is_some()
-    });
+
+    // A process that another test is just starting has a copy of the pipe, so the next line may still find a reader.
+    let deadline = std::time::Instant::now() + PATIENCE;
+    for number in 1.. {
+        if child.try_wait().unwrap().is_some() {
+            break;
+        }
+        assert!(std::time::Instant::now() < deadline, "the watcher does not end");
+        write_numbers(&client, number..number + 1).await;
+    }
+    let status = child.wait();
     let stderr = std::io::read_to_string(child.stderr.take().unwrap()).unwrap();
     assert!(status.unwrap().success() && stderr.is_empty(), "{stderr}");
 }
