@@ -5,6 +5,7 @@ use std::io;
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
+use futures::Stream;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use tabularaft_store::log::{Durability, LogError, RaftLog};
@@ -12,7 +13,7 @@ use tokio::sync::oneshot;
 
 use super::disk_times::DiskTimes;
 use super::types::{Entry, LogId, TypeConfig, Vote, log_id, position};
-use super::{codec, wire};
+use super::{codec, deferred_payloads, wire};
 use crate::base::counters::Counters;
 use crate::base::executor::Executor;
 use crate::base::simulation::{self, Mutation};
@@ -20,8 +21,8 @@ use crate::base::{handover, runtime};
 
 /// What one read for replication returns at most; a follower that is far behind needs several.
 const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The same for a read that does not continue the one before. A new leader finds the end of each follower's log by a
-/// binary search. Its probes carry entries that the follower nearly always has, and no write is committed meanwhile.
+/// The same for a read that does not continue the one before. A leader finds the end of a lagging follower's log by a
+/// binary search, whose probes carry entries that the follower has already, or cannot append.
 const PROBE_BYTES_MAX: usize = 8 * 1024;
 
 /// The adapter: a handle on the log, shared with every replication task.
@@ -113,6 +114,18 @@ impl RaftLogReader<TypeConfig> for LogStore {
         range: RB,
     ) -> Result<Vec<Entry>, io::Error> {
         self.read(self.range(range), usize::MAX)
+    }
+
+    /// Only the state machine's worker reads through this method.
+    async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
+    where
+        RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
+    {
+        let (entries, error) = match deferred_payloads::read_ahead(&self.log, self.range(range)) {
+            Ok(entries) => (entries, None),
+            Err(error) => (Vec::new(), Some(error)),
+        };
+        futures::stream::iter(entries.into_iter().map(Ok).chain(error.map(Err)))
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<Entry>, io::Error> {

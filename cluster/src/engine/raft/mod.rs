@@ -7,6 +7,7 @@ mod codec;
 mod commit_lag;
 #[cfg(feature = "test-hooks")]
 mod decoders;
+mod deferred_payloads;
 mod deliveries;
 mod disk_times;
 mod divergence;

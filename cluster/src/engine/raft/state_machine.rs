@@ -16,6 +16,7 @@ use tabularaft_store::os::activity::Activity;
 use tabularaft_store::{Batch, Staging, Store, StoreError, View};
 
 use super::applied::AppliedSignals;
+use super::deferred_payloads::PayloadReader;
 use super::types::{Applied, Entry, LogId, StoredMembership, TypeConfig, log_id, position};
 use super::{codec, wire};
 use crate::base::counters::Counters;
@@ -80,9 +81,12 @@ impl StateMachine {
     ) -> io::Result<Vec<(ApplyResponder<TypeConfig>, Applied)>> {
         let mut answers = Vec::with_capacity(run.len());
         let committed = self.log.committed();
+        let end = run.as_slice().last().map_or(0, |(last, _)| last.log_id.index + 1);
+        let mut payloads = PayloadReader::new(&self.log, end);
         let mut writer = self.store.writer();
         let (mut bytes, mut published_bytes) = (0, 0);
-        for (entry, responder) in run {
+        for (mut entry, responder) in run {
+            payloads.complete(&mut entry)?;
             if bytes - published_bytes >= UNPUBLISHED_BYTES_MAX {
                 writer.publish();
                 published_bytes = bytes;
