@@ -26,7 +26,7 @@ pub enum StoreError {
         cause: Arc<StoreError>,
     },
     /// The disk is full.
-    #[error("no space is left for {}: free some and start the node again ({source})", file.display())]
+    #[error("no space is left for {}: free some space ({source})", file.display())]
     DiskFull {
         /// The file that could not grow.
         file: PathBuf,

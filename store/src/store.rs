@@ -262,11 +262,21 @@ impl Store {
     /// # Errors
     /// The checkpoint failed: the log has what it lacks.
     pub fn close(&self) -> Result<(), StoreError> {
+        self.close_after(|| self.checkpoint_now(true))
+    }
+
+    /// As [`close`](Self::close), for a full volume: the last checkpoint would take the space that the next start needs.
+    #[doc(hidden)]
+    pub fn close_without_checkpoint(&self) {
+        let _ = self.close_after(|| Ok(()));
+    }
+
+    fn close_after(&self, last_step: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
         if self.shared.control.is_stopped() {
             return Ok(());
         }
         self.writer().close();
-        let last = self.checkpoint_now(true);
+        let last = last_step();
         // The threads end first, since they use the files.
         self.stop();
         self.files().for_each(|file| file.close());

@@ -10,7 +10,7 @@ use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 use crate::os::page_cache;
 
 // Persistent: add, never change or reuse.
-const LOCK: &str = "LOCK";
+pub(super) const LOCK: &str = "LOCK";
 pub(crate) const IDENTITY: &str = "identity";
 pub(super) const LOG: &str = "log";
 pub(crate) const TABLES: &str = "tables.redb";

@@ -12,7 +12,8 @@ pub(super) const WAY_OUT: &str =
 /// What to do about a node whose replicated data is damaged or incomplete.
 pub(crate) const REBUILD: &str = "`store-admin recover --from-cluster` rebuilds this node from its peers, if \
     they have a quorum; without a quorum, `store-admin cluster status` at a peer names the first step. A node without \
-    peers has to start in an empty data directory, where `store-admin restore` loads a backup";
+    peers has to start in an empty data directory, where `store-admin restore` loads a backup; \
+    `store-admin backup FILE --data-dir DIR` makes a backup of what is still readable";
 
 /// Why an operation on a data directory failed.
 #[derive(Debug, thiserror::Error)]

@@ -14,13 +14,18 @@
 //! forming/       a restore with which this node founds a cluster, until that restore has ended
 //! retirement     a retirement that is not decided yet
 //! retired-<n>/   log, checkpoint and identity of an earlier incarnation
+//! discarded-<t>/ the same, with records that a join has discarded at the Unix time <t>, in milliseconds
+//! join-peer      the `--join` of the last start
 //! ```
 
 mod completeness;
 mod directory;
+mod discarded;
 mod error;
 pub mod identity;
 pub(crate) mod incarnation;
+mod inspection;
+mod join_peer;
 mod retirement;
 mod staging;
 

@@ -8,7 +8,7 @@
 //! | retiring | nothing new exists yet: what was moved is moved back |
 //! | retired | complete, but undecided: [`DataDir::pending_retirement`] reports it |
 //! | restoring | the data that replaced the retired data is deleted: the restoration is completed |
-//! | discarding | the data that replaced the retired data is kept: the rest of the retired data is deleted |
+//! | discarding | the data that replaced the retired data is kept: the rest of the retired data is deleted, or its folder is renamed |
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,8 +22,8 @@ use crate::os::files::FileKind;
 
 /// What is retired together. Persistent: add, never change or reuse.
 const ITEMS: [&str; 4] = [IDENTITY, LOG, TABLES, LOCAL];
-const NOTE: &str = "retirement";
-const RETIRED_PREFIX: &str = "retired-";
+pub(super) const NOTE: &str = "retirement";
+pub(super) const RETIRED_PREFIX: &str = "retired-";
 const NOTE_FILE: SmallFile = SmallFile { kind: "retirement", version: 1, way_out: WAY_OUT };
 
 /// The data of an earlier incarnation, in a folder of its own.
@@ -45,6 +45,9 @@ struct Note {
     step: Step,
     /// Which of [`ITEMS`] there were.
     items: Vec<String>,
+    /// The name under which a discard keeps the folder. Releases up to 0.1.3 ignore the field, and delete the folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    kept_as: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,7 +95,7 @@ impl DataDir {
         let number = self.retired()?.last().map_or(1, |last| last.number + 1);
         let mut items = self.items_in(&self.path)?;
         items.retain(|item| is_meant(item));
-        let mut note = Note { number, reason: reason.to_owned(), step: Step::Retiring, items };
+        let mut note = Note { number, reason: reason.to_owned(), step: Step::Retiring, items, kept_as: None };
         if let Err(error) = self.move_aside(&mut note) {
             note.step = Step::Retiring;
             // If this fails too, the next open tries again: the note is still there.
@@ -117,8 +120,13 @@ impl DataDir {
             Some(note) => self.restorable_items(note)?,
             None => self.items_in(&retired.path)?,
         };
-        let note =
-            Note { number: retired.number, reason: retired.reason.clone(), step: Step::Restoring, items };
+        let note = Note {
+            number: retired.number,
+            reason: retired.reason.clone(),
+            step: Step::Restoring,
+            items,
+            kept_as: None,
+        };
         self.write_note(&note)?;
         self.finish_restoring(&note)
     }
@@ -163,6 +171,11 @@ impl DataDir {
     /// # Durability
     /// The decision is durable when it returns.
     pub fn discard(&self, retired: &Retired) -> Result<(), DataDirError> {
+        self.discard_as(retired, None)
+    }
+
+    /// With `kept_as`, the folder gets that name instead of being deleted.
+    pub(super) fn discard_as(&self, retired: &Retired, kept_as: Option<String>) -> Result<(), DataDirError> {
         self.check_undecided(retired)?;
         // The decision comes first, so that data that is half deleted can never be restored.
         let note = Note {
@@ -170,6 +183,7 @@ impl DataDir {
             reason: retired.reason.clone(),
             step: Step::Discarding,
             items: self.items_in(&retired.path)?,
+            kept_as,
         };
         self.write_note(&note)?;
         if let Err(error) = self.finish_discarding(&note) {
@@ -242,7 +256,7 @@ impl DataDir {
 
         let number = self.retired()?.last().map_or(1, |last| last.number + 1);
         let items = self.items_in(source)?;
-        let note = Note { number, reason: "form".to_owned(), step: Step::Restoring, items };
+        let note = Note { number, reason: "form".to_owned(), step: Step::Restoring, items, kept_as: None };
         // The note comes first. Without its folder it changes nothing, and with the folder the next open completes the move.
         self.write_note(&note)?;
         self.move_item(source, &self.retired_path(number))?;
@@ -315,7 +329,10 @@ impl DataDir {
 
     fn finish_discarding(&self, note: &Note) -> Result<(), DataDirError> {
         let folder = self.retired_path(note.number);
-        self.remove(&folder)?;
+        match &note.kept_as {
+            Some(name) if self.kind(&folder)?.is_some() => self.move_item(&folder, &self.path.join(name))?,
+            _ => self.remove(&folder)?,
+        }
         self.sync(&self.path)?;
         self.remove_note()
     }

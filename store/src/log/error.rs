@@ -24,8 +24,8 @@ pub enum LogError {
         /// What the operating system said.
         source: Arc<io::Error>,
     },
-    /// There is no space left for the log. Free some and restart the node; nothing acknowledged is lost.
-    #[error("no space left for {} ({bytes} bytes wanted): free some and restart the node", file.display())]
+    /// There is no space left for the log. The node resumes once there is space; nothing acknowledged is lost.
+    #[error("no space left for {} ({bytes} bytes wanted): free some space", file.display())]
     DiskFull {
         /// The file that should have grown.
         file: PathBuf,

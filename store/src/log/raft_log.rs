@@ -148,6 +148,16 @@ impl RaftLog {
         self.lock().committed
     }
 
+    /// A segment whose name has been deleted. The open file still works, but the next start would lack it.
+    #[doc(hidden)]
+    pub fn missing_segment(&self, files: &dyn crate::os::files::FileSystem) -> Option<std::path::PathBuf> {
+        let segments = self.lock().segments.clone();
+        let missing = segments.values().rfind(|segment| matches!(files.exists(&segment.path), Ok(false)))?;
+
+        // A purge may have removed the segment meanwhile.
+        self.lock().segments.contains_key(&missing.number).then(|| missing.path.clone())
+    }
+
     /// Removes all entries after index `last`, or all entries. `done` is called when that is synced.
     ///
     /// # Errors

@@ -336,11 +336,18 @@ impl Writer {
         }
         for number in unneeded {
             let Some(span) = self.finished.remove(&number) else { continue };
-            let path = &span.segment.path;
-            self.options.files.remove_file(path).map_err(|error| LogError::io(path, "remove", 0, error))?;
+            // The segment is forgotten first, or `missing_segment` could report it.
             let mut state = self.shared.lock();
             state.segments.remove(&number);
             state.segment_bytes -= span.end;
+            drop(state);
+
+            let path = &span.segment.path;
+            match self.options.files.remove_file(path) {
+                // A clean-up job has deleted the file, which is no longer needed.
+                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                removed => removed.map_err(|error| LogError::io(path, "remove", 0, error))?,
+            }
         }
         segment::sync_dir(&self.dir, self.options.files.as_ref())
     }

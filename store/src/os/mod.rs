@@ -10,6 +10,7 @@ pub(crate) mod drop_thread;
 #[cfg(feature = "test-hooks")]
 pub mod faulty_disk;
 pub mod files;
+pub(crate) mod overlay;
 pub(crate) mod page_cache;
 #[doc(hidden)]
 pub mod system;

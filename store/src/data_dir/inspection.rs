@@ -1,0 +1,34 @@
+//! Opens the directory of a stopped node without changing it.
+
+use std::ffi::OsStr;
+use std::path::Path;
+use std::sync::Arc;
+
+use super::directory::{DataDir, IDENTITY, LOCK, LOG, TABLES};
+use super::error::DataDirError;
+use super::retirement::{NOTE, RETIRED_PREFIX};
+use crate::os::overlay::OverlayFiles;
+
+#[doc(hidden)]
+impl DataDir {
+    /// Opens the directory as a start would, but all changes stay in memory. The directory may be read-only, or a retired
+    /// or discarded folder. Tables with local content are left out.
+    pub fn inspect(path: &Path) -> Result<Self, DataDirError> {
+        let files = OverlayFiles::over(path, is_replicated_data)
+            .map_err(|error| DataDirError::io(path, "read", error))?;
+        let dir = Self::open_on(path, Arc::new(files))?;
+
+        // An interrupted join has not replaced the former data yet.
+        if let Some(retired) = dir.pending_retirement()? {
+            dir.restore(&retired)?;
+        }
+        Ok(dir)
+    }
+}
+
+fn is_replicated_data(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    [LOCK, IDENTITY, LOG, NOTE].contains(&name.as_ref())
+        || name.starts_with(TABLES)
+        || name.starts_with(RETIRED_PREFIX)
+}
