@@ -80,6 +80,7 @@ chapter!(scheduled_backups, "scheduled-backups.md", "Let a cluster take, verify 
 chapter!(operating_shards, "operating-shards.md", "Set up shards, move slots, and watch the shards.");
 chapter!(changing_sharded_tables, "changing-sharded-tables.md", "Change or migrate a table on every shard.");
 chapter!(shard_failures, "shard-failures.md", "What to do when a shard or the home cluster is lost.");
+chapter!(status, "status.md", "The warnings of the status, and its next step.");
 chapter!(failures, "failures.md", "What the cluster does after each failure, and what you have to do.");
 chapter!(http_api, "http-api.md", "Read, write and watch tables from other languages.");
 chapter!(web_service, "web-service.md", "Start, errors and shutdown in an axum service.");

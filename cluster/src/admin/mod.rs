@@ -1,5 +1,6 @@
 //! Administration: the protocol between `store-admin` and a node, its client, the documents it reads, and backups.
 
+mod advice;
 pub(crate) mod auth;
 pub(crate) mod backup;
 pub(crate) mod client;
@@ -15,6 +16,7 @@ mod state;
 mod tests;
 
 pub use crate::engine::replica::held_views::HeldView;
+pub use crate::membership::roster::status_advice::{AdvisedAction, NextStep, StatusWarning};
 pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
 // Released programs may name the module by this path.
 #[doc(hidden)]

@@ -2,6 +2,7 @@
 //! `transport`, and does not know the node that runs it.
 
 pub(crate) mod config;
+pub(crate) mod copy_safety;
 pub(crate) mod error;
 pub(crate) mod raft;
 pub(crate) mod replica;

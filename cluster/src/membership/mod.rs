@@ -11,6 +11,7 @@ pub(crate) mod failure_detector;
 pub(crate) mod formation;
 pub(crate) mod recover;
 pub(crate) mod roster;
+pub(crate) mod rules;
 pub(crate) mod state;
 
 pub use changes::LocalData;

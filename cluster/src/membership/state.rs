@@ -24,6 +24,10 @@ pub(crate) struct MembershipState {
     /// Whether this node's side of the present partition has the lease of `lease-majority`.
     pub(crate) holds_lease: AtomicBool,
     pub(crate) rejoins: Mutex<Rejoins>,
+    /// The node runs only for `recover --from-cluster`. It reports that it is stopping, so that no leader gives it a vote.
+    pub(crate) is_rebuild: bool,
+    /// Whether the start has ignored its `--join`, because this node is the last member of its cluster.
+    pub(crate) has_ignored_join: AtomicBool,
 }
 
 /// The attempts of a node to rejoin under a new id.
@@ -32,6 +36,8 @@ pub(crate) struct Rejoins {
     pub(crate) last: Option<Instant>,
     /// How many have failed since one succeeded, after they had stopped the node.
     pub(crate) failures: u32,
+    /// The error of the last such attempt.
+    pub(crate) last_error: Option<String>,
 }
 
 impl MembershipState {
@@ -48,6 +54,8 @@ impl MembershipState {
             downing_wake: Arc::default(),
             holds_lease: AtomicBool::new(false),
             rejoins: Mutex::default(),
+            is_rebuild: false,
+            has_ignored_join: AtomicBool::new(false),
         }
     }
 }

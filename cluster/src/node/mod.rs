@@ -3,10 +3,12 @@
 
 pub(crate) mod any_record;
 mod ballast;
+pub(crate) mod discarded_data;
 pub(crate) mod handle;
 pub(crate) mod health;
 pub(crate) mod journal;
 pub(crate) mod lifecycle;
+mod missing_files;
 pub(crate) mod readiness;
 pub(crate) mod reason;
 pub(crate) mod running;

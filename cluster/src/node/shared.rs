@@ -9,7 +9,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use tabularaft_discovery::LocalNode;
 use tabularaft_schema::NodeName;
-use tabularaft_store::{Incarnation, Store, View};
+use tabularaft_store::{Incarnation, View};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::reason::StopCause;
@@ -56,8 +56,8 @@ pub(crate) struct NodeShared {
     pub(crate) admin: crate::admin::AdminState,
     pub(crate) remote: RemoteState,
     pub(crate) replica: ArcSwapOption<Replica>,
-    /// The store of the former replica, which answers reads until the next replica has loaded the same data.
-    pub(crate) former_store: ArcSwapOption<Store>,
+    /// The former replica, which answers reads until the next replica has loaded the same data.
+    pub(crate) former_replica: ArcSwapOption<Replica>,
     /// Why the last attempt to open the data again after a disk failure has failed, until a replica runs.
     pub(crate) reopening_failure: Mutex<Option<String>>,
     pub(crate) listeners: Mutex<Vec<Listener>>,
@@ -100,7 +100,7 @@ impl NodeShared {
             stopped: watch::Sender::new(None),
             record_types: Arc::default(),
             replica: ArcSwapOption::empty(),
-            former_store: ArcSwapOption::empty(),
+            former_replica: ArcSwapOption::empty(),
             reopening_failure: Mutex::default(),
             listeners: Mutex::default(),
         }
@@ -138,22 +138,30 @@ impl NodeShared {
     /// The newest state, for a local read.
     pub(crate) fn newest_view(&self) -> Result<Arc<View>, ReadError> {
         let of_replica = || self.replica_guard().as_ref().map(|replica| replica.store.view());
-        let of_former = || self.former_store.load().as_ref().map(|store| store.view());
+        let of_former = || self.former_replica.load().as_ref().map(|former| former.store.view());
         // The restart may end between the first two looks.
         of_replica().or_else(of_former).or_else(of_replica).ok_or(ReadError::Stopped)
+    }
+
+    /// The current replica, or the former replica while the node waits for its disk to open the data again.
+    pub(crate) fn readable_replica(&self) -> Option<Arc<Replica>> {
+        self.replica().or_else(|| {
+            let is_damaged = !self.runtimes().failed.borrow().is_empty();
+            self.former_replica.load_full().filter(|former| former.disk_failure().is_some() && !is_damaged)
+        })
     }
 
     /// Lets local reads continue after the current replica has stopped, until the next one runs.
     pub(crate) fn keep_readable(&self) {
         if let Some(replica) = self.replica() {
-            self.former_store.store(Some(Arc::clone(&replica.store)));
+            self.former_replica.store(Some(replica));
         }
     }
 
     pub(crate) fn set_replica(&self, replica: &Arc<Replica>) {
         // In this order, so that a read finds one of the two.
         self.replica.store(Some(Arc::clone(replica)));
-        self.former_store.store(None);
+        self.former_replica.store(None);
     }
 
     pub(crate) fn introduction(&self, incarnation: Incarnation, cluster_id: Option<u128>) -> Introduction {
@@ -205,6 +213,8 @@ impl NodeShared {
             "this node has stopped".to_owned()
         } else if let Some(why) = self.reopening_failure.lock().clone() {
             why
+        } else if let Some(why) = &self.membership.rejoins.lock().last_error {
+            format!("this node is restarting: {why}")
         } else {
             "this node is restarting; try again".to_owned()
         }

@@ -35,6 +35,9 @@ pub(crate) struct NodeStorage {
     dir: ArcSwapOption<DataDir>,
     pub(super) seams: StorageSeams,
     boot_id: String,
+    pub(crate) keep_discarded_days: u32,
+    /// As of the last sweep; see `discarded_data`.
+    pub(crate) discarded_folders: watch::Sender<Vec<PathBuf>>,
     pub(super) identity: Mutex<Option<Identity>>,
     /// What the last stopped replica held only in memory, for the next one on the same data.
     retained: Mutex<Option<RetainedTables>>,
@@ -103,6 +106,8 @@ impl NodeStorage {
             identity,
             retained,
             compaction: Mutex::default(),
+            keep_discarded_days: u32::MAX,
+            discarded_folders: watch::Sender::default(),
         })
     }
 
@@ -124,7 +129,7 @@ impl NodeStorage {
         self.dir.store(None);
     }
 
-    pub(super) fn dir(&self) -> Option<Arc<DataDir>> {
+    pub(crate) fn dir(&self) -> Option<Arc<DataDir>> {
         self.dir.load_full()
     }
 

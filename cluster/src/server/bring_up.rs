@@ -5,14 +5,17 @@ use std::sync::atomic::Ordering;
 
 use super::backups;
 use super::builder::NodeBuilder;
-use super::stored_role::{is_alone, refuse_voter_that_must_not_vote};
+use super::stored_role::{self, refuse_voter_that_must_not_vote};
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::boot_tables;
 use crate::engine::error::{JoinError, StartError};
-use crate::membership::changes;
 use crate::membership::changes::incarnation::{bootstrap, start_replica};
+use crate::membership::changes::join_peer::JoinPeer;
+use crate::membership::changes::{self, LocalData};
+use crate::membership::rules::starting::{JoinFlag, StartAction, StartFacts, StoredRole, start_action};
 use crate::node::readiness;
 use crate::node::reason::Reason;
+use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
 
 impl NodeBuilder {
@@ -56,20 +59,59 @@ impl NodeBuilder {
                 boot_tables::check_tables(inner, &wanted).await?;
                 boot_tables::update_tables(inner, wanted, false).await?;
                 match join {
-                    Some(peer) if !removed && is_alone(inner) && is_recovered(inner) => {
-                        // The survivor of a recovery starts with its former flags, and has the only copy of the data.
-                        // Its peer is lost, or has been replaced by an empty node, whose tables must not replace that copy.
-                        tracing::warn!(
-                            peer,
-                            "this node was recovered, so it joins no peer at its start; `store-admin cluster join` joins \
-                             another cluster on purpose"
-                        );
-                        Ok(())
-                    }
-                    Some(peer) if removed || is_alone(inner) => self.join_now(inner, peer).await,
-                    _ => Ok(()),
+                    Some(peer) => self.consider_join(inner, stored_role::of(&replica), peer).await,
+                    None => Ok(()),
                 }
             }
+        }
+    }
+
+    async fn consider_join(
+        &self,
+        node: &Arc<NodeShared>,
+        role: StoredRole,
+        peer: &str,
+    ) -> Result<(), StartError> {
+        let noted =
+            on_disk(node, |node| Ok(node.storage.dir().and_then(|dir| dir.noted_join_peer()))).await?;
+        let flag = match noted {
+            Some(noted) if JoinPeer::of(&noted).address == JoinPeer::of(peer).address => JoinFlag::Unchanged,
+            Some(_) => JoinFlag::Changed,
+            None => JoinFlag::Unnoted,
+        };
+        let gives_up_records = self.local_data != LocalData::Refuse;
+        let mut facts = StartFacts { role, flag, is_peer_stranger: false, gives_up_records };
+
+        // The peer is dialed only if it matters, because a silent peer delays the start.
+        if start_action(facts) != start_action(StartFacts { is_peer_stranger: true, ..facts }) {
+            facts.is_peer_stranger = stored_role::is_stranger(node, peer).await;
+        }
+
+        match start_action(facts) {
+            StartAction::Join => self.join_now(node, peer).await,
+            StartAction::Resume => Ok(()),
+            StartAction::ResumeWithWarning => {
+                tracing::warn!(
+                    peer,
+                    "this node is the last member of its cluster, so it keeps its data and joins no peer"
+                );
+                node.membership.has_ignored_join.store(true, Ordering::Relaxed);
+                Ok(())
+            }
+            StartAction::Refuse => Err(StartError::Configuration(format!(
+                "this node was recovered, and may have the only copy of its tables, so it does not join {peer} at its \
+                 start; start the node without --join, and run `store-admin cluster join {peer}` to join on purpose"
+            ))),
+        }
+    }
+
+    /// After a start that has succeeded. The peer of a rebuild is not the node's own `--join`.
+    pub(super) async fn note_join_peer(&self, node: &Arc<NodeShared>) {
+        let Some(dir) = node.storage.dir().filter(|_| !self.is_rebuild) else { return };
+        let peer = self.join.clone().unwrap_or_default();
+
+        if let Err(error) = on_disk(node, move |_| Ok(dir.note_join_peer(&peer)?)).await {
+            tracing::warn!(%error, "the peer of this start was not noted");
         }
     }
 
@@ -89,8 +131,4 @@ async fn form_unless_restrained(node: &Arc<NodeShared>) -> Result<(), StartError
     formation.has_served.store(false, Ordering::Relaxed);
     formation.status.send_modify(|status| status.waiting_for = Some(why));
     Ok(())
-}
-
-fn is_recovered(node: &NodeShared) -> bool {
-    node.replica().is_some_and(|replica| !replica.store.view().system().recoveries.is_empty())
 }

@@ -23,6 +23,7 @@ use crate::membership::changes::join_checks::JoinCheck;
 use crate::membership::downing::resolver;
 use crate::membership::formation::autocluster;
 use crate::membership::formation::autocluster::AppReady;
+use crate::node::discarded_data;
 use crate::node::handle::Node;
 use crate::node::lifecycle::LifecycleHub;
 use crate::node::reason::{Reason, StopCause};
@@ -59,6 +60,8 @@ pub struct NodeBuilder {
     pub(super) config: NodeConfig,
     pub(super) join: Option<String>,
     pub(super) local_data: LocalData,
+    keep_discarded_days: u32,
+    pub(super) is_rebuild: bool,
     expected_modules: Vec<&'static str>,
     pub(super) lifecycle: LifecycleHub,
     pub(super) transport: TransportConfig,
@@ -81,6 +84,9 @@ impl NodeBuilder {
     /// The default of [`clients_max`](Self::clients_max).
     pub const CLIENTS_MAX_DEFAULT: u32 = CLIENTS_MAX_DEFAULT;
 
+    /// The default of [`keep_discarded_days`](Self::keep_discarded_days).
+    pub const KEEP_DISCARDED_DAYS_DEFAULT: u32 = discarded_data::KEEP_DAYS_DEFAULT;
+
     pub(crate) fn new(name: String) -> Self {
         Self {
             name,
@@ -91,6 +97,8 @@ impl NodeBuilder {
             config: NodeConfig::default(),
             join: None,
             local_data: LocalData::Refuse,
+            keep_discarded_days: Self::KEEP_DISCARDED_DAYS_DEFAULT,
+            is_rebuild: false,
             expected_modules: Vec::new(),
             lifecycle: LifecycleHub::new(),
             transport: TransportConfig::default(),
@@ -167,8 +175,8 @@ impl NodeBuilder {
 
     /// Joins the cluster of this peer, `host:port`, unless the node is a member of it already. Then the address is
     /// a hint where to find a member, if addresses have changed while this node was away. With a discovery it is one
-    /// more address to probe. With `name@host:port`, a join through a node of another name is refused. The lone survivor of a
-    /// recovery ignores the peer; [`Node::join`](crate::Node::join) still joins.
+    /// more address to probe. With `name@host:port`, a join through a node of another name is refused. The last member of
+    /// a cluster ignores the peer of its former start; [`Node::join`](crate::Node::join) still joins.
     ///
     #[doc = example!(
         r#"let second = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0");"#
@@ -210,6 +218,20 @@ impl NodeBuilder {
     /// What becomes of records that the node has when it joins. Default: the join is refused.
     pub fn on_local_data(mut self, local_data: LocalData) -> Self {
         self.local_data = local_data;
+        self
+    }
+
+    /// For how many days the node keeps the files of records that a join has discarded. Default 7; with 0 the join deletes
+    /// the files. `store-admin backup --data-dir` reads the files.
+    pub fn keep_discarded_days(mut self, days: u32) -> Self {
+        self.keep_discarded_days = days;
+        self
+    }
+
+    /// The node runs only until it has copied its tables, so it gets no vote.
+    #[doc(hidden)]
+    pub fn for_rebuild(mut self) -> Self {
+        self.is_rebuild = true;
         self
     }
 
@@ -394,8 +416,14 @@ impl NodeBuilder {
         }
         let dir = self.data_dir.clone().filter(|_| !self.diskless);
         let (owner, config, seams) = (name.clone(), self.config.clone(), self.seams.clone());
-        let opened =
-            crate::base::runtime::blocking(move || NodeStorage::open(owner, config, dir.as_deref(), seams));
+        let keep_days = self.keep_discarded_days;
+        let opened = runtime::blocking(move || {
+            let mut storage = NodeStorage::open(owner, config, dir.as_deref(), seams)?;
+            storage.keep_discarded_days = keep_days;
+            // Before the log is opened, which may need the room.
+            storage.sweep_discarded();
+            Ok::<_, StartError>(storage)
+        });
         let storage = opened.await.map_err(|error| StartError::Configuration(error.to_string()))??;
         let inner = crate::server::listen::listen(&self, name, storage, coordination).await?;
         let starting = Starting(Some(Arc::clone(&inner)));
@@ -403,6 +431,7 @@ impl NodeBuilder {
             inner.shutdown().await;
             return Err(error);
         }
+        self.note_join_peer(&inner).await;
         self.spawn_tasks(&inner);
         Ok(starting)
     }
@@ -411,6 +440,7 @@ impl NodeBuilder {
     fn spawn_tasks(self, inner: &Arc<NodeShared>) {
         let (tasks, node) = (&inner.tasks, || Arc::downgrade(inner));
         tasks.spawn("node", Arc::clone(inner).stay_alive());
+        tasks.spawn("discarded data", discarded_data::expire(node()));
         tasks.spawn("downing", resolver::run(node(), self.lease));
         tasks.spawn("discovery", autocluster::run(node(), self.local_data, self.app_ready.lock().take()));
         if let Some(ms) = self.config.discovery.give_up_ms {

@@ -17,6 +17,7 @@ use crate::engine::rpc::client;
 use crate::engine::transfer::BulkSession;
 use crate::membership::changes::join_checks::JoinChecks;
 use crate::membership::changes::join_peer::JoinPeer;
+use crate::membership::formation::probe;
 use crate::membership::formation::restraint::FoundingRestore;
 use crate::membership::formation::state::Formation;
 use crate::membership::state::MembershipState;
@@ -65,7 +66,10 @@ pub(crate) async fn listen(
         advertise,
         storage,
         wiring: &WIRING,
-        membership: MembershipState::new(formation, join_checks, builder.held_tables.clone()),
+        membership: MembershipState {
+            is_rebuild: builder.is_rebuild,
+            ..MembershipState::new(formation, join_checks, builder.held_tables.clone())
+        },
         coordination,
     };
     let inner = Arc::new(NodeShared {
@@ -180,6 +184,7 @@ impl Admission for PeerAdmission {
             // Without its id it is admitted, to ask for the reason.
             && !(system.was(theirs) && (hello.from.node_id == 0 || system.removal(hello.from.node_id).is_some()))
         {
+            probe::note_foreign_dialer(&node, &hello.from, ours.id, theirs);
             return Err(Refusal::ClusterId { ours: ours.id, theirs });
         }
         // A node that names no cluster only asks: its join is refused by the first step.

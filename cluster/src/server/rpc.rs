@@ -291,7 +291,7 @@ async fn presence(node: &NodeShared, replica: &Replica) -> Presence {
         node: replica.node(),
         crash_recovering: replica.raft().is_none(),
         crashed: replica.crash_state.began_after_crash(),
-        stopping: node.is_stopping(),
+        stopping: node.is_stopping() || node.membership.is_rebuild,
         diskless: node.storage.is_diskless(),
         leader,
         leads: replica.proves_leadership().await,

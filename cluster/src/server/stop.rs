@@ -36,7 +36,7 @@ pub(crate) async fn stop(node: &NodeShared, leaves: bool) {
     if node.replica().is_some() {
         node.stop_replica().await;
     }
-    node.former_store.store(None);
+    node.former_replica.store(None);
     node.coordination.connections.pool.close_all().await;
     let listeners = std::mem::take(&mut *node.listeners.lock());
     for listener in listeners {

@@ -3,6 +3,8 @@
 use crate::engine::config::node::NodeConfig;
 use crate::engine::error::StartError;
 use crate::engine::replica::Replica;
+use crate::membership::changes::join_peer::JoinPeer;
+use crate::membership::rules::starting::StoredRole;
 use crate::node::shared::NodeShared;
 
 /// Refuses `voter = false` for a voter: the setting applies when a node joins, and does not take a vote that it
@@ -25,12 +27,34 @@ pub(super) fn refuse_voter_that_must_not_vote(
     )))
 }
 
-pub(super) fn is_alone(inner: &NodeShared) -> bool {
-    let Some(replica) = inner.replica() else { return false };
+pub(super) fn of(replica: &Replica) -> StoredRole {
+    let view = replica.store.view();
+    let system = view.system();
     // What is committed may not be applied yet, so the log counts as well.
-    let group = replica.raft().map_or(0, |raft| {
-        let group = raft.membership();
-        group.voters.len() + group.learners.len()
-    });
-    group.max(replica.store.view().system().members.len()) <= 1
+    let has_learners = replica.raft().is_some_and(|raft| !raft.membership().learners.is_empty());
+    let has_other_voters =
+        replica.electorate().sets.iter().flatten().any(|(voter, _)| *voter != replica.node());
+
+    if replica.removal().is_some() {
+        StoredRole::Removed
+    } else if system.members.len() > 1 || has_learners || has_other_voters {
+        StoredRole::WithOtherMembers
+    } else if !system.recoveries.is_empty() {
+        StoredRole::Recovered
+    } else if system.removed.is_empty() {
+        StoredRole::AlwaysAlone
+    } else {
+        StoredRole::LastMember
+    }
+}
+
+/// Whether the peer answers under a name that this node's cluster has certainly never had.
+pub(super) async fn is_stranger(node: &NodeShared, peer: &str) -> bool {
+    let Ok(Some(name)) = JoinPeer::of(peer).answering_name(node).await else { return false };
+    let Ok(view) = node.newest_view() else { return false };
+    let system = view.system();
+
+    // Ids begin at 1, and only the members that were removed last are kept by name.
+    let knows_all_names = (system.members.len() + system.removed.len()) as u64 + 1 == system.next_node_id;
+    knows_all_names && name != node.name && system.removed.values().all(|removed| removed.name != name)
 }

@@ -1,10 +1,12 @@
 //! `store-admin` and node processes, as an operator uses them.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
+mod advice;
 mod bad_input;
 mod binary;
 mod conveniences;
 mod http;
+mod last_copies;
 mod s3;
 mod scheduled_backups;
 mod service_commands;

@@ -18,6 +18,7 @@ const best = (nodes, field, sign) =>
 function notes(status, short) {
   const troubled = status.nodes.filter((node) => node.state !== "joining" && (node.state !== "running" || node.fsync_pending_ms));
   const lines = [
+    ...(status.next_step ? ["`store-admin cluster status` names the next step."] : []),
     ...status.warnings.map(sentence),
     ...troubled.map((node) => `${node.name} is ${node.state}${node.note ? `: ${node.note}` : ""}.`),
     ...status.nodes.filter((node) => node.oldest_view).map((node) => `${node.name} has held a view for ${seconds(node.oldest_view.held_ms / 1000)}.`),

@@ -52,7 +52,7 @@ async fn take_parts<W: Write + Send + 'static>(
 }
 
 /// A backup that is being written, and what its items have said for the report.
-struct Writing<W> {
+pub(super) struct Writing<W> {
     name: String,
     out: W,
     decoder: BackupDecoder,
@@ -63,13 +63,13 @@ struct Writing<W> {
 }
 
 impl<W: Write> Writing<W> {
-    fn new(name: String, out: W) -> Self {
+    pub(super) fn new(name: String, out: W) -> Self {
         let decoder = BackupDecoder::new(name.as_str());
         let header = BackupHeader::default();
         Self { name, out, decoder, header, tables: Vec::new(), summaries: Vec::new(), end: None }
     }
 
-    fn part(mut self, bytes: &[u8]) -> Result<Self, BackupError> {
+    pub(super) fn part(mut self, bytes: &[u8]) -> Result<Self, BackupError> {
         let failed = |source| BackupError::Io { doing: "writing", file: self.name.clone(), source };
         self.out.write_all(bytes).map_err(failed)?;
         self.decoder.push(bytes);
@@ -85,7 +85,7 @@ impl<W: Write> Writing<W> {
         Ok(self)
     }
 
-    fn finish(self) -> Result<(W, BackupReport), BackupError> {
+    pub(super) fn finish(self) -> Result<(W, BackupReport), BackupError> {
         self.decoder.finish()?;
         let (file, offset) = (self.name, self.decoder.offset());
         let end = self.end.ok_or(BackupError::Truncated { file, offset })?;

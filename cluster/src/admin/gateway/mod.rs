@@ -2,6 +2,7 @@
 
 mod batch;
 mod condition;
+mod copy_review;
 mod documents;
 mod open_table;
 mod patch;
@@ -11,10 +12,12 @@ mod writes;
 
 pub use tabularaft_schema::__private::Integers;
 
+pub use super::backup::stopped_node::StoppedNode;
 pub use super::client::link::Link;
 pub use crate::base::budget::{Part, Share};
 pub use crate::base::system::resident_bytes;
 pub use condition::{Condition, Versions};
+pub use copy_review::CopyReview;
 pub use documents::{change_json, status_json};
 pub use reads::{KeyRange, RecordPage, RecordQuery};
 pub use session::{Session, is_leaving};

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tabularaft_schema::{SchemaChange, TableId, TableName};
-use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, RESTORING_PREFIX, StoreError};
+use tabularaft_schema::{NodeName, SchemaChange, TableId, TableName};
+use tabularaft_store::{
+    BackupError, BackupHeader, BackupPart, BackupSource, RESTORING_PREFIX, StoreError, View,
+};
 
 use super::records;
 use super::response::{replica, same_table};
@@ -30,6 +32,21 @@ const DIGEST_TIMEOUT: Duration = Duration::from_secs(600);
 const SAVING_OTHER_TABLES: &str = "to save the other tables now, name each table with `--table`; `store-admin cluster \
                                    status` shows which tables are ready at this node";
 
+pub(crate) fn header_of(view: &View, cluster_name: &str, node: &NodeName) -> BackupHeader {
+    let system = view.system();
+    BackupHeader {
+        cluster_name: cluster_name.to_owned(),
+        cluster_id: system.cluster.as_ref().map_or(0, |cluster| cluster.id),
+        recoveries: system.epoch(),
+        group: view.group(),
+        node: node.to_string(),
+        log_index: view.applied_index(),
+        schema_version: view.schema().version(),
+        created_unix_ms: runtime::unix_ms(),
+        written_by: concat!("tabularaft ", env!("CARGO_PKG_VERSION")).to_owned(),
+    }
+}
+
 /// A backup of the newest view.
 pub(crate) async fn source(
     node: &NodeShared,
@@ -39,18 +56,7 @@ pub(crate) async fn source(
     let replica = replica(node)?;
     records::wait(node, &replica, read).await?;
     let view = replica.store.view();
-    let system = view.system();
-    let header = BackupHeader {
-        cluster_name: node.config.cluster_name.clone(),
-        cluster_id: system.cluster.as_ref().map_or(0, |cluster| cluster.id),
-        recoveries: system.epoch(),
-        group: view.group(),
-        node: node.name.to_string(),
-        log_index: view.applied_index(),
-        schema_version: view.schema().version(),
-        created_unix_ms: runtime::unix_ms(),
-        written_by: concat!("tabularaft ", env!("CARGO_PKG_VERSION")).to_owned(),
-    };
+    let header = header_of(&view, &node.config.cluster_name, &node.name);
     let schema = Arc::clone(view.schema());
     let source = BackupSource::new(view, &header, tables).map_err(|error| match error {
         BackupError::Store(StoreError::NotHeld { table }) => {

@@ -6,7 +6,7 @@ pub(crate) mod indexes;
 pub(crate) mod layouts;
 mod legacy_restores;
 pub(crate) mod listings;
-mod member_notes;
+
 pub(crate) mod members;
 pub(crate) mod operations;
 pub(crate) mod records;
@@ -16,7 +16,7 @@ pub(crate) mod scans;
 pub(crate) mod server;
 pub(crate) mod status;
 pub(crate) mod table_changes;
-mod table_warnings;
+
 pub(crate) mod verify;
 pub(crate) mod watch;
 pub(crate) mod watch_elsewhere;

@@ -26,7 +26,7 @@ pub(crate) fn written(committed: &Committed) -> AdminReply {
 }
 
 pub(crate) fn replica(node: &NodeShared) -> Result<Arc<Replica>, AdminError> {
-    node.replica().ok_or_else(|| AdminError::not_ready(node.why_no_replica()))
+    node.readable_replica().ok_or_else(|| AdminError::not_ready(node.why_no_replica()))
 }
 
 /// Waits until the share has this size.

@@ -1,6 +1,6 @@
 //! The status of the cluster and its tables, as one node reports it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,10 +8,11 @@ use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
 
 use super::listings::missing_needs;
-use super::member_notes::MemberNotes;
 use super::response::{no_table, replica};
-use super::table_warnings;
 use crate::admin::AdminError;
+use crate::admin::advice::member_report::{MemberReport, describe_all};
+use crate::admin::advice::roll_call::RollCall;
+use crate::admin::advice::warnings::{WarningCode, WarningList};
 use crate::admin::protocol::document::{
     ClusterStatus, CopyState, CopyStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
     TableInfo, TableSummary,
@@ -20,35 +21,14 @@ use crate::admin::protocol::{AdminReply, AdminResult};
 use crate::base::runtime::{self, Boxed};
 use crate::base::text::duration_text;
 use crate::data::events::ClusterPosition;
-use crate::engine::replica::Replica;
-use crate::engine::replica::description::describe;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::error::PeerError;
-use crate::engine::rpc::message::{Answer, Call, Description};
 use crate::membership::formation::restraint::WAYS_TO_FORM;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::status_details::StatusDetails;
 use crate::membership::roster::{needed_functions, placement, settings_drift};
+use crate::membership::rules::cluster_facts::ClusterFacts;
 use crate::node::health::{self, quorum};
 use crate::node::readiness::{self, VoterCount};
 use crate::node::shared::NodeShared;
-use crate::transport::Refusal;
-
-/// How long a member may take to describe itself.
-const DESCRIBE_MS: u64 = 1_000;
-
-/// How a member answered the request to describe itself.
-enum MemberReport {
-    Description(Box<Description>),
-    /// It runs, but does not describe itself: it has removed the asking node, or is restarting.
-    Nothing,
-    /// No process listens at its address.
-    Gone,
-    /// No answer came.
-    Unreachable,
-}
-
-type Descriptions = BTreeMap<NodeId, MemberReport>;
 
 pub(crate) fn cluster(
     node: &Arc<NodeShared>,
@@ -58,30 +38,34 @@ pub(crate) fn cluster(
             return Ok((without_cluster(node), StatusDetails::default()));
         }
         let replica = replica(node)?;
-        let (descriptions, reports, presence, needs) = futures::join!(
-            describe_all(&replica),
-            details::of_all(node, &replica, DESCRIBE_MS),
+        let (call, presence, needs) = futures::join!(
+            RollCall::take(node, &replica),
             readiness::presence(&replica),
             missing_needs(node)
         );
-        let mut status = of_member(node, &replica, &descriptions, &reports, presence).await;
-        let lacked_functions =
-            needed_functions::warning(&replica, &details::programs(&replica, &reports).await);
+        let reports = &call.reports;
+        let facts = call.facts();
+        let mut status = of_member(node, &call, &facts, presence).await;
+        let programs = details::programs(&replica, reports).await;
         let view = replica.store.view();
-        let on_few_disks = placement::on_few_disks(&view, &reports);
-        status.warnings = [
-            warnings(node),
-            Vec::from_iter(lacked_functions),
-            table_warnings::all(&reports, status.leader.as_ref(), &on_few_disks),
-            settings_drift::warnings(node, &reports),
-            crate::admin::backup::scheduled::health::warnings(node, &view),
-            needs,
-        ]
-        .concat();
+        let on_few_disks = placement::on_few_disks(&replica, reports);
+
+        let mut warnings = WarningList::default();
+        warnings.add_own(node, &call);
+        warnings.add_members(&call, &facts);
+        warnings.add(WarningCode::FunctionsMissing, needed_functions::warning(&replica, &programs));
+        warnings.add_tables(reports, status.leader.as_ref(), &on_few_disks);
+        warnings.add(WarningCode::SettingsDiffer, settings_drift::warnings(node, reports));
+        warnings.add(WarningCode::Backups, crate::admin::backup::scheduled::health::warnings(node, &view));
+        warnings.add(WarningCode::NeedUnmet, needs);
+        status.warnings = warnings.0.iter().map(|warning| warning.text.clone()).collect();
+
         let backed_up = reports.iter().filter_map(|member| member.details.last_backup_unix_ms).max();
         let details = StatusDetails {
             feature_level: Some(view.system().feature_level().into()),
-            nodes: reports.into_iter().map(|member| member.details).collect(),
+            nodes: facts.members.iter().filter_map(|member| call.details_of(member)).collect(),
+            coded_warnings: warnings.0,
+            next_step: call.next_step(&facts),
             on_few_disks,
             last_backup_age_ms: backed_up.map(|at| runtime::unix_ms().saturating_sub(at)),
         };
@@ -111,11 +95,11 @@ fn both(first: String, second: String) -> String {
 
 async fn of_member(
     node: &NodeShared,
-    replica: &Replica,
-    descriptions: &Descriptions,
-    reports: &[Reported],
+    call: &RollCall<'_>,
+    facts: &ClusterFacts,
     presence: VoterCount,
 ) -> ClusterStatus {
+    let &RollCall { replica, ref descriptions, ref reports, .. } = call;
     let verdict = health::of(node);
     let view = replica.store.view();
     let system = view.system();
@@ -144,12 +128,10 @@ async fn of_member(
         None => crate::engine::raft::voters_of(&view).into_keys().collect(),
     };
     let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
-    let running = descriptions.iter().filter(|(_, report)| report.runs()).map(|(id, _)| *id).collect();
-    let notes = MemberNotes::new(replica, reports, &voters, running);
     let nodes = system.members.iter().map(|(id, member)| {
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
         let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
-        let note = notes.of(*id, member, report.description().is_some());
+        let note = call.note_on(*id, facts);
         let note = reported(member)
             .and_then(|it| health_note(it, voters.len() > 1 && voters.contains(id)))
             .into_iter()
@@ -193,25 +175,6 @@ pub(crate) async fn detailed(node: &Arc<NodeShared>) -> AdminResult {
         status,
         details: serde_json::to_string(&details).map_err(AdminError::internal)?,
     })
-}
-
-fn warnings(node: &NodeShared) -> Vec<String> {
-    let down = node.lifecycle.why_down().map(|why| format!("the services of this node are down: {why}"));
-    let is_prepared = node.replica().is_some_and(|replica| replica.is_shutting_down());
-    let prepared = is_prepared
-        .then(|| "this node is prepared for a shutdown of the cluster until it restarts".to_owned());
-    let has_left = node.storage.identity().is_some_and(|identity| identity.left);
-    let left = has_left
-        .then(|| "this node has left its cluster, and serves alone without that cluster's data".to_owned());
-    let failed = node.runtimes().failed.borrow().clone().into_iter().map(|task| {
-        format!("the task `{task}` of this node has panicked or ended; restart the node, and report its log")
-    });
-    down.into_iter()
-        .chain(prepared)
-        .chain(left)
-        .chain(failed)
-        .chain(node.membership.formation.warnings())
-        .collect()
 }
 
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
@@ -260,53 +223,6 @@ fn removed_names(system: &SystemState) -> Vec<NodeName> {
     gone.into_iter().cloned().collect()
 }
 
-impl MemberReport {
-    fn description(&self) -> Option<&Description> {
-        match self {
-            Self::Description(description) => Some(description),
-            Self::Nothing | Self::Gone | Self::Unreachable => None,
-        }
-    }
-
-    fn runs(&self) -> bool {
-        matches!(self, Self::Description(_) | Self::Nothing)
-    }
-
-    fn applied(&self) -> Option<u64> {
-        self.description().map(|description| description.applied.0)
-    }
-
-    /// Interprets the answer, or the error, of a call to the address of the member with this id.
-    fn by(id: NodeId, answer: Result<Answer, PeerError>) -> Self {
-        match answer {
-            Ok(Answer::Describe(description)) if description.incarnation.node == id => {
-                Self::Description(description)
-            }
-            // Another node runs at its address.
-            Ok(Answer::Describe(_)) => Self::Unreachable,
-            Ok(_) => Self::Nothing,
-            Err(PeerError::Connect(error)) if error.says_process_is_gone() => Self::Gone,
-            Err(PeerError::Connect(error)) => match error.refusal() {
-                // A node of another cluster runs at its address, such as one that has started without its data.
-                None | Some(Refusal::ClusterId { .. }) => Self::Unreachable,
-                Some(_) => Self::Nothing,
-            },
-            Err(_) => Self::Unreachable,
-        }
-    }
-}
-
-/// Asks every member to describe itself.
-async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
-    let asked = replica.peers.members().into_iter().map(|KnownMember { id, address, .. }| async move {
-        if id == replica.node() {
-            return (id, MemberReport::Description(Box::new(describe(replica))));
-        }
-        (id, MemberReport::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
-    });
-    futures::future::join_all(asked).await.into_iter().collect()
-}
-
 fn node_status(
     id: NodeId,
     member: &Member,
@@ -319,7 +235,7 @@ fn node_status(
         _ if member.start == 0 => NodeState::Joining,
         MemberReport::Nothing => NodeState::Running,
         MemberReport::Gone => NodeState::Stopped,
-        MemberReport::Unreachable => NodeState::Unreachable,
+        MemberReport::OtherCluster(_) | MemberReport::Unreachable => NodeState::Unreachable,
     };
     let report = report.description();
     let tables = report

@@ -9,7 +9,9 @@ use tabularaft_store::TableDigest;
 use super::{compare, copy_room};
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
+use crate::engine::copy_safety::CopyCommand;
 use crate::engine::error::{TableError, WriteError};
+use crate::engine::replica::member_survey::MemberSurvey;
 use crate::engine::replica::{Replica, waiting};
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
@@ -107,11 +109,39 @@ pub(crate) fn move_copy<'a>(
         let mode = replica.store.view().schema().mode_on(table.as_str(), from);
         let mode =
             mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {table} to move")))?;
+        check_move(&replica, table, from, to, mode).await?;
         drop(replica);
         let copied = copy_table(node, table, to, Some(from), mode, on_progress).await?;
         delete_copy(node, table, from).await?;
         Ok(copied)
     })
+}
+
+/// A move replaces the mode of the target's copy, which may be the only copy on a disk.
+async fn check_move(
+    replica: &Replica,
+    name: &TableName,
+    from: &NodeName,
+    to: &NodeName,
+    mode: CopyMode,
+) -> Result<(), TableError> {
+    refuse_waiting(replica, name)?;
+    let command = CopyCommand::Move { from: member(replica, from)?.id, to: member(replica, to)?.id };
+    let survey = MemberSurvey::of_all(replica).await;
+    let Some(table) = replica.store.view().schema().table(name.as_str()).cloned() else { return Ok(()) };
+
+    if table.def.options.local_content {
+        return Err(TableError::Copy(format!(
+            "table {name} has local content, so each node keeps its own copy"
+        )));
+    }
+    if command.is_refused_at(command.risk(&survey.placement(replica, &table))) {
+        return Err(TableError::Copy(format!(
+            "the move would leave table {name} on the disk of no running member; to do that on purpose, run \
+             `store-admin copy-table {name} --to {to} --copy {mode}`, and then `store-admin del-copy {name} --on {from}`"
+        )));
+    }
+    Ok(())
 }
 
 /// Sets the copy mode on all nodes, including those with a mode of their own. Returns when all reachable nodes

@@ -296,10 +296,7 @@ fn take_out_too_large(
         let size = CopySize { def: &table.def, stores_indexes, mode: *mode, records, bytes };
         let Err(no_room) = room.take(&table.def.name, size.on_disk()) else { return true };
         let why = format!("a copy does not fit on {}: {no_room}", replica.name);
-        reasons.insert(
-            table.id,
-            Obstacle { cause: ObstacleCause::NoRoom(why), absent: Vec::new(), silent: Vec::new() },
-        );
+        reasons.insert(table.id, Obstacle { cause: ObstacleCause::NoRoom(why), absent: Vec::new() });
         false
     });
     reasons

@@ -5,6 +5,7 @@ use tabularaft_schema::{CopyMode, NodeName, Table, TableId};
 use tabularaft_store::LogIndex;
 
 use super::Replica;
+use super::awaited_holder::AwaitedHolder;
 use super::progress::{Obstacle, ObstacleCause};
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
@@ -75,8 +76,8 @@ pub(super) fn why_waiting(
         return None;
     }
 
-    let absent = unanswering_holders(table, sources, CopyMode::is_on_disk);
-    let silent = unanswering_holders(table, sources, |mode| !mode.is_on_disk());
+    let absent = sources.iter().filter(|source| source.description.is_none() && source.keeps_on_disk(table));
+    let absent: Vec<_> = absent.map(|source| source.member.name.clone()).collect();
 
     // Such a node may have returned to former data under its former id. More often it is new and has nothing, so
     // every other member is named before it.
@@ -84,28 +85,11 @@ pub(super) fn why_waiting(
         |node: &&NodeName| view.system().member_named(node).is_some_and(|(_, member)| member.start == 0);
     let first =
         absent.iter().find(|node| !is_half_joined(node)).or(absent.first().filter(|_| newest.is_none()));
-    if let Some(first) = first {
-        let cause = if is_half_joined(&first) {
-            ObstacleCause::InterruptedJoin(first.clone())
-        } else {
-            ObstacleCause::AbsentDisks(first.clone())
-        };
-        return Some(Obstacle { cause, absent, silent });
-    }
-    // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
-    let holder = newest?.description.as_ref()?;
-    let known_as = holder.tables.iter().find(|held| held.id == table.id)?.name.clone();
-    let has_ram_tables =
-        holder.tables.iter().any(|held| !held.loading && !held.mode.is_on_disk() && held.records > 0);
-
-    let cause = ObstacleCause::OutdatedCopy { holder: holder.name.clone(), known_as, has_ram_tables };
-    Some(Obstacle { cause, absent, silent })
-}
-
-/// The members that do not answer, and by the schema hold the table in such a mode.
-fn unanswering_holders(table: &Table, sources: &[Source], is_wanted: fn(CopyMode) -> bool) -> Vec<NodeName> {
-    let unanswering = sources.iter().filter(|source| source.description.is_none());
-    let names = unanswering.map(|source| &source.member.name);
-
-    names.filter(|name| table.mode_on(name).is_some_and(is_wanted)).cloned().collect()
+    let holder = match first {
+        Some(first) if is_half_joined(&first) => AwaitedHolder::HalfJoined(first.clone()),
+        Some(first) => AwaitedHolder::Absent(first.clone()),
+        // The schema does not say whether the holder has it on disk: it may have missed a change of the copy mode.
+        None => AwaitedHolder::Outdated(newest?.member.name.clone()),
+    };
+    Some(Obstacle { cause: ObstacleCause::Holder(holder), absent })
 }

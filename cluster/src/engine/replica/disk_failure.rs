@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Replica;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
+use crate::engine::config::node::NodeConfig;
 use crate::engine::error::WriteError;
 use crate::engine::raft::Stage;
 
@@ -47,10 +48,9 @@ impl Replica {
         self.raft()?.times.last_sync().filter(|took| *took >= runtime::ms(self.config.election_ms / 4))
     }
 
-    /// Whether the volume would be short of space even with an empty log. It needs room for a log of three segments and a
-    /// checkpoint of as much, and at least for what is written between two checks.
+    /// Whether the volume would be short of space even with an empty log.
     pub(crate) fn is_nearly_full(&self) -> bool {
-        let needed = (6 * self.config.segment_bytes()).max(24 << 20);
+        let needed = working_space_bytes(&self.config);
         self.store.free_bytes().is_some_and(|free| free.saturating_add(self.log.size_bytes()) < needed)
     }
 
@@ -74,6 +74,11 @@ impl Replica {
             (error, ..) => error,
         }
     }
+}
+
+/// Room for a log of three segments and a checkpoint of as much, and at least for what is written between two checks.
+pub(crate) fn working_space_bytes(config: &NodeConfig) -> u64 {
+    (6 * config.segment_bytes()).max(24 << 20)
 }
 
 /// Waits until log or store have failed; `None`: the replica ends before.

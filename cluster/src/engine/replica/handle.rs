@@ -396,13 +396,7 @@ impl Replica {
     pub(crate) async fn stop(&self) -> bool {
         self.pause().await;
         let (store, log) = (Arc::clone(&self.store), self.log.clone());
-        let closed = runtime::blocking(move || {
-            if let Err(error) = store.close().map(|()| store.history().save(&store.view())) {
-                tracing::error!(%error, "the last checkpoint failed; the log has what it lacks");
-            }
-            log.close().inspect_err(|error| tracing::error!(%error, "the log was not closed cleanly")).is_ok()
-        });
-        closed.await.unwrap_or(false)
+        runtime::blocking(move || super::closing::close(&store, &log)).await.unwrap_or(false)
     }
 
     /// Asks this voter to take over, and waits a moment until another node leads.

@@ -1,7 +1,9 @@
 //! One incarnation of a node's store, log and Raft, with its tasks: failover, loading copies, time to live, owned
 //! records, purging the log.
 
+pub(crate) mod awaited_holder;
 mod checked_writes;
+mod closing;
 mod cluster_time;
 pub(crate) mod commit_index;
 mod copy_catch_up;
@@ -18,6 +20,7 @@ pub(crate) mod informants;
 pub(crate) mod liveness;
 pub(crate) mod log_purge;
 mod log_retention;
+pub(crate) mod member_survey;
 pub(crate) mod migration;
 pub(crate) mod own_member;
 pub(crate) mod owner_cleanup;

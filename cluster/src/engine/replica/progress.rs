@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tabularaft_schema::{NodeName, TableId, TableName};
 use tabularaft_store::LogIndex;
 
+use super::awaited_holder::AwaitedHolder;
 use crate::base::progress::Progress;
 
 /// Copies that are being loaded, and the source that the operator prefers.
@@ -42,24 +43,10 @@ pub(super) struct Obstacle {
     pub(super) cause: ObstacleCause,
     /// The members that hold the table on disk, and do not answer.
     pub(super) absent: Vec<NodeName>,
-    /// The members that hold the table in memory, and do not answer.
-    pub(super) silent: Vec<NodeName>,
 }
 
 pub(super) enum ObstacleCause {
-    /// The absent members have the records. The operator starts with this member.
-    AbsentDisks(NodeName),
-    /// This absent member may have returned to former data under its former id.
-    InterruptedJoin(NodeName),
-    /// Of the members that answer, only members that are behind have the records.
-    OutdatedCopy {
-        /// The member with the newest such copy.
-        holder: NodeName,
-        /// The table's name there. The member may have missed a renaming.
-        known_as: String,
-        /// Whether the member has records only in memory, which a snapshot would discard.
-        has_ram_tables: bool,
-    },
+    Holder(AwaitedHolder<NodeName>),
     /// The copy would fill this node's volume.
     NoRoom(String),
 }

@@ -20,6 +20,10 @@ impl MemberDisks {
         self.0.lock().get(&node).copied()
     }
 
+    pub(crate) fn knows_of_disk(&self) -> bool {
+        self.0.lock().values().any(|has_disk| *has_disk)
+    }
+
     /// Whether the learner may have a disk, while no voter is known to have a disk.
     pub(crate) fn may_be_only_disk(&self, learner: NodeId, voters: &BTreeSet<NodeId>) -> bool {
         self.has_disk(learner) != Some(false)

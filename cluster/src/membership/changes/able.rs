@@ -13,6 +13,7 @@ use crate::engine::replica::Replica;
 use crate::engine::replica::copy_sources::Source;
 use crate::engine::rpc::client::KnownMember;
 use crate::membership::roster::{details, placement};
+use crate::membership::rules::voting::Candidate;
 
 const ANSWER_MS: u64 = 1_000;
 
@@ -96,4 +97,39 @@ async fn is_complete(replica: &Replica, raft: &RaftHandle, member: KnownMember) 
     let held: BTreeSet<TableId> = Source::ask(replica, member).await.loaded().collect();
     let has_all = replica.store.view().schema().tables().all(|table| held.contains(&table.id));
     has_all || simulation::has(Mutation::VoteWithoutTables)
+}
+
+/// Whether this learner may take the vote of another member.
+pub(super) fn is_spare(view: &View, node: NodeId) -> bool {
+    let member = view.system().members.get(&node);
+    member.is_some_and(|member| member.status.is_active() && !member.draining) && is_eligible(view, node)
+}
+
+/// All members in the Raft group. The member that is `going` may not vote.
+pub(super) fn candidates(
+    replica: &Replica,
+    raft: &RaftHandle,
+    going: Option<NodeId>,
+    is_able: impl Fn(NodeId) -> bool,
+) -> Vec<Candidate> {
+    let view = replica.store.view();
+    let members = &view.system().members;
+    let group = raft.membership();
+    let zones: BTreeSet<_> = members.values().filter_map(Member::zone).collect();
+
+    let candidates = members.iter().filter(|(node, _)| group.has(**node)).map(|(&node, member)| {
+        let leads = node == replica.node();
+        Candidate {
+            node,
+            // The leader hands over before it loses its vote.
+            may_vote: going != Some(node) && (leads || (member.may_vote && !member.status.is_leaving())),
+            votes: group.voters.contains(&node),
+            is_able: is_able(node),
+            leads,
+            has_disk: replica.member_disks.has_disk(node),
+            zone: zones.iter().position(|zone| Some(*zone) == member.zone()),
+            ..Candidate::default()
+        }
+    });
+    candidates.collect()
 }

@@ -9,6 +9,7 @@ use tabularaft_store::View;
 
 use crate::data::ddl::wanted;
 use crate::engine::error::Mismatch;
+use crate::engine::raft::Hearing;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
 use crate::engine::rpc::message::Answer;
@@ -79,7 +80,9 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     let leader = if replica.proves_leadership().await {
         Some((replica.node(), replica.advertise.clone()))
     } else {
-        replica.leadership.borrow().leader()
+        // A follower remembers a leader that has fallen silent.
+        let is_heard = !matches!(replica.hearing(), Hearing::Silence);
+        replica.leadership.borrow().leader().filter(|_| is_heard)
     };
     let Some((_, leader)) = leader else {
         return CheckReply::NotReady("it knows no leader with a majority at the moment; `store-admin cluster status` there names the way out".to_owned());

@@ -22,7 +22,7 @@ pub enum LocalData {
     /// They are written to NDJSON files in `exports` of the data directory, for `store-admin load`. Each has the
     /// definition of its table beside it, for `store-admin table create --from-json`.
     Export,
-    /// They are discarded.
+    /// They are discarded. Their files stay for [some days](crate::NodeBuilder::keep_discarded_days).
     Discard,
 }
 

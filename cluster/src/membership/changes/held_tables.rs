@@ -9,9 +9,9 @@ use std::sync::{Arc, Weak};
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{MemberChange, View, feature_level};
 
-use super::presence::learn_disk;
 use crate::base::text::joined;
 use crate::engine::replica::Replica;
+use crate::engine::replica::member_survey::learn_disks;
 use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::engine::write::held_copies::{self, Learner};
 use crate::node::shared::NodeShared;
@@ -110,7 +110,7 @@ async fn has_only_disk(replica: &Replica) -> Option<bool> {
     let voters = replica.raft()?.membership().voters;
     for voter in replica.peers.members().iter().filter(|member| voters.contains(&member.id)) {
         if disks.may_be_only_disk(replica.node(), &voters) {
-            learn_disk(replica, voter).await;
+            learn_disks(replica, std::slice::from_ref(voter)).await;
         }
     }
 

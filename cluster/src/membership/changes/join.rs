@@ -1,20 +1,21 @@
 //! The joiner's side of the reboot cycle.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
-use tabularaft_schema::{NodeId, TableId, TableName};
+use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
 use super::copy_hooks::{self, WantedCopies};
-use super::export_tables::{self, LocalData};
+use super::export_tables::LocalData;
 use super::former_state::Former;
 use super::join_peer::JoinPeer;
 use super::join_request::{Welcome, check};
 use super::last_copy;
+use super::local_records::{self, GivenUp};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::base::text::duration_text;
@@ -54,10 +55,18 @@ struct Joining {
     welcome: Welcome,
     copies: WantedCopies,
     reason: Reason,
-    /// Whether local records must be exported first.
-    exports: bool,
+    local_data: LocalData,
     /// The tables of this cluster that the node has on disk, if it rejoins.
     on_disk: BTreeSet<TableId>,
+}
+
+/// The node's former data, until the join is decided.
+#[derive(Clone)]
+struct RetiredFiles {
+    /// `None` without a disk.
+    retired: Option<Retired>,
+    /// Whether the files have records that the cluster may lack.
+    has_records: bool,
 }
 
 impl Joining {
@@ -99,24 +108,28 @@ pub(crate) fn join_cluster<'a>(
         peer.check_name(node).await?;
         let peer = peer.address;
         let declared = copy_hooks::declared(node)?;
-        let Some(welcome) = check(node, peer, reason).await? else { return Ok(Joined::Ignored) };
+        // A discovery and a rejoin, which expect a cluster, repeat their attempts themselves.
+        let awaits_leader = expected.is_none();
+        let Some(welcome) = check(node, peer, reason, awaits_leader).await? else {
+            return Ok(Joined::Ignored);
+        };
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
             return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
         }
-        // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
-        let holdings = if reason == Reason::Rejoin { Vec::new() } else { local_holdings(node) };
-        if local_data == LocalData::Refuse && !holdings.is_empty() {
-            return Err(JoinError::WouldDiscardData { tables: holdings });
-        }
-        let exports = local_data == LocalData::Export && !holdings.is_empty();
         let on_disk = if reason == Reason::Rejoin {
             last_copy::check_rejoin(node, peer).await?
         } else {
+            // Only a courtesy, which spares the hooks and the restart: the replica still takes writes.
+            local_records::check(node, local_data)?;
             last_copy::check_join(node, peer).await?;
             BTreeSet::new()
         };
-        let copies = WantedCopies::at(node, &welcome.leader, declared).await?;
-        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, exports, on_disk };
+        let copies = match WantedCopies::at(node, &welcome.leader, declared.clone()).await {
+            // The peer may still name a leader that has just stopped.
+            Err(_) if welcome.leader != peer => WantedCopies::at(node, peer, declared).await?,
+            copies => copies?,
+        };
+        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, local_data, on_disk };
         let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
             let joined = run_join(&node, joining).await;
@@ -131,28 +144,27 @@ pub(crate) fn join_cluster<'a>(
 async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, JoinError> {
     let reason = joining.reason;
     node.lifecycle.prepare(reason).await.map_err(|HookFailed { hook, why }| JoinError::Hook { hook, why })?;
-    let exported = if joining.exports { export_all(node).await } else { Ok(Vec::new()) };
-    let exported = match exported {
-        Ok(exported) => exported,
-        Err(error) => {
-            node.lifecycle.rebooted(reason).await;
-            return Err(error);
-        }
+    // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
+    let given_up = match reason {
+        Reason::Rejoin => Ok(GivenUp::default()),
+        _ => local_records::give_up(node, joining.local_data).await,
     };
     let former = Former::stop(node).await;
     if reason == Reason::Rejoin {
         former.release_memory();
     }
     let taken = async {
+        let GivenUp { exported, has_records_on_disk } = given_up?;
         let retired = former.retire(node, reason).await;
         let retired = retired.map_err(|error| rolled_back("moving local data away", &error))?;
         node.lifecycle.emit(Lifecycle::Retired);
-        let replica = join_as_learner(node, &joining, retired.as_ref()).await?;
-        Ok((retired, replica))
+        let retired = RetiredFiles { retired, has_records: has_records_on_disk };
+        let replica = join_as_learner(node, &joining, &retired).await?;
+        Ok((retired, replica, exported))
     };
     let taken: Result<_, JoinError> = taken.await;
     match taken {
-        Ok((retired, replica)) => {
+        Ok((retired, replica, exported)) => {
             tokio::select! {
                 // Both may be dropped: the leader completes the remaining steps.
                 biased;
@@ -160,9 +172,10 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
                 () = node.stopping() => {}
             }
             if simulation::has(Mutation::PromotedBeforeAnnounced) {
-                let _ = commit_join(node, retired.as_ref()).await;
+                let _ = commit_join(node, &retired).await;
             }
             node.membership.formation.note_membership_change();
+            node.membership.rejoins.lock().last_error = None;
             // The hooks have run without an error when the peer was asked.
             if let Some(wanted) = boot_tables::wanted(node).ok().filter(|wanted| !wanted.is_empty()) {
                 // The join cannot be undone any more, so a refusal is only in the log and the status.
@@ -186,29 +199,6 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
     }
 }
 
-/// The tables with records that a join would discard.
-fn local_holdings(node: &NodeShared) -> Vec<(TableName, u64)> {
-    node.replica().map(|replica| export_tables::holdings(&replica.store.view())).unwrap_or_default()
-}
-
-async fn export_all(node: &NodeShared) -> Result<Vec<PathBuf>, JoinError> {
-    let Some(replica) = node.replica() else { return Ok(Vec::new()) };
-    let Some(dir) = node.storage.exports_dir() else {
-        return Err(JoinError::Export {
-            path: PathBuf::from("exports"),
-            why: "this node has no data directory to export to; dump the tables with `store-admin dump`, and join \
-                  with `discard`"
-                .to_owned(),
-        });
-    };
-    let files = runtime::blocking(move || export_tables::write(&replica.store.view(), &dir))
-        .await
-        .unwrap_or_else(|error| Err((PathBuf::new(), error.to_string())))
-        .map_err(|(path, why)| JoinError::Export { path, why })?;
-    node.lifecycle.emit(Lifecycle::Exported(files.clone()));
-    Ok(files)
-}
-
 fn rolled_back(step: &'static str, why: &dyn std::fmt::Display) -> JoinError {
     JoinError::RolledBack { step, why: why.to_string() }
 }
@@ -221,7 +211,7 @@ fn rolled_back(step: &'static str, why: &dyn std::fmt::Display) -> JoinError {
 async fn join_as_learner(
     node: &Arc<NodeShared>,
     joining: &Joining,
-    retired: Option<&Retired>,
+    retired: &RetiredFiles,
 ) -> Result<Arc<Replica>, JoinError> {
     let answer = ask_for_admission(node, joining).await?;
     let Answer::Admitted { node: id, at, replaces } = answer else {
@@ -304,9 +294,13 @@ async fn has_leader(replica: &Replica, members: &[String]) -> bool {
 }
 
 /// From now on the node is this member for good: its former data is never restored.
-async fn commit_join(node: &Arc<NodeShared>, retired: Option<&Retired>) -> Result<(), JoinError> {
-    let retired = retired.cloned();
-    let decided = on_disk(node, move |node| node.storage.discard(retired.as_ref())).await;
+async fn commit_join(node: &Arc<NodeShared>, retired: &RetiredFiles) -> Result<(), JoinError> {
+    let RetiredFiles { retired, has_records } = retired.clone();
+    let decided = on_disk(node, move |node| match has_records {
+        true => node.storage.discard_records(retired.as_ref()),
+        false => node.storage.discard(retired.as_ref()),
+    })
+    .await;
     decided.map_err(|error| rolled_back("discarding local data", &error))
 }
 

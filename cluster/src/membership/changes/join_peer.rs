@@ -1,5 +1,7 @@
 //! The member through which a node joins, as a user writes it.
 
+use tabularaft_schema::NodeName;
+
 use crate::engine::error::JoinError;
 use crate::node::shared::NodeShared;
 use crate::transport::Lane;
@@ -20,15 +22,20 @@ impl<'a> JoinPeer<'a> {
         }
     }
 
-    /// Refuses a node of another name.
-    pub(super) async fn check_name(&self, node: &NodeShared) -> Result<(), JoinError> {
-        let Some(expected) = self.name else { return Ok(()) };
+    /// The name of the node that answers at the address.
+    pub(crate) async fn answering_name(&self, node: &NodeShared) -> Result<Option<NodeName>, JoinError> {
         let peers = node.peers_without_id(None);
         let connected = peers.connect(self.address, Lane::Calls, None).await;
         let found = connected.map(|connection| connection.peer().name.clone());
         peers.close().await;
 
-        match found.map_err(|error| super::join_request::unreachable(self.address, error.into()))? {
+        found.map_err(|error| super::join_request::unreachable(self.address, error.into()))
+    }
+
+    /// Refuses a node of another name.
+    pub(super) async fn check_name(&self, node: &NodeShared) -> Result<(), JoinError> {
+        let Some(expected) = self.name else { return Ok(()) };
+        match self.answering_name(node).await? {
             Some(found) if found.name() == expected => Ok(()),
             Some(found) => Err(JoinError::WrongPeer {
                 address: self.address.to_owned(),

@@ -21,6 +21,8 @@ use crate::transport::ConnectError;
 /// How long the peer may take to resolve the name that this node advertises.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
 const CHECK_MS: u64 = 10_000;
+const ELECTION_WAIT_MIN: Duration = Duration::from_secs(5);
+const ELECTION_POLL: Duration = Duration::from_millis(100);
 
 /// The cluster that this node would join.
 pub(super) struct Welcome {
@@ -33,6 +35,7 @@ pub(super) async fn check(
     node: &Arc<NodeShared>,
     peer: &str,
     reason: Reason,
+    awaits_leader: bool,
 ) -> Result<Option<Welcome>, JoinError> {
     let own = node.replica().map(|replica| replica.store.view());
     let members = own.as_ref().map_or(0, |view| view.system().members.len());
@@ -48,7 +51,13 @@ pub(super) async fn check(
         settings: node.membership.join_checks.values(),
         tables: declared_tables()?,
     };
-    match ask_for_check(node, peer, request).await? {
+    let call = Call::JoinCheck(Box::new(request));
+    let mut reply = ask_for_check(node, peer, &call).await?;
+    if awaits_leader && matches!(reply, CheckReply::NotReady(_)) {
+        reply = ask_after_election(node, peer, &call).await?;
+    }
+
+    match reply {
         CheckReply::Yourself => Ok(None),
         CheckReply::Singleton => Err(JoinError::Singleton(peer.to_owned())),
         CheckReply::AlreadyMember { members } => {
@@ -74,22 +83,31 @@ pub(super) async fn check(
     }
 }
 
+/// Repeats the request for a few election timeouts, as long as the peer answers that it is not ready.
+async fn ask_after_election(node: &NodeShared, peer: &str, call: &Call) -> Result<CheckReply, JoinError> {
+    let deadline = runtime::after(ELECTION_WAIT_MIN.max(runtime::ms(4 * node.config.election_ms)));
+    loop {
+        runtime::sleep(ELECTION_POLL).await;
+
+        match ask_for_check(node, peer, call).await? {
+            CheckReply::NotReady(_) if runtime::now() < deadline && !node.is_stopping() => {}
+            reply => return Ok(reply),
+        }
+    }
+}
+
 /// The peer's reply. The request is repeated for some time while the peer cannot resolve the
 /// name that this node advertises.
-async fn ask_for_check(
-    node: &NodeShared,
-    peer: &str,
-    request: CheckRequest,
-) -> Result<CheckReply, JoinError> {
-    let (call, deadline) = (Call::JoinCheck(Box::new(request)), runtime::now() + RESOLVE_TIMEOUT);
+async fn ask_for_check(node: &NodeShared, peer: &str, call: &Call) -> Result<CheckReply, JoinError> {
+    let deadline = runtime::now() + RESOLVE_TIMEOUT;
     loop {
         let peers = node.peers_without_id(None);
-        let answer = peers.call_within(peer, &call, CHECK_MS).await;
+        let answer = peers.call_within(peer, call, CHECK_MS).await;
         peers.close().await;
         let reply = match answer {
             Ok(Answer::JoinCheck(answer)) => match (answer.reply.clone(), with_settings(node, *answer)) {
                 (CheckReply::Welcome { cluster_id, .. }, refusal @ CheckReply::Incompatible(_)) => {
-                    welcome_of_another(node, peer, cluster_id, &call).await.unwrap_or(refusal)
+                    welcome_of_another(node, peer, cluster_id, call).await.unwrap_or(refusal)
                 }
                 (_, reply) => reply,
             },

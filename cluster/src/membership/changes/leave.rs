@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::{Member, MemberStatus, RemovalReason, View};
+use tabularaft_store::{MemberStatus, RemovalReason};
 
 use super::former_state::Former;
 use crate::engine::error::{MembershipError, StartError, WITHOUT_QUORUM};
@@ -202,16 +202,7 @@ pub(crate) async fn give_vote_back(replica: &Replica) -> bool {
 /// Ends the membership of a diskless node that has given its vote back, unless something is set for its name that the
 /// next node of that name would take over.
 pub(crate) async fn withdraw_diskless(replica: &Replica) {
-    let has_settings = |view: &View| {
-        let is_set = |own: &Member| {
-            own.may_vote != replica.config.voter
-                || own.roles_override.is_some()
-                || own.zone_override.is_some()
-        };
-        replica.own_member(view).is_none_or(is_set)
-            || view.schema().tables().any(|table| table.copies.contains_key(&replica.name))
-    };
-    if has_settings(&replica.store.view()) {
+    if has_operator_settings(replica) {
         return;
     }
     let options = RemoveOptions { live: true, force: false };
@@ -220,6 +211,23 @@ pub(crate) async fn withdraw_diskless(replica: &Replica) {
         Ok(_) | Err(LeaderError::Removed) => {}
         Err(why) => tracing::warn!(%why, "this node stops, and may still be a member"),
     }
+}
+
+/// Whether something is set for this node's name that its own settings and copy hooks would not set again.
+fn has_operator_settings(replica: &Replica) -> bool {
+    let view = replica.store.view();
+    let Some(own) = replica.own_member(&view) else { return true };
+    if own.may_vote != replica.config.voter || own.roles_override.is_some() || own.zone_override.is_some() {
+        return true;
+    }
+
+    let of_hooks = tabularaft_schema::copy_modules().unwrap_or_default();
+    let list = replica.loading.hold_only.get();
+    view.schema().tables().any(|table| match table.copies.get(&replica.name) {
+        None => false,
+        Some(None) if list.is_some_and(|list| !list.contains(&table.def.name)) => false,
+        mode => mode != of_hooks.get(&table.def.name),
+    })
 }
 
 /// The id of the member with this name.

@@ -19,6 +19,7 @@ mod copy_hooks;
 pub(crate) mod crash_rejoin;
 pub(crate) mod crash_rejoin_decision;
 pub(crate) mod deleted_records;
+pub(crate) mod departure_check;
 pub(crate) mod disk_recovery;
 pub(crate) mod diverged_copy;
 pub(crate) mod export_tables;
@@ -32,15 +33,14 @@ mod join_copy;
 pub(crate) mod join_peer;
 mod join_request;
 mod last_copy;
-pub(crate) mod last_disk;
 pub(crate) mod leader_answer;
 mod leave;
+mod local_records;
 pub(crate) mod not_member;
 pub(crate) mod presence;
 pub(crate) mod removal_watch;
 pub(crate) mod remove;
 pub(crate) mod vote_changes;
-mod voters;
 
 pub(crate) use admit::{admit, finish};
 pub(crate) use compatibility::check_joiner;
@@ -52,5 +52,4 @@ pub(crate) use leave::{
     withdraw_diskless,
 };
 pub(crate) use remove::remove;
-pub(crate) use vote_changes::{begin_leave, consider, replace_voter, set_may_vote, take_vote_of_stopping};
-pub(crate) use voters::{Candidate, why_no_vote};
+pub(crate) use vote_changes::{begin_leave, consider, exchange_voters, set_may_vote, take_vote_of_stopping};

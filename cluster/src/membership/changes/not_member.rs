@@ -51,6 +51,7 @@ pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
             Err(error) => {
                 if matches!(error, JoinError::RolledBack { .. }) {
                     rejoins.failures = rejoins.failures.saturating_add(1);
+                    rejoins.last_error = Some(format!("its rejoin has failed, and is tried again: {error}"));
                 }
                 tracing::error!(%error, "rejoining after the machine's crash failed, it is tried again");
             }

@@ -4,7 +4,7 @@ use tabularaft_schema::{NodeId, NodeName};
 
 use crate::base::runtime;
 use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
+
 use crate::engine::rpc::join_check::NotReached;
 use crate::engine::rpc::message::{self, Answer, Call, Presence};
 use crate::transport::{ConnectError, Lane, Order};
@@ -89,13 +89,4 @@ async fn asked_for_presence(replica: &Replica, node: NodeId, address: &str) -> O
         message::decode::<Answer>(&answer)
     };
     runtime::until(runtime::now() + runtime::ms(replica.config.patience_ms(PROBE_MS)), asked).await?.ok()
-}
-
-/// Asks a member whether it has a disk, unless it has answered before.
-pub(super) async fn learn_disk(replica: &Replica, member: &KnownMember) {
-    if replica.member_disks.has_disk(member.id).is_none()
-        && let Some(presence) = presence_of(replica, member.id, &member.address).await
-    {
-        replica.member_disks.note(member.id, !presence.diskless);
-    }
 }

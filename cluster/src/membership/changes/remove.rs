@@ -17,10 +17,10 @@ use std::time::{Duration, Instant};
 use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{Member, MemberChange, RemovalReason};
 
+use super::departure_check;
 use super::leader_answer::{leading, write_in_term};
 use super::presence::is_alive_after_retries;
 use super::vote_changes::{Departure, adjust, is_at_best, take_vote, transfer_leadership};
-use super::{last_copy, last_disk};
 use crate::base::runtime;
 use crate::engine::raft::{RaftError, RaftHandle};
 use crate::engine::replica::Replica;
@@ -76,9 +76,8 @@ pub(crate) async fn remove(
     }
     let name = member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
     let stays = |error: RaftError| error.context(format!("{name} stays a member"));
-    if !options.force && reason != RemovalReason::JoinFailed {
-        last_copy::check_going(replica, node).await.map_err(stays)?;
-        last_disk::check_going(replica, node).await.map_err(stays)?;
+    if reason != RemovalReason::JoinFailed {
+        departure_check::check_copies(replica, node, options.force).await.map_err(stays)?;
     }
     fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
     // The node is no member any more, whatever happens now. `MemberChanges` repeats the last step.

@@ -2,22 +2,22 @@
 //! began has been completed or undone.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
+use tabularaft_store::{Incarnation, MemberChange, MemberStatus, View};
 
-use super::able::{Able, able, has_older_release, is_announced, is_eligible};
+use super::able::{Able, able, candidates, has_older_release, is_announced, is_eligible, is_spare};
+use super::departure_check::{check_copies, check_votes};
 use super::leader_answer::{leading, not_leader, write};
-use super::voters::{Candidate, is_mixed_pair, steps, wanted};
-use super::{last_copy, last_disk};
 use crate::base::runtime;
 use crate::engine::error::WITHOUT_QUORUM;
 use crate::engine::raft::{RaftError, RaftHandle};
 use crate::engine::replica::Replica;
+use crate::engine::replica::member_survey::learn_disks;
 use crate::engine::rpc::message::Answer;
 use crate::engine::write::Op;
 use crate::membership::roster::placement;
+use crate::membership::rules::voting::{Candidate, steps, wanted};
 
 /// How long a leader waits to apply the announcement of a node that asks for a vote.
 const ANNOUNCEMENT_MS: u64 = 1_000;
@@ -36,16 +36,28 @@ pub(super) async fn adjust(
     }
     let able = able(replica, raft).await;
     complete(replica, raft, &able.fit).await?;
-    let voters_max = voters_max(replica, raft).await;
-    let wanted = wanted(&candidates(replica, raft, None, |node| able.fit.contains(&node)), voters_max);
+    let candidates = candidates(replica, raft, None, |node| able.fit.contains(&node));
+    change_unasked(replica, raft, &candidates, &able, may_hand_over).await
+}
+
+/// A change that nobody has asked for. If it is not safe now, it is left for later.
+async fn change_unasked(
+    replica: &Replica,
+    raft: &RaftHandle,
+    candidates: &[Candidate],
+    able: &Able,
+    may_hand_over: bool,
+) -> Result<(), RaftError> {
+    let wanted = wanted(candidates, voters_max(replica, raft).await);
+
     // An older release would keep both votes, and may hand the leadership back.
     if !wanted.contains(&replica.node()) && (!may_hand_over || has_older_release(replica, &wanted).await) {
         return Ok(());
     }
-    if last_disk::check_voters(replica, &raft.membership().voters, &wanted, &able).is_err() {
+    if check_votes(replica, candidates, &wanted, able).is_err() {
         return Ok(());
     }
-    change_or_hand_over(replica, raft, wanted, &able, false).await
+    change_or_hand_over(replica, raft, wanted, able, false).await
 }
 
 /// Whether the voters are those that should vote if all members answer. If so, only a change of members matters.
@@ -84,11 +96,11 @@ pub(super) async fn take_vote(
     let mut others = candidates(replica, raft, Some(node), |other| able.fit.contains(&other));
     let voters_max = voters_max(replica, raft).await;
     if force && steps(&voters, &wanted(&others, voters_max), &agreeing).is_err() {
-        others.retain(|other| other.is_able);
+        others.iter_mut().for_each(|other| other.may_vote &= other.is_able);
     }
     let wanted = wanted(&others, voters_max);
     if !force {
-        last_disk::check_voters(replica, &voters, &wanted, &able)?;
+        check_votes(replica, &others, &wanted, &able)?;
     }
     change_or_hand_over(replica, raft, wanted, &able, is_for_stop).await
 }
@@ -135,7 +147,7 @@ pub(super) async fn transfer_leadership(
     let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
     let wanted = wanted(&others, voters_max(replica, raft).await);
     if departure != Departure::Forced {
-        last_disk::check_voters(replica, &raft.membership().voters, &wanted, &able)?;
+        check_votes(replica, &others, &wanted, &able)?;
     }
     promote_and_hand_over(replica, raft, &wanted, &able, stops).await?;
     drop(one_at_a_time);
@@ -204,8 +216,7 @@ pub(crate) async fn begin_leave(
     }
     let _one_at_a_time = replica.membership.lock().await;
     let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
-    last_copy::check_going(replica, of.node).await.map_err(|error| error.context(stays()))?;
-    last_disk::check_going(replica, of.node).await.map_err(|error| error.context(stays()))?;
+    check_copies(replica, of.node, false).await.map_err(|error| error.context(stays()))?;
     take_vote(replica, raft, of.node, false).await.map_err(|error| error.context(stays()))?;
     // An incarnation that is down, or not announced yet, leaves without this status.
     if let Err(error) =
@@ -216,34 +227,41 @@ pub(crate) async fn begin_leave(
     Ok(Answer::Done)
 }
 
-/// Gives one of the `stable` learners the vote of an `absent` voter, or of one in a crowded zone, by one joint change.
-pub(crate) async fn replace_voter(
+/// Exchanges voters for `stable` learners, if that improves the voters.
+pub(crate) async fn exchange_voters(
     replica: &Replica,
     raft: &RaftHandle,
     absent: &BTreeSet<NodeId>,
     stable: &BTreeSet<NodeId>,
 ) -> Result<(), RaftError> {
     let Ok(_one_at_a_time) = replica.membership.try_lock() else { return Ok(()) };
-    let (system, group) = (Arc::clone(replica.store.view().system()), raft.membership());
-    let is_willing = |member: &Member| member.may_vote && member.status.is_active() && !member.draining;
-    let mut learners = &group.learners & stable;
-    learners.retain(|node| {
-        system.members.get(node).is_some_and(is_willing) && is_eligible(&replica.store.view(), *node)
+    let group = raft.membership();
+    let mut spares = replica.peers.members();
+    spares.retain(|it| {
+        stable.contains(&it.id) && group.learners.contains(&it.id) && is_spare(&replica.store.view(), it.id)
     });
-    let zone = |node| system.members.get(&node).and_then(Member::zone);
-    let replaced =
-        |learners: &_| super::voters::with_replacement(&group.voters, replica.node(), absent, learners, zone);
-    if group.is_changing || replaced(&learners).is_none() {
+    if group.is_changing || spares.is_empty() {
         return Ok(());
     }
+
+    learn_disks(replica, &spares).await;
+    let mut candidates = candidates(replica, raft, None, |_| false);
+    for candidate in &mut candidates {
+        candidate.is_absent = candidate.votes && absent.contains(&candidate.node);
+        candidate.is_stable = spares.iter().any(|spare| spare.id == candidate.node);
+        candidate.is_able = candidate.is_stable || (candidate.votes && !candidate.is_absent);
+    }
+    // The members are asked only if an exchange may be due.
+    if wanted(&candidates, replica.config.voters_max as usize).is_subset(&group.voters) {
+        return Ok(());
+    }
+
     let able = able(replica, raft).await;
-    let Some(voters) = replaced(&(&learners & &able.fit)) else { return Ok(()) };
-    if is_mixed_pair(voters.iter().map(|node| replica.member_disks.has_disk(*node)))
-        || last_disk::check_voters(replica, &group.voters, &voters, &able).is_err()
-    {
-        return Ok(());
+    for candidate in &mut candidates {
+        candidate.is_able = able.fit.contains(&candidate.node);
+        candidate.has_disk = replica.member_disks.has_disk(candidate.node);
     }
-    propose(replica, raft, voters, &able.fit).await
+    change_unasked(replica, raft, &candidates, &able, true).await
 }
 
 /// Sets whether a member may vote, for an operator.
@@ -389,25 +407,4 @@ fn names(replica: &Replica, nodes: &BTreeSet<NodeId>) -> String {
 
 async fn voters_max(replica: &Replica, raft: &RaftHandle) -> usize {
     crate::membership::roster::settings_drift::voters_max(replica, raft.membership().voters.len()).await
-}
-
-/// All members in the Raft group except `going`.
-fn candidates(
-    replica: &Replica,
-    raft: &RaftHandle,
-    going: Option<NodeId>,
-    is_able: impl Fn(NodeId) -> bool,
-) -> Vec<Candidate> {
-    let (view, membership) = (replica.store.view(), raft.membership());
-    let stay = view.system().members.iter().filter(|(node, _)| Some(**node) != going);
-    let candidate = |(node, member): (&NodeId, &Member)| Candidate {
-        node: *node,
-        // The leader hands over before it loses its vote.
-        may_vote: (member.may_vote && !member.status.is_leaving()) || *node == replica.node(),
-        votes: membership.voters.contains(node),
-        is_able: is_able(*node),
-        leads: *node == replica.node(),
-        has_disk: replica.member_disks.has_disk(*node),
-    };
-    stay.filter(|(node, _)| membership.has(**node)).map(candidate).collect()
 }

@@ -12,7 +12,7 @@ use crate::engine::raft::RaftHandle;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call};
-use crate::membership::changes::last_disk;
+use crate::membership::changes::departure_check;
 use crate::membership::changes::presence::presence_of;
 use crate::membership::roster::details::{self, Reported, drain_order};
 use crate::node::health::quorum;
@@ -29,6 +29,9 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
     let Some(replica) = node.replica().filter(|_| is_member) else {
         return if is_member { Err("this node is restarting".to_owned()) } else { Ok(()) };
     };
+    if let Some(why) = node.why_files_missing() {
+        return Err(format!("{why}; `store-admin cluster status` names the next step"));
+    }
     let system = Arc::clone(replica.store.view().system());
     let mut active = system.members.values().filter(|member| member.status.is_active());
     if system.members.len() <= 1 && replica.raft().is_some_and(RaftHandle::is_alone) {
@@ -78,7 +81,7 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
 
 /// For a voter that the cluster cannot spare. Only a member that may vote can take over its vote.
 fn ways_to_stop(replica: &Replica) -> String {
-    let can_demote = last_disk::may_give_up_vote(replica);
+    let can_demote = departure_check::may_give_up_vote(replica);
     let demote = if can_demote { " make this node a learner with `store-admin cluster demote`," } else { "" };
     format!("add nodes,{demote} or stop all after `store-admin cluster prepare-shutdown`")
 }

@@ -13,9 +13,11 @@ use crate::engine::rpc::learned_addresses::NodeAddress;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::rpc::probe::{NodeProbe, ProbedState};
 use crate::node::shared::NodeShared;
-use crate::transport::check_address;
+use crate::transport::{PeerIdentity, check_address};
 
 const ANSWER_MS: u64 = 2_000;
+/// How long the warning about a refused member of another cluster lasts. That member dials more often.
+const FOREIGN_DIALER_MS: u64 = 15_000;
 /// How many of the listed addresses one round probes. Of a longer list it takes a random part.
 const LISTED_MAX: usize = 64;
 
@@ -184,5 +186,21 @@ fn note_as_member(node: &NodeShared, replica: &Replica, theirs: &NodeProbe) {
             name.clone(),
             (warning, runtime::now() + runtime::ms(node.config.discovery.refresh_ms) * 3),
         );
+    }
+}
+
+/// Notes that a member of the cluster `theirs` takes this node for a member too. That happens to a founder that has lost
+/// its disk, and has founded again.
+pub(crate) fn note_foreign_dialer(node: &NodeShared, dialer: &PeerIdentity, ours: u128, theirs: u128) {
+    let Some(name) = dialer.name.as_ref().filter(|_| dialer.node_id != 0 && !node.has_left()) else { return };
+    let address = shortened(&dialer.advertise);
+    let warning = format!(
+        "{name} at {address} expects a member of cluster {theirs:032x} here, but this node is in cluster {ours:032x}; \
+         if this node has lost its data directory, run `store-admin cluster join {address}`"
+    );
+
+    let mut others = node.membership.formation.other_clusters.lock();
+    if others.len() < KNOWN_MAX || others.contains_key(name) {
+        others.insert(name.clone(), (warning, runtime::now() + runtime::ms(FOREIGN_DIALER_MS)));
     }
 }

@@ -137,6 +137,7 @@ impl Formation {
 
     /// The node has joined, left or was removed. Only an operator lets it join once more.
     pub(crate) fn note_membership_change(&self) {
+        self.other_clusters.lock().clear();
         let mut control = self.control.lock();
         if *control == Control::JoinAgain {
             *control = Control::Nothing;

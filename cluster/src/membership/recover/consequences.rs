@@ -3,12 +3,14 @@
 use std::fmt;
 
 use serde::Serialize;
+use tabularaft_schema::TableName;
 use tabularaft_store::{View, feature_level};
 
 use crate::base::text::joined;
 use crate::engine::error::ReadError;
 use crate::engine::system::read;
 use crate::engine::system::token_record::TokenRecord;
+use crate::engine::transfer::copies_on_disk;
 
 /// What holds in a recovered cluster, beside its records. An operator reads it, printed, after the
 /// [`Plan`](crate::recover::Plan).
@@ -21,17 +23,27 @@ pub struct Consequences {
     pub feature_level: u32,
     /// The names of its access tokens. They include those whose revocation the survivor has missed.
     pub tokens: Vec<String>,
+    /// The term of the survivor's last log entry. A higher term outranks a higher index.
+    pub last_term: u64,
+    /// The tables that will be empty, because the survivor's disk lacks their records.
+    pub empty_tables: Vec<TableName>,
 }
 
 impl Consequences {
     /// Those of continuing from this view, in this epoch.
-    pub(super) fn of(view: &View, epoch: u16) -> Result<Self, ReadError> {
+    pub(super) fn of(view: &View, epoch: u16, last_term: u64) -> Result<Self, ReadError> {
         let tokens = match read::all::<TokenRecord>(view) {
             // The tokens that only the lost members had are lost too.
             Err(ReadError::NoCopy(_) | ReadError::Loading(_)) => Vec::new(),
             tokens => tokens?,
         };
+        let on_disk = copies_on_disk(view);
+        let empty = view.schema().tables().filter(|table| !on_disk.contains(&table.id));
+        let names = empty.map(|table| table.def.name.clone());
+
         Ok(Self {
+            last_term,
+            empty_tables: names.filter(|name| name.check_not_reserved().is_ok()).collect(),
             epoch,
             feature_level: view.system().feature_level().into(),
             tokens: tokens.into_iter().map(|row| row.record.name).collect(),
@@ -41,7 +53,21 @@ impl Consequences {
 
 impl fmt::Display for Consequences {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "the last log entry of this node has term {}; prefer the survivor with the fewest empty tables, then the \
+             highest term, then the highest log index",
+            self.last_term
+        )?;
         writeln!(f, "after the recovery:")?;
+        if !self.empty_tables.is_empty() {
+            writeln!(
+                f,
+                "  - these tables are empty: {}; if another survivor has such a table on disk, save the table there with \
+                 `store-admin backup FILE --data-dir DIR`",
+                joined(&self.empty_tables, ", ")
+            )?;
+        }
         writeln!(
             f,
             "  - the epoch is {}: versions and fencing numbers jump, and subscribers have to resync",

@@ -34,7 +34,9 @@ pub enum RecoverError {
         path: PathBuf,
     },
     /// The node was removed from its cluster, so the cluster cannot be recovered from its data.
-    #[error("this node was {reason}: the cluster cannot be recovered from it")]
+    #[error(
+        "this node was {reason}: the cluster cannot be recovered from it; `store-admin backup FILE --data-dir DIR` saves its tables"
+    )]
     Removed {
         /// When and why.
         reason: String,
@@ -56,7 +58,7 @@ pub enum RecoverError {
     /// The kept nodes have a majority, so the cluster needs no recovery.
     #[error(
         "the {kept} kept of {voters} voters are a majority: start them, and remove the others with `store-admin cluster \
-         remove`. If all volumes were rolled back, name only this node, and rebuild the others from it"
+         remove`. If they elect no leader, or all volumes were rolled back, name only this node, and rebuild the others from it"
     )]
     HasMajority {
         /// Voters that are kept.

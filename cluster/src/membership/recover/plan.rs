@@ -8,6 +8,7 @@ use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Position, SystemState};
 
 use super::RecoverError;
+use crate::membership::rules::recovering;
 
 /// The consequences of recovering the cluster from one node's data. An operator has to read them, printed, first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -64,12 +65,10 @@ impl Plan {
             return Err(RecoverError::NotKept { node: known.node.clone() });
         }
         let is_kept = |id: &NodeId| system.members.get(id).is_some_and(|member| keep.contains(&member.name));
-        let (kept, voters) = (known.voters.iter().filter(|id| is_kept(id)).count(), known.voters.len());
-        // The only voter is a majority, but has no other way to declare that its volume was rolled back.
-        let is_sole_voter =
-            system.member_named(known.node).is_some_and(|(id, _)| known.voters.iter().eq([&id]));
-        if kept > voters / 2 && !is_sole_voter {
-            return Err(RecoverError::HasMajority { kept, voters });
+        let kept: BTreeSet<_> = known.voters.iter().copied().filter(is_kept).collect();
+        let own = system.member_named(known.node).map_or(0, |(id, _)| id);
+        if recovering::is_needless(own, known.after_crash, &kept, known.voters) {
+            return Err(RecoverError::HasMajority { kept: kept.len(), voters: known.voters.len() });
         }
         let lost = system.members.iter().filter(|(id, _)| !is_kept(id)).map(|(id, member)| LostMember {
             name: member.name.clone(),
@@ -130,8 +129,7 @@ impl fmt::Display for Plan {
              application starts"
         )?;
         writeln!(f, "  - periodic jobs repeat their runs, and messages are delivered again")?;
-        writeln!(f, "  - deleted records and revoked access tokens return")?;
-        writeln!(f, "if another surviving node has a higher last log index, recover that node instead")
+        writeln!(f, "  - deleted records and revoked access tokens return")
     }
 }
 
@@ -203,7 +201,8 @@ mod tests {
     #[test]
     fn a_recovery_without_need_or_of_a_stranger_is_refused() {
         let refused = |keep: &[&str]| plan(keep).unwrap_err();
-        assert!(matches!(refused(&["a@h", "b@h"]), RecoverError::HasMajority { kept: 2, voters: 3 }));
+        assert!(matches!(refused(&["a@h", "b@h", "c@h"]), RecoverError::HasMajority { kept: 3, voters: 3 }));
+        assert!(plan(&["a@h", "b@h"]).is_ok(), "after a crash, two voters would wait for the third");
         assert!(matches!(refused(&["b@h"]), RecoverError::NotKept { .. }));
         assert!(refused(&["a@h", "x@h"]).to_string().contains("a@h, b@h, c@h"));
     }

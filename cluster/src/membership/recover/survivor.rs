@@ -102,7 +102,8 @@ impl Survivor {
         let view = self.opened.store.view();
         let change = self.change(runtime::random_u128());
         let recovered = view.system().apply(&change, view.applied_index()).map_err(RecoverError::State)?;
-        Consequences::of(&view, recovered.epoch()).map_err(RecoverError::Tokens)
+        let last_term = self.opened.log.bounds().last.max(view.applied()).map_or(0, |last| last.term);
+        Consequences::of(&view, recovered.epoch(), last_term).map_err(RecoverError::Tokens)
     }
 
     /// Makes this node the only member of a cluster with a new id, and leaves a record of the recovery in the data
@@ -122,7 +123,7 @@ impl Survivor {
     /// As [`recover`](Self::recover).
     pub fn recover_and_report(self, plan: &Plan) -> Result<(Recovery, Consequences), RecoverError> {
         // Before the log is written: an entry that does not apply would leave one voter under the former id.
-        self.consequences()?;
+        let last_term = self.consequences()?.last_term;
 
         let (log, store) = (&self.opened.log, &self.opened.store);
         let cluster_id = runtime::random_u128();
@@ -136,7 +137,7 @@ impl Survivor {
         let view = store.view();
         let record =
             view.system().recoveries.last().filter(|record| record.cluster_id == cluster_id).cloned();
-        let consequences = Consequences::of(&view, view.system().epoch());
+        let consequences = Consequences::of(&view, view.system().epoch(), last_term);
         drop(view);
         let record =
             record.ok_or_else(|| after_the_fact("applying it", "the log was not applied completely"))?;

@@ -6,10 +6,10 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use tabularaft_schema::NodeId;
-use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, RemovalReason};
+use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, Position, RemovalReason};
 
-use super::leadership;
 use super::succession::Succession;
+use super::{details, leadership};
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::config::node::NodeConfig;
@@ -26,6 +26,8 @@ use crate::membership::changes::remove::TENURE_MIN;
 use crate::membership::downing::resolver::possible_winners;
 use crate::node::shared::NodeShared;
 
+const REPORT_MS: u64 = 500;
+
 pub(crate) struct Autopilot {
     leads_since: Instant,
     node: Weak<NodeShared>,
@@ -35,6 +37,8 @@ pub(crate) struct Autopilot {
     /// Since when each node that copies its tables has not answered.
     joiners: BTreeMap<NodeId, Instant>,
     succession: Succession,
+    /// The end of the log at the previous round.
+    previous_end: Option<Position>,
 }
 
 impl Autopilot {
@@ -46,12 +50,35 @@ impl Autopilot {
             answers_since: BTreeMap::new(),
             joiners: BTreeMap::new(),
             succession: Succession::default(),
+            previous_end: None,
         }
     }
 
     /// The nodes that have not answered this leader for so long.
     fn silent(&mut self, raft: &RaftHandle, ms: u64) -> BTreeSet<NodeId> {
         self.liveness.observe(runtime::now(), raft.status().term, &raft.last_contacts(), runtime::ms(ms))
+    }
+
+    /// The voters that answer heartbeats, although an fsync has been pending for `replace_voter_after_ms`. A voter whose
+    /// disk has failed leaves Raft, and so is silent.
+    async fn voters_with_hung_disks(&mut self, replica: &Replica, raft: &RaftHandle) -> Vec<NodeId> {
+        let previous_end = std::mem::replace(&mut self.previous_end, replica.last_position());
+        let group = raft.membership();
+        let mut lagging = replica.peers.members();
+        lagging.retain(|it| {
+            let answers = it.id != replica.node() && self.answers_since.contains_key(&it.id);
+            answers && group.voters.contains(&it.id) && raft.acknowledged_by(it.id) < previous_end
+        });
+
+        let mut hung = Vec::new();
+        for voter in lagging {
+            let node = voter.id;
+            let report = details::of_other(replica, voter, replica.config.patience_ms(REPORT_MS)).await;
+            if report.details.fsync_pending_ms >= Some(replica.config.membership.replace_voter_after_ms) {
+                hung.push(node);
+            }
+        }
+        hung
     }
 
     /// Removes the nodes that died while they joined. Neither Raft nor the failure detector watches them.
@@ -114,9 +141,10 @@ impl Reconcile for Autopilot {
         let unreachable = &node.membership.reachability.unreachable() - &possible_winners(&node, replica);
         drop(node);
         let stable = self.stable(raft, config);
-        let absent = self.silent(raft, config.membership.replace_voter_after_ms);
+        let mut absent = self.silent(raft, config.membership.replace_voter_after_ms);
+        absent.extend(self.voters_with_hung_disks(replica, raft).await);
         mark_down(replica, &self.silent(raft, config.down_after_ms()) & &unreachable).await;
-        if let Err(error) = changes::replace_voter(replica, raft, &absent, &stable).await {
+        if let Err(error) = changes::exchange_voters(replica, raft, &absent, &stable).await {
             tracing::debug!(%error, "a voter is not replaced yet");
         }
         if let Some(ms) = config.membership.autoclean_ms {

@@ -1,10 +1,11 @@
 //! What each member reports about itself beyond its description.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
-use tabularaft_store::{Incarnation, View, feature_level};
+use tabularaft_store::{Incarnation, Position, View, feature_level};
 
 use crate::base::progress::Progress;
 use crate::base::{runtime, simulation, system};
@@ -20,7 +21,7 @@ use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::health;
 use crate::node::shared::NodeShared;
-use tabularaft_schema::{NodeName, TableName};
+use tabularaft_schema::{NodeId, NodeName, TableName};
 
 /// The only release that does not understand [`Call::Details`].
 const FIRST_RELEASE: &str = "0.1.0";
@@ -75,6 +76,26 @@ pub(crate) struct Reported {
     pub(crate) cluster_level: Option<u8>,
     /// Its `hold_only` list, as long as its cluster stores no such lists.
     pub(crate) hold_only: Option<BTreeSet<TableName>>,
+    /// `None` from releases up to 0.1.3.
+    pub(crate) standing: Option<Standing>,
+}
+
+/// What the advice of the status needs to know about a member.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Standing {
+    /// The leader that it hears, if a majority follows that leader. It names itself only once it has committed an entry.
+    pub(crate) leader: Option<NodeId>,
+    pub(crate) applied: Option<Position>,
+    pub(crate) data_dir: Option<String>,
+    pub(crate) listen: String,
+    /// Whether the last error is about a missing file.
+    pub(crate) lacks_files: bool,
+    /// Whether the last error is about a rejoin.
+    pub(crate) fails_to_rejoin: bool,
+    /// Whether it leads, and refuses records for the disk.
+    pub(crate) refuses_disc_writes: bool,
+    /// Whether it knows of any member with a disk, which may be silent by now.
+    pub(crate) knows_of_disk: bool,
 }
 
 /// The functions of the members that have answered.
@@ -132,14 +153,16 @@ impl Reported {
             has_given_way: false,
             cluster_level: None,
             hold_only: None,
+            standing: None,
         }
     }
 }
 
 fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
     let verdict = health::of(node);
+    let last = replica.and_then(Replica::last_position);
+    let (standing, last_error) = standing(node, replica, verdict.disk.clone());
     let details = NodeDetails {
-        name: node.name.clone(),
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         feature_level_max: Some(node.transport.feature_level.into()),
         oldest_view: replica.and_then(|replica| replica.held_views.oldest(&replica.store)),
@@ -157,11 +180,18 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             .and_then(|replica| replica.raft()?.times.last_sync())
             .map(|took| took.as_micros() as u64),
         last_backup_unix_ms: last_backup_unix_ms(node),
+        last_log_term: last.map(|last| last.term),
+        last_log_index: last.map(|last| last.index),
+        can_vote: Some(verdict.why_out_of_raft().is_none()),
+        last_error,
+        discarded: node.storage.discarded_folders.borrow().iter().map(|folder| absolute(folder)).collect(),
+        ..NodeDetails::unknown(node.name.clone())
     };
     let cluster_level = replica.map(|replica| replica.store.view().system().feature_level());
     Reported {
         details,
         of: replica.map(|replica| replica.incarnation),
+        standing: Some(standing),
         settings: Some(node.membership.join_checks.values()),
         drained_at: replica.and_then(|replica| drain_order(node, replica)),
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
@@ -182,6 +212,43 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             .clone()
             .filter(|_| cluster_level < Some(feature_level::HOLD_ONLY)),
     }
+}
+
+/// The standing of this node, and its last error.
+fn standing(
+    node: &NodeShared,
+    replica: Option<&Replica>,
+    disk_error: Option<String>,
+) -> (Standing, Option<String>) {
+    let disk_error = node.reopening_failure.lock().clone().or(disk_error);
+    let is_in_raft =
+        replica.is_some_and(|replica| replica.raft().is_some() && replica.own_status().is_some());
+    let rejoin_error =
+        node.membership.rejoins.lock().last_error.clone().filter(|_| disk_error.is_none() && !is_in_raft);
+    let missing_file = node.why_files_missing().filter(|_| disk_error.is_none() && rejoin_error.is_none());
+
+    let standing = Standing {
+        leader: replica.and_then(|replica| {
+            let heard = replica.hearing().leader(replica.node());
+            heard.filter(|leader| *leader != replica.node() || replica.is_leading())
+        }),
+        applied: replica.and_then(|replica| replica.store.view().applied()),
+        data_dir: node.storage.dir().map(|dir| absolute(dir.path())),
+        listen: node.listen_address.to_string(),
+        lacks_files: missing_file.is_some(),
+        fails_to_rejoin: rejoin_error.is_some(),
+        refuses_disc_writes: replica
+            .is_some_and(|replica| replica.is_leading() && replica.voter_space.lock().is_nearly_full),
+        knows_of_disk: replica.is_some_and(|replica| replica.member_disks.knows_of_disk()),
+    };
+    (standing, disk_error.or(rejoin_error).or(missing_file))
+}
+
+/// The operator has another working directory than the node.
+fn absolute(path: &Path) -> String {
+    // It would differ between two runs of a seed.
+    let absolute = std::path::absolute(path).ok().filter(|_| !simulation::is_running());
+    absolute.as_deref().unwrap_or(path).display().to_string()
 }
 
 fn first_waiting_tables(replica: &Replica) -> Vec<Waiting> {
@@ -256,20 +323,33 @@ pub(crate) async fn of_other(replica: &Replica, member: KnownMember, within_ms: 
     let unknown = NodeDetails::unknown(member.name);
     match replica.peers.call_within(&member.address, &Call::Details, within_ms).await {
         // Another node may run at the member's address.
-        Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => Reported {
-            of: Some(of),
-            ..serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown))
-        },
-        // A member that joins has no incarnation yet, and neither has a member that cannot open its data.
-        Ok(Answer::Details { of: None, json }) => {
+        Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => {
+            let reported = serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown));
+            // Releases up to 0.1.2 may leave out whether they have a disk.
+            if reported.cluster_level.is_some() {
+                replica.member_disks.note(member.id, !reported.is_diskless);
+            }
+            Reported { of: Some(of), ..reported }
+        }
+        // A member that joins has no incarnation yet, and neither has a member that cannot open its data. A member whose
+        // rejoin has failed runs under its former id.
+        Ok(Answer::Details { json, .. }) => {
             let theirs =
                 serde_json::from_str(&json).ok().filter(|it: &Reported| it.details.name == unknown.name);
-            let Some(Reported { details, is_damaged, .. }) = theirs else { return Reported::only(unknown) };
+            let Some(Reported { details, is_damaged, standing, .. }) = theirs else {
+                return Reported::only(unknown);
+            };
             let problem = details.problem.filter(|_| details.copying.is_empty());
 
             Reported {
                 is_damaged,
-                ..Reported::only(NodeDetails { problem, copying: details.copying, ..unknown })
+                standing,
+                ..Reported::only(NodeDetails {
+                    problem,
+                    last_error: details.last_error,
+                    copying: details.copying,
+                    ..unknown
+                })
             }
         }
         Ok(Answer::Failed(_)) => {

@@ -35,11 +35,15 @@ pub(crate) fn why_incomplete(view: &View, node: NodeId) -> Option<String> {
 }
 
 /// A warning for each table that is meant to be on disk, and is on the disks of no majority of the voters.
-pub(crate) fn on_few_disks(view: &View, reports: &[Reported]) -> BTreeMap<TableName, String> {
-    let diskless: BTreeSet<&NodeName> =
-        reports.iter().filter(|it| it.is_diskless).map(|it| &it.details.name).collect();
-    // A cluster without disks promises nothing about them.
-    if reports.iter().all(|it| it.is_diskless || it.details.version.is_none()) {
+pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<TableName, String> {
+    let view = &replica.store.view();
+    let known =
+        view.system().members.iter().filter(|(node, _)| replica.member_disks.has_disk(**node) == Some(false));
+    let reported = reports.iter().filter(|it| it.is_diskless).map(|it| &it.details.name);
+    let diskless: BTreeSet<&NodeName> = known.map(|(_, member)| &member.name).chain(reported).collect();
+    // A cluster without disks promises nothing about them. But the warning outlasts the silence of all disks.
+    let has_silent_disk = reports.iter().flat_map(|it| &it.standing).any(|standing| standing.knows_of_disk);
+    if !has_silent_disk && reports.iter().all(|it| it.is_diskless || it.details.version.is_none()) {
         return BTreeMap::new();
     }
     let voters = voters_of(view);
@@ -67,6 +71,9 @@ pub(crate) fn on_few_disks(view: &View, reports: &[Reported]) -> BTreeMap<TableN
             )
         };
         let remedy = match others.iter().find(|(id, _)| can_copy_to(id)) {
+            _ if view.table(table.id).is_some_and(|copy| !copy.is_ready()) => {
+                "add a disk once the table is loaded".to_owned()
+            }
             Some((_, voter)) => {
                 format!("`store-admin copy-table {name} --to {} --copy disc` adds a disk", voter.name)
             }
@@ -116,7 +123,7 @@ impl Reconcile for Placement {
             }
         }
         let reports = details::of_all(&node, replica, ASK_MS).await;
-        let warnings = on_few_disks(&replica.store.view(), &reports);
+        let warnings = on_few_disks(replica, &reports);
         for (table, why) in warnings.iter().filter(|(table, why)| self.warned.get(*table) != Some(why)) {
             tracing::warn!(%table, why, "a table is on too few disks");
         }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeName, TableName};
 
+use super::status_advice::{NextStep, StatusWarning};
 use crate::base::progress::Progress;
 use crate::engine::replica::held_views::HeldView;
 
@@ -24,6 +25,10 @@ pub struct StatusDetails {
     pub on_few_disks: BTreeMap<TableName, String>,
     /// The age of the newest backup that a member [knows of](NodeDetails::last_backup_unix_ms).
     pub last_backup_age_ms: Option<u64>,
+    /// The warnings of the status, with their codes.
+    pub coded_warnings: Vec<StatusWarning>,
+    /// `None` if the operator need do nothing about the members.
+    pub next_step: Option<NextStep>,
 }
 
 /// More about one member. A field is `None` if the member has not answered.
@@ -62,6 +67,27 @@ pub struct NodeDetails {
     /// The time of the last scheduled backup that was verified, or of a later backup of all tables that this member has sent, in
     /// milliseconds since 1970.
     pub last_backup_unix_ms: Option<u64>,
+    /// The term of its last log entry.
+    pub last_log_term: Option<u64>,
+    /// The index of its last log entry.
+    pub last_log_index: Option<u64>,
+    /// Whether it could vote now, if it is a voter. It cannot after a power loss, or with a failed disk.
+    pub can_vote: Option<bool>,
+    /// Whether it has a data directory. For a member that does not answer, this is what the member said earlier.
+    pub has_disk: Option<bool>,
+    /// The error that keeps it from working or from starting again.
+    pub last_error: Option<String>,
+    /// The replicated tables that it has not loaded; empty if it has not answered.
+    #[serde(default)]
+    pub missing_tables: Vec<TableName>,
+    /// If it has not answered: the tables that it is meant to have on disk.
+    #[serde(default)]
+    pub expected_on_disk: Vec<TableName>,
+    /// Its [`hold_only`](crate::NodeBuilder::hold_only) list, if it has one.
+    pub held_tables: Option<Vec<TableName>>,
+    /// The folders in which it [keeps](crate::NodeBuilder::keep_discarded_days) the records that a join has discarded.
+    #[serde(default)]
+    pub discarded: Vec<String>,
 }
 
 impl StatusDetails {
@@ -89,6 +115,15 @@ impl NodeDetails {
             resident_bytes: None,
             last_fsync_us: None,
             last_backup_unix_ms: None,
+            last_log_term: None,
+            last_log_index: None,
+            can_vote: None,
+            has_disk: None,
+            last_error: None,
+            missing_tables: Vec::new(),
+            expected_on_disk: Vec::new(),
+            held_tables: None,
+            discarded: Vec::new(),
         }
     }
 }

@@ -20,7 +20,7 @@ pub(crate) fn of(node: &NodeShared) -> Verdict {
         has_left_fleet: has_left && node.membership.formation.has_discovery(),
         reopening_failure: node.reopening_failure.lock().clone(),
         is_unformed: node.is_unformed(),
-        replica: node.replica().map(|replica| of_replica(node, &replica)),
+        replica: node.readable_replica().map(|replica| of_replica(node, &replica)),
     })
 }
 

@@ -7,6 +7,7 @@ use super::harness::Fleet;
 use crate::sim::disk::SimDisk;
 use crate::sim::network::Host;
 use crate::sim::random::Random;
+use crate::sim::scenarios::last_copies::{details_of, outline};
 use crate::tables::DiscWord;
 
 /// Nodes that join in this order, with a record. The first one leads, if it may.
@@ -41,6 +42,10 @@ fn note(fleet: &mut Fleet, at: Host, about: Host) -> String {
     let name = fleet.world.machine(about).name.clone();
     let status = fleet.run(at, async |node| node.status().await).unwrap();
     status.nodes.into_iter().find(|node| node.name == name).unwrap().note.unwrap_or_default()
+}
+
+fn last_resort(fleet: &mut Fleet, at: Host) -> String {
+    outline(&fleet.run(at, details_of).next_step.unwrap().last_resort).join(", ")
 }
 
 #[test]
@@ -182,14 +187,15 @@ fn a_vote_is_not_moved_to_a_diskless_node_in_another_zone_if_two_nodes_vote() {
     fleet.start_with(2, |builder| builder.diskless());
     fleet.until_up(3);
     assert!(!fleet.world.wait(6_000, |world| world.nodes().any(|(_, node)| node.voters() != voters)));
+    fleet.world.verdict().unwrap();
 }
 
 #[test]
 fn the_status_advises_a_removal_only_with_a_quorum_and_a_recovery_only_with_a_disk() {
     for (have_disks, advised) in [
-        (&[true, true, true][..], "`store-admin cluster remove n2@localhost`"),
-        (&[true, true], "`store-admin recover --data-dir DIR --keep n1@localhost`"),
-        (&[false, false], "`store-admin backup FILE --read local`"),
+        (&[true, true, true][..], "remove n2"),
+        (&[true, true], "stop n1, recover n1, start n1"),
+        (&[false, false], "back-up n1, stop n1, found n1, restore n1"),
     ] {
         let mut fleet = formed(have_disks);
         fleet.until("all vote", |fleet| fleet.node(0).voters().len() == have_disks.len());
@@ -198,8 +204,7 @@ fn the_status_advises_a_removal_only_with_a_quorum_and_a_recovery_only_with_a_di
             assert_eq!(fleet.member(0, 1).status, MemberStatus::Down);
         }
         fleet.world.machine(1).kill();
-        let note = note(&mut fleet, 0, 1);
-        assert!(note.contains(advised) && note.matches("`store-admin").count() == 1, "{note}");
+        assert_eq!(last_resort(&mut fleet, 0), advised);
     }
 }
 
@@ -211,8 +216,7 @@ fn the_status_advises_a_backup_when_the_only_voter_has_started_on_an_empty_disk(
     fleet.world.machine(0).start(u64::MAX, |builder| builder);
     fleet.pass(10_000);
 
-    let note = note(&mut fleet, 1, 0);
-    assert!(note.contains("`store-admin backup FILE --read local`"), "{note}");
+    assert_eq!(last_resort(&mut fleet, 1), "back-up n2, stop n2, found n2, restore n2");
 }
 
 #[test]
@@ -230,4 +234,15 @@ fn errors_advise_no_removal_without_a_quorum() {
     for why in [left, prepared, removed].map(|outcome| outcome.unwrap_err().to_string()) {
         assert!(why.contains("how to recover") && !why.contains("cluster remove"), "{why}");
     }
+}
+
+#[test]
+fn the_disks_get_a_majority_of_the_votes_and_keep_it_while_a_disk_is_away() {
+    let mut fleet = formed(&[true, false, false, true]);
+    let last_disk = fleet.member(3, 3).id;
+    fleet.until("the second disk votes", |fleet| fleet.node(0).voters().contains(&last_disk));
+
+    fleet.world.machine(3).kill();
+    fleet.pass(70_000);
+    assert!(fleet.node(0).voters().contains(&last_disk));
 }

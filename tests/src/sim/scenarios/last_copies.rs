@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tabularaft::admin::ClusterStatus;
-use tabularaft::admin::protocol::ReadMode;
+use tabularaft::admin::protocol::{AdminReply, AdminRequest, ReadMode};
+use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep, StatusDetails};
 use tabularaft::simulation::{self, Mutation};
 use tabularaft::{
     BackupOptions, CopyMode, Node, NodeConfig, NodeName, OnExisting, Record, RemoveOptions, RestoreOptions,
@@ -30,6 +30,28 @@ pub(super) fn name(host: Host) -> NodeName {
 
 pub(crate) fn status(world: &mut World, host: Host) -> ClusterStatus {
     in_time(world, host, |node| async move { node.status().await }).unwrap()
+}
+
+pub(crate) async fn details_of(node: Node) -> StatusDetails {
+    let Ok(AdminReply::DetailedStatus { details, .. }) = node.administer(&AdminRequest::DetailedStatus).await
+    else {
+        panic!("{} gives no status", node.name())
+    };
+    serde_json::from_str(&details).unwrap()
+}
+
+/// The next step at this node, or at the node to which this node refers.
+pub(crate) fn next_step(world: &mut World, host: Host) -> NextStep {
+    let step = in_time(world, host, details_of).next_step.expect("there is a next step");
+    let Some(referral) = step.actions.iter().find(|action| action.code == "read-status") else { return step };
+
+    let other = (0..world.machines().len()).find(|other| name(*other) == referral.node).unwrap();
+    in_time(world, other, details_of).next_step.expect("there is a next step")
+}
+
+/// Each action as its code and its node, such as `start n2`.
+pub(crate) fn outline(actions: &[AdvisedAction]) -> Vec<String> {
+    actions.iter().map(|action| format!("{} {}", action.code, action.node.name())).collect()
 }
 
 pub(crate) fn is_ready(world: &World, host: Host) -> bool {
@@ -152,7 +174,8 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     outrun_holder(&mut world);
     world.start(HOLDER, None);
     assert!(!world.wait(5_000, |world| records(world, 0).is_some()));
-    assert_warns(&mut world, "`store-admin backup FILE --table disc_word --read local`");
+    let step = next_step(&mut world, 0);
+    assert_eq!([outline(&step.actions), outline(&step.last_resort)], [["back-up n3"], ["restore n3"]]);
     let refused = in_time(&mut world, 0, |node| async move { node.demote(&name(1)).await }).unwrap_err();
     assert!(
         refused.to_string().contains("missing: n3@localhost"),

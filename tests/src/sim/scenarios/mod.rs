@@ -15,6 +15,7 @@ pub(crate) mod log_lines;
 mod log_purge;
 mod long_copies;
 mod many_learners;
+mod member_rules;
 mod missing_files;
 pub(crate) mod narrow_links;
 pub(crate) mod new_addresses;

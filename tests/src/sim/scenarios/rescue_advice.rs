@@ -2,13 +2,14 @@
 
 use std::path::Path;
 
+use tabularaft::admin::AdvisedAction;
 use tabularaft::admin::protocol::ReadMode;
 use tabularaft::{BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptions};
 
 use super::dropped_calls::{in_time, node};
 use super::last_copies::{
-    assert_warns, cluster, copy, fill_log, name, outrun_holder, records, short_log, status, stop, table,
-    write,
+    assert_warns, cluster, copy, details_of, fill_log, name, next_step, outline, outrun_holder, records,
+    short_log, status, stop, table, write,
 };
 use crate::sim::network::Host;
 use crate::sim::world::World;
@@ -75,11 +76,10 @@ fn assert_successor_is_spared(world: &mut World) {
     for host in 0..=HOLDER {
         let status = status(world, host);
         assert!(!status.warnings.iter().any(|text| text.contains("table disc_word waits")), "{status:#?}");
-        assert!(
-            status
-                .not_ready
-                .is_none_or(|it| !it.why.contains("disc_word waits") || !it.why.contains("--replace"))
-        );
+        let step = in_time(world, host, details_of).next_step;
+        let restores =
+            step.iter().flat_map(|step| &step.last_resort).filter(|action| action.code == "restore");
+        assert!(restores.flat_map(|action| action.tables.values()).all(|live| *live != table()), "{step:#?}");
     }
 }
 
@@ -88,7 +88,8 @@ fn no_node_advises_a_restore_over_the_successor_of_a_dropped_table() {
     let mut world = cluster_with_replaced_table();
 
     assert_successor_is_spared(&mut world);
-    assert_warns(&mut world, "`store-admin restore FILE --table ram_word --replace`");
+    let command = next_step(&mut world, 0).last_resort[0].command.join(" ");
+    assert!(command.ends_with("--table ram_word --replace"), "{command}");
 }
 
 #[test]
@@ -98,11 +99,15 @@ fn no_node_advises_a_restore_over_the_successor_of_a_renamed_table() {
     });
 
     assert_successor_is_spared(&mut world);
-    assert_warns(&mut world, "restore FILE --table disc_word --into disc_word=former --replace`");
+    let command = next_step(&mut world, 0).last_resort[0].command.join(" ");
+    assert!(
+        command.contains("--table disc_word") && command.ends_with("--into disc_word=former --replace"),
+        "{command}"
+    );
 }
 
 #[test]
-fn without_a_leader_the_status_advises_the_backup_and_no_replacement() {
+fn without_a_leader_the_status_advises_a_replacement_only_after_a_recovery() {
     let mut world = cluster_with_replaced_table();
 
     for host in 0..LAGGING {
@@ -110,23 +115,15 @@ fn without_a_leader_the_status_advises_the_backup_and_no_replacement() {
     }
     world.wait(5_000, |_| false);
 
-    let status = status(&mut world, LAGGING);
-    assert_eq!(status.leader, None);
-    assert!(status.warnings.iter().any(|text| text.contains("`store-admin backup FILE")), "{status:#?}");
-    assert!(!status.warnings.iter().any(|text| text.contains("--replace")), "{:#?}", status.warnings);
+    let step = next_step(&mut world, LAGGING);
+    assert_eq!(step.code, "no-quorum");
+    assert_eq!(outline(&step.actions), ["start n1", "start n2", "start n3"]);
 
-    let (earlier_steps, _) =
-        status.warnings.iter().find_map(|text| text.split_once("stop one voter")).unwrap();
-    assert!(earlier_steps.contains("save the ram tables of each running node"), "{earlier_steps}");
-
-    let note = note_on(&mut world, LAGGING, 0);
-    let (earlier_steps, _) = note.split_once("then stop").unwrap();
-    assert!(earlier_steps.contains("at each other running node"), "{earlier_steps}");
-}
-
-fn note_on(world: &mut World, asked: Host, member: Host) -> String {
-    let mut nodes = status(world, asked).nodes.into_iter();
-    nodes.find(|node| node.name == name(member)).unwrap().note.unwrap()
+    let last_resort = outline(&step.last_resort);
+    assert_eq!(
+        last_resort[..6],
+        ["back-up n4", "stop n4", "stop n5", "recover n5", "start n5", "restore n4"]
+    );
 }
 
 /// Of two voters and a learner, only the first voter answers. That voter has restarted, so it lacks the ram table.
@@ -135,9 +132,13 @@ fn voter_restarted_without_quorum() -> World {
     in_time(&mut world, 0, |node| async move { node.demote(&name(1)).await }).unwrap();
     outrun_holder(&mut world);
     for host in [1, 2] {
-        world.machine(host).kill();
+        world.machine(host).stop();
     }
-    assert!(!note_on(&mut world, 0, 2).contains("backup NEWER"), "the voter still has every table");
+    world.wait(5_000, |_| false);
+    assert_eq!(
+        outline(&next_step(&mut world, 0).actions),
+        ["back-up n1", "start n2", "start n3", "restore-if-empty n1"]
+    );
 
     world.machine(0).kill();
     world.start(0, None);
@@ -149,16 +150,12 @@ fn voter_restarted_without_quorum() -> World {
 fn a_voter_that_lacks_a_table_advises_a_backup_before_the_restart_of_a_silent_member() {
     let mut world = voter_restarted_without_quorum();
 
-    let on_learner = note_on(&mut world, 0, 1);
-    let on_voter = note_on(&mut world, 0, 2);
-    let (before_restart, _) = on_voter.split_once("start this member").unwrap();
-
-    for steps in [on_learner.as_str(), before_restart] {
-        assert!(
-            ["ram_word", "backup NEWER", "restore from NEWER"].iter().all(|part| steps.contains(part)),
-            "{steps}"
-        );
-    }
+    let step = next_step(&mut world, 0);
+    assert_eq!(
+        outline(&step.actions),
+        ["back-up-if-running n2", "back-up-if-running n3", "start n2", "start n3"]
+    );
+    assert_eq!(step.tables_at_risk, [RamWord::TABLE.parse::<tabularaft::TableName>().unwrap()]);
 }
 
 #[test]
@@ -175,17 +172,6 @@ fn a_backup_that_is_refused_for_a_waiting_table_says_how_to_save_the_other_table
     assert_eq!(of_named.unwrap().1.records, 1);
 }
 
-/// An operator follows a warning in reading order, and the holder's disk may be newer than every backup.
-#[track_caller]
-fn assert_no_restore_before(world: &mut World, step: &str) {
-    let warnings = status(world, 0).warnings;
-    let (earlier_steps, later_steps) = warnings.iter().find_map(|text| text.split_once(step)).unwrap();
-
-    assert!(!earlier_steps.contains("restore"), "{earlier_steps}");
-    assert!(later_steps.contains("restore NEWER only if"), "{later_steps}");
-    assert!(later_steps.contains("--into OLD=disc_word`"), "{later_steps}");
-}
-
 #[test]
 fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     let mut world = cluster(5, short_log());
@@ -196,34 +182,24 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     write(&mut world, 0, "missed");
     outrun_holder(&mut world);
 
-    // The others cannot tell this member from a member that is only cut off.
-    world.machine(LAGGING).kill();
+    world.machine(LAGGING).stop();
     for host in 0..LAGGING {
         stop(&mut world, host);
     }
     for host in 0..LAGGING {
         world.start(host, None);
     }
-    let saving = "in the memory of n4@localhost: (1) on each such node that still runs, first run `store-admin backup NEWER";
 
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the table has not waited");
     assert_warns(&mut world, "waits for its copy on the disk of n5@localhost");
-    assert_warns(&mut world, saving);
-    assert_no_restore_before(&mut world, "start n5@localhost");
+    assert_eq!(outline(&next_step(&mut world, 0).actions), ["back-up-if-running n4", "start n5"]);
 
     world.start(HOLDER, None);
     assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
     assert_warns(&mut world, "waits for n5@localhost, whose copy");
-    assert_warns(&mut world, saving);
-    assert_no_restore_before(&mut world, "if n5@localhost does not catch up");
-
-    // The member returns without its copy, of which the operator has a backup.
-    world.start(LAGGING, None);
-    assert!(!world.wait(10_000, |world| records(world, 0).is_some()), "the outdated copy was loaded");
-    let warnings = status(&mut world, 0).warnings;
-    let (earlier_steps, _) = warnings.iter().find_map(|text| text.split_once("restore FILE")).unwrap();
-    assert!(earlier_steps.contains("has this table at a higher log index"), "{earlier_steps}");
-    assert!(earlier_steps.contains("--into OLD=disc_word`"), "{earlier_steps}");
+    let step = next_step(&mut world, 0);
+    assert_eq!(outline(&step.actions), ["back-up-if-running n4", "back-up n5"]);
+    assert!(step.last_resort[0].text.contains("higher log index"), "{step:#?}");
 }
 
 /// The third voter misses writes to both tables, and alone keeps running. Only that voter has a table on disk.
@@ -260,10 +236,14 @@ fn ram_records(world: &World, host: Host) -> Option<u64> {
     node(world, host)?.table::<RamWord>().ok()?.count().ok()
 }
 
-fn restore(world: &mut World, file: &Path, table: &str, on_existing: OnExisting) {
+fn restore(world: &mut World, file: &Path, action: &AdvisedAction) {
+    let on_existing = if action.code == "restore" { OnExisting::Replace } else { OnExisting::default() };
     let file = file.to_owned();
-    let options =
-        RestoreOptions { tables: vec![table.parse().unwrap()], on_existing, ..RestoreOptions::default() };
+    let options = RestoreOptions {
+        tables: action.tables.keys().cloned().collect(),
+        on_existing,
+        ..RestoreOptions::default()
+    };
     in_time(world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
 }
 
@@ -275,22 +255,21 @@ fn the_first_advised_backup_has_the_ram_tables_that_the_first_restore_empties() 
 }
 
 fn assert_advice_rescues_ram_table(mut world: World) {
-    let warnings = status(&mut world, 0).warnings;
-    let warning = warnings.iter().find(|text| text.starts_with("table disc_word waits")).unwrap();
-    assert!(warning.contains("restore that table from the backup of n3@localhost"), "{warning}");
+    let step = next_step(&mut world, 0);
+    assert_eq!(outline(&step.actions), ["back-up n3"]);
 
-    let command = warning.split('`').find(|part| part.starts_with("store-admin backup FILE")).unwrap();
-    let named =
-        command.split("--table ").skip(1).map(|rest| rest.split(' ').next().unwrap().parse().unwrap());
-    let options = BackupOptions { tables: named.collect(), read: ReadMode::Local };
+    let options =
+        BackupOptions { tables: step.actions[0].tables.keys().cloned().collect(), read: ReadMode::Local };
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
     let target = file.clone();
     in_time(&mut world, 2, |node| async move { node.backup(target, &options).await }).unwrap();
 
-    restore(&mut world, &file, DiscWord::TABLE, OnExisting::Replace);
-    assert!(world.wait(30_000, |world| (0..3).all(|host| ram_records(world, host) == Some(0))));
-
-    restore(&mut world, &file, RamWord::TABLE, OnExisting::default());
+    for action in &step.last_resort {
+        restore(&mut world, &file, action);
+        assert!(
+            world.wait(30_000, |world| (0..3).all(|host| ram_records(world, host) == ram_records(world, 0)))
+        );
+    }
     assert!(world.wait(5_000, |world| (0..3).all(|host| ram_records(world, host) == Some(1))));
 }

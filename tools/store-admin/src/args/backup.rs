@@ -29,6 +29,13 @@ pub(crate) struct BackupArgs {
     /// Use `local` to back up a node whose cluster has lost its quorum.
     #[arg(long = "read", value_enum, default_value_t = ReadChoice::Linearizable)]
     pub(crate) read: ReadChoice,
+    /// Read the data directory of a stopped node, instead of asking a node.
+    ///
+    /// The directory is not changed. It may belong to a removed node, lack its log, or be a folder
+    /// `retired-N` or `discarded-TIME`. Ram tables are on no disk, and the command says what else the
+    /// backup may lack.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) data_dir: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) output: JsonFlag,
 }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use tabularaft::schema::NodeName;
+use tabularaft::schema::{NodeName, TableName};
 
 use super::JsonFlag;
 use super::values::{address, listen_address};
@@ -18,8 +18,9 @@ pub(crate) struct RecoverArgs {
     /// Continue with this node's data after the quorum is lost for good.
     ///
     /// List every surviving member, including this node; all other members are removed. Without --yes, the
-    /// command changes nothing: it reports what may be lost and this node's last log index, and exits with 1.
-    /// Get that report on each survivor, and recover on the survivor with the highest index.
+    /// command changes nothing: it reports what may be lost, and exits with 1. Get that report on each
+    /// survivor. Prefer the survivor with the fewest empty tables, then the highest term, then the highest
+    /// log index.
     ///
     /// Also use --keep after the volumes of all nodes were rolled back to snapshots. List only this node
     /// then, and rebuild the other nodes with --from-cluster.
@@ -51,6 +52,11 @@ pub(crate) struct RecoverArgs {
     /// The node's settings file, as for `node run --config`
     #[arg(long, value_name = "FILE.toml", conflicts_with = "keep")]
     pub(crate) config: Option<PathBuf>,
+    /// Rebuild a learner that holds only these tables, as for `node run --hold-only`.
+    ///
+    /// The default is the list that the cluster has for this member.
+    #[arg(long, value_name = "TABLES", value_delimiter = ',', num_args = 0.., conflicts_with = "keep")]
+    pub(crate) hold_only: Option<Vec<TableName>>,
     #[command(flatten)]
     pub(crate) output: JsonFlag,
 }

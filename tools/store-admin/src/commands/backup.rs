@@ -3,7 +3,10 @@
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 
-use tabularaft::{BackupLocation, BackupOptions, BackupReader, BackupReport, TableName};
+use tabularaft::admin::gateway::StoppedNode;
+use tabularaft::recover::RecoverError;
+use tabularaft::store::DataDirError;
+use tabularaft::{BackupFailure, BackupLocation, BackupOptions, BackupReader, BackupReport, TableName};
 
 use crate::args::{BackupArgs, BackupInfoArgs, BackupListArgs, GlobalArgs};
 use crate::failure::{Context as _, Failure, Outcome};
@@ -14,7 +17,7 @@ use crate::session::connect;
 
 use super::with_progress;
 
-/// Writes a backup of the connected node's tables to a local file.
+/// Writes a backup of the tables of the connected node, or of a stopped node, to a local file.
 pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
     let options = BackupOptions { tables: args.tables.clone(), read: args.read.into() };
     if args.file == Path::new("-") {
@@ -32,11 +35,18 @@ pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
             args.file.display()
         )));
     }
-    let client = connect(global).await?;
-    let report =
-        with_progress("backup", global, async |tell| client.backup(&args.file, &options, tell).await)
-            .await
-            .map_err(|failure| Failure::of(&failure))?;
+    let report = match &args.data_dir {
+        Some(dir) => {
+            let file = args.file.clone();
+            of_directory(dir, &args.tables, move |node, tables| node.backup(&file, tables)).await?
+        }
+        None => {
+            let client = connect(global).await?;
+            let taken =
+                with_progress("backup", global, async |tell| client.backup(&args.file, &options, tell).await);
+            taken.await.map_err(|failure| Failure::of(&failure))?
+        }
+    };
     warn_of_other_shards(&report, &args.tables);
     if args.output.json {
         return output::print_json(&report);
@@ -57,12 +67,44 @@ async fn to_stdout(global: &GlobalArgs, args: &BackupArgs, options: &BackupOptio
             "`backup -` writes the backup itself to stdout; pipe or redirect it, and leave --json out",
         ));
     }
-    let client = connect(global).await?;
-    let taken =
-        with_progress("backup", global, async |tell| client.backup_to(io::stdout(), options, tell).await);
-    let (mut stdout, report) = taken.await.map_err(|failure| Failure::of(&failure))?;
+    let (mut stdout, report) = match &args.data_dir {
+        Some(dir) => {
+            of_directory(dir, &args.tables, |node, tables| node.backup_to(io::stdout(), tables)).await?
+        }
+        None => {
+            let client = connect(global).await?;
+            let taken = with_progress("backup", global, async |tell| {
+                client.backup_to(io::stdout(), options, tell).await
+            });
+            taken.await.map_err(|failure| Failure::of(&failure))?
+        }
+    };
     warn_of_other_shards(&report, &args.tables);
     stdout.flush().context("cannot write the backup to stdout")
+}
+
+/// Opens the directory of a stopped node for `write`, and then says what the backup may lack.
+async fn of_directory<T: Send + 'static>(
+    dir: &Path,
+    tables: &[TableName],
+    write: impl FnOnce(&StoppedNode, &[TableName]) -> Result<T, BackupFailure> + Send + 'static,
+) -> Outcome<T> {
+    let dir = dir.to_owned();
+    let tables = tables.to_vec();
+    let written = tokio::task::spawn_blocking(move || {
+        let node = StoppedNode::open(&dir).map_err(|error| match error {
+            RecoverError::DataDir(DataDirError::InUse { path, by }) => Failure::new(format_args!(
+                "the data directory {} is in use by {by}; back up a running node with --node instead of --data-dir",
+                path.display()
+            )),
+            error => Failure::of(&error),
+        })?;
+        let written = write(&node, &tables).map_err(|failure| Failure::of(&failure))?;
+
+        node.warnings(&tables).iter().for_each(|warning| output::warn(warning));
+        Ok(written)
+    });
+    written.await.map_err(Failure::new)?
 }
 
 /// A backup of all tables of a home or a shard looks complete, and is not. `named` are the tables that were asked for.

@@ -1,10 +1,10 @@
 //! `cluster …`
 
-use tabularaft::admin::gateway::status_json;
+use tabularaft::admin::gateway::{CopyReview, status_json};
 use tabularaft::backup::FoundingOptions;
 use tabularaft::{RemoveOptions, RestoreOptions};
 
-use super::copy_table::{warn_of_disk_that_left, warn_of_few_disks};
+use super::copy_table::{warn_of, warn_of_few_disks};
 use crate::args::{ClusterCommand, FormArgs, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
@@ -139,12 +139,9 @@ async fn join(global: &GlobalArgs, args: &JoinArgs) -> Outcome {
 
 async fn leave(global: &GlobalArgs) -> Outcome {
     let client = connect(global).await?;
-    // Afterwards this node knows nothing of the cluster.
-    let before = client.detailed_status().await;
+    let warnings = client.detailed_status().await.map(|before| CopyReview::new(before).leave());
     with_bar("leave", global, async |progress| client.leave(progress).await).await?;
-    if let Ok((status, details)) = before {
-        warn_of_disk_that_left(&status, &details);
-    }
+    warn_of(&warnings.unwrap_or_default());
     output::print(&format!("the node at {} left its cluster and serves alone\n", global.node))?;
     if client.discovery_status().await?.phase == tabularaft::discovery::DiscoveryPhase::Off {
         return Ok(());
@@ -156,8 +153,12 @@ async fn remove(global: &GlobalArgs, args: &RemoveArgs) -> Outcome {
     let client = connect(global).await?;
     let title = format!("remove {}", args.name);
     let options = RemoveOptions { live: args.live, force: args.force };
+    let warnings = client.detailed_status().await.map(|before| CopyReview::new(before).removal(&args.name));
     let removed =
         with_bar(&title, global, async |progress| client.remove(&args.name, options, progress).await).await?;
+    if removed {
+        warn_of(&warnings.unwrap_or_default());
+    }
     warn_of_few_disks(&client, None).await;
     match removed {
         true => output::print(&format!("removed {}\n", args.name)),

@@ -40,7 +40,7 @@ fn read(file: Option<&Path>) -> Outcome<NodeFile> {
 }
 
 fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
-    let NodeFile { mut config, clients_max, mut backup } = file;
+    let NodeFile { mut config, clients_max, keep_discarded_days, mut backup } = file;
     if let Some(flag) = &flags.discovery {
         config.discovery.set_strategy(flag).map_err(Failure::usage)?;
     }
@@ -57,7 +57,12 @@ fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
         backup.guard_forming |= flags.backup_guard_forming;
         backup.instance_credentials |= flags.s3.instance_credentials;
     }
-    Ok(NodeFile { config, clients_max: flags.clients_max.or(clients_max), backup })
+    Ok(NodeFile {
+        config,
+        clients_max: flags.clients_max.or(clients_max),
+        keep_discarded_days: flags.keep_discarded_days.or(keep_discarded_days),
+        backup,
+    })
 }
 
 pub(super) fn run(command: &ConfigCommand) -> Outcome {
@@ -76,7 +81,7 @@ pub(super) fn run(command: &ConfigCommand) -> Outcome {
 }
 
 fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String, Setting>> {
-    let NodeFile { config, clients_max, backup } = of(file, flags)?;
+    let NodeFile { config, clients_max, keep_discarded_days, backup } = of(file, flags)?;
     config.validate().map_err(|error| Failure::of(&error))?;
     let text = file.map(text_file::read).transpose()?.unwrap_or_default();
     let written = flattened(toml::from_str(&text).map_err(Failure::new)?);
@@ -97,7 +102,8 @@ fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String
         (key, Setting { value, source })
     };
     let clients_max = clients_max.or(Some(NodeBuilder::CLIENTS_MAX_DEFAULT));
-    let effective = NodeFile { config: config.effective(), clients_max, backup };
+    let keep_discarded_days = keep_discarded_days.or(Some(NodeBuilder::KEEP_DISCARDED_DAYS_DEFAULT));
+    let effective = NodeFile { config: config.effective(), clients_max, keep_discarded_days, backup };
     Ok(flattened(json!(effective)).into_iter().map(setting).collect())
 }
 

@@ -1,10 +1,9 @@
 //! `copy-table`, `move-copy`, `del-copy`
 
-use std::collections::BTreeSet;
-
 use tabularaft::TableName;
+use tabularaft::admin::AdminClient;
+use tabularaft::admin::gateway::CopyReview;
 use tabularaft::admin::protocol::Outcome as Operation;
-use tabularaft::admin::{AdminClient, ClusterStatus, NodeRole, NodeStatus, StatusDetails};
 
 use crate::args::{CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
 use crate::failure::{Failure, Outcome};
@@ -16,10 +15,11 @@ use super::with_bar;
 /// Creates a copy of a table on a node, and prints the digest that the new copy and the others share.
 pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let client = connect(global).await?;
-    let mode = match args.copy {
-        Some(mode) => mode,
-        None => client.table(&args.table).await?.def.copy,
-    };
+    let table = client.table(&args.table).await?.def;
+    let mode = args.copy.unwrap_or(table.copy);
+    let review = CopyReview::new(client.detailed_status().await?);
+    let warnings = review.copy(&table, &args.to, args.copy).map_err(Failure::new)?;
+
     let title = format!("copy {} to {}", args.table, args.to);
     let outcome = with_bar(&title, global, async |progress| {
         client.copy_table(&args.table, &args.to, args.from.as_ref(), mode, progress).await
@@ -28,6 +28,7 @@ pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let Operation::Copied { records, bytes, digest, from } = outcome else {
         return Err(Failure::new("the node ended the copy with a reply that belongs to another operation"));
     };
+    warn_of(&warnings);
     warn_of_few_disks(&client, Some(&args.table)).await;
     let from = from.map(|from| format!(" from {from}")).unwrap_or_default();
     output::print(&format!(
@@ -43,11 +44,14 @@ pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
 /// Moves a copy, and prints the digest that the new copy and the others share.
 pub(super) async fn move_copy(global: &GlobalArgs, args: &MoveCopyArgs) -> Outcome {
     let client = connect(global).await?;
+    let warnings =
+        CopyReview::new(client.detailed_status().await?).movement(&args.table, &args.from, &args.to);
     let title = format!("move {} from {} to {}", args.table, args.from, args.to);
     let outcome = with_bar(&title, global, async |progress| {
         client.move_copy(&args.table, &args.from, &args.to, progress).await
     })
     .await?;
+    warn_of(&warnings);
     warn_of_few_disks(&client, Some(&args.table)).await;
     let Operation::Copied { records, digest, .. } = outcome else {
         return Err(Failure::new("the node ended the move with a reply that belongs to another operation"));
@@ -64,9 +68,11 @@ pub(super) async fn move_copy(global: &GlobalArgs, args: &MoveCopyArgs) -> Outco
 /// Deletes a node's copy.
 pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
     let client = connect(global).await?;
+    let warnings = CopyReview::new(client.detailed_status().await?).deletion(&args.table, &args.on);
     let title = format!("delete the copy of {} on {}", args.table, args.on);
     with_bar(&title, global, async |progress| client.delete_copy(&args.table, &args.on, progress).await)
         .await?;
+    warn_of(&warnings);
     warn_of_few_disks(&client, Some(&args.table)).await;
     output::print(&format!("{} no longer holds {}\n", args.on, args.table))
 }
@@ -82,28 +88,7 @@ pub(super) async fn warn_of_few_disks(client: &AdminClient, table: Option<&Table
     }
 }
 
-/// The same after a leave, from the status that the node gave before it.
-pub(super) fn warn_of_disk_that_left(status: &ClusterStatus, details: &StatusDetails) {
-    let on_disk = |node: &NodeStatus| -> BTreeSet<TableName> {
-        let has_disk = details.node(&node.name).is_some_and(|its| its.disk_free_bytes.is_some());
-        node.tables
-            .iter()
-            .filter(|copy| has_disk && copy.mode.is_on_disk())
-            .map(|copy| copy.table.clone())
-            .collect()
-    };
-    let Some(own) = status.nodes.iter().find(|node| node.name == status.node) else { return };
-    let stays =
-        |node: &&NodeStatus| node.name != own.name && node.role == NodeRole::Voter && node.applied.is_some();
-    let voters: Vec<_> = status.nodes.iter().filter(stays).map(on_disk).collect();
-    for table in on_disk(own).iter().filter(|table| table.check_not_reserved().is_ok()) {
-        let disks = voters.iter().filter(|tables| tables.contains(table)).count();
-        if !voters.is_empty() && disks <= voters.len() / 2 {
-            output::warn(&format!(
-                "table {table} is left on the disks of {disks} of {} running voters, and may not survive a restart of \
-                 all nodes; see `store-admin cluster status` at a member",
-                voters.len()
-            ));
-        }
-    }
+/// Prints what a [`CopyReview`] has found.
+pub(super) fn warn_of(warnings: &[String]) {
+    warnings.iter().for_each(|warning| output::warn(warning));
 }

@@ -150,6 +150,7 @@ fn builder(global: &GlobalArgs, args: &RunArgs, settings: &NodeFile) -> Outcome<
         .listen(&args.listen)
         .config(settings.config.clone())
         .clients_max(settings.clients_max.unwrap_or(NodeBuilder::CLIENTS_MAX_DEFAULT))
+        .keep_discarded_days(settings.keep_discarded_days.unwrap_or(NodeBuilder::KEEP_DISCARDED_DAYS_DEFAULT))
         .wait_for_indexes(false)
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {

@@ -4,8 +4,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use serde::Serialize;
+use tabularaft::admin::AdminClient;
 use tabularaft::recover::{Consequences, DamagedNode, Plan, Survivor};
-use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig};
+use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, NodeName, TableName};
 
 use crate::args::{GlobalArgs, RecoverArgs};
 use crate::failure::{Failure, Outcome};
@@ -82,8 +83,12 @@ fn show(args: &RecoverArgs, plan: &Plan, consequences: &Consequences) -> Outcome
 async fn rebuild(global: &GlobalArgs, args: &RecoverArgs, peer: &str) -> Outcome {
     let damaged =
         DamagedNode::open(&args.data_dir, args.name.clone()).map_err(|error| Failure::of(&error))?;
-    let builder = builder(global, args, &damaged)?.join(peer);
     let name = damaged.name().clone();
+    let mut builder = builder(global, args, &damaged)?.join(peer).for_rebuild();
+    if let Some(tables) = held_tables(global, args, peer, &name).await {
+        builder = builder.hold_only(tables);
+    }
+
     let retired = damaged.retire().map_err(|error| Failure::of(&error))?;
     let kept = retired.path().display().to_string();
     let node = match builder.start().await {
@@ -104,6 +109,22 @@ async fn rebuild(global: &GlobalArgs, args: &RecoverArgs, peer: &str) -> Outcome
     ))
 }
 
+/// The flag, or else the member's list in the cluster. If the peer does not answer, the join says why.
+async fn held_tables(
+    global: &GlobalArgs,
+    args: &RecoverArgs,
+    peer: &str,
+    name: &NodeName,
+) -> Option<Vec<TableName>> {
+    if args.hold_only.is_some() {
+        return args.hold_only.clone();
+    }
+
+    let client = AdminClient::connect(peer, read_secret(global).ok()?, global.timeout).await.ok()?;
+    let (_, details) = client.detailed_status().await.ok()?;
+    details.node(name)?.held_tables.clone()
+}
+
 fn builder(global: &GlobalArgs, args: &RecoverArgs, damaged: &DamagedNode) -> Outcome<NodeBuilder> {
     // A node that advertises a host name may listen at another address.
     let known = damaged.advertise().filter(|address| address.parse::<SocketAddr>().is_ok());
@@ -121,6 +142,8 @@ fn builder(global: &GlobalArgs, args: &RecoverArgs, damaged: &DamagedNode) -> Ou
         .listen(listen)
         .config(config)
         .data_dir(&args.data_dir)
+// Only the settings of the node itself say when its discarded records expire.
+.keep_discarded_days(u32::MAX)
         .on_local_data(LocalData::Discard);
     if let Some(address) = args.advertise.clone().or_else(|| damaged.advertise().map(str::to_owned)) {
         builder = builder.advertise(address);

@@ -1,7 +1,7 @@
 //! The settings file of `node run --config`.
 //!
-//! Its keys are `clients_max`, the table `[backup]` and the fields of [`NodeConfig`], so the one table of defaults serves
-//! programs and this command.
+//! Its keys are `clients_max`, `keep_discarded_days`, the table `[backup]` and the fields of [`NodeConfig`], so the one
+//! table of defaults serves programs and this command.
 //! An unknown key is an error: a setting that is misspelt and silently ignored is worse than a node that does
 //! not start.
 
@@ -20,6 +20,7 @@ pub(crate) struct NodeFile {
     #[serde(flatten)]
     pub(crate) config: NodeConfig,
     pub(crate) clients_max: Option<u32>,
+    pub(crate) keep_discarded_days: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<BackupSchedule>,
 }
@@ -45,10 +46,14 @@ fn split(text: &str) -> Result<NodeFile, toml::de::Error> {
     let mut table = DeTable::parse(text)?;
     let backup =
         table.get_mut().remove("backup").map(|it| BackupSchedule::deserialize(it.into_deserializer()));
-    let clients_max =
-        table.get_mut().remove("clients_max").map(|it| u32::deserialize(it.into_deserializer()));
+    let clients_max = take_number(table.get_mut(), "clients_max")?;
+    let keep_discarded_days = take_number(table.get_mut(), "keep_discarded_days")?;
     let config = NodeConfig::deserialize(table.into_deserializer())?;
-    Ok(NodeFile { config, clients_max: clients_max.transpose()?, backup: backup.transpose()? })
+    Ok(NodeFile { config, clients_max, keep_discarded_days, backup: backup.transpose()? })
+}
+
+fn take_number(table: &mut DeTable<'_>, key: &str) -> Result<Option<u32>, toml::de::Error> {
+    table.remove(key).map(|value| u32::deserialize(value.into_deserializer())).transpose()
 }
 
 fn line_of(text: &str, at: usize) -> usize {

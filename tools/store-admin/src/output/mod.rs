@@ -7,6 +7,7 @@ mod coordination;
 mod escape;
 mod lossy;
 mod members;
+mod next_step;
 mod progress;
 mod question;
 pub(crate) mod shards;

@@ -20,6 +20,13 @@ pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> St
         if let Some(note) = &node.note {
             text.push_str(&format!("note: {}: {}\n", node.name, escaped(note)));
         }
+        for folder in details.node(&node.name).iter().flat_map(|node| &node.discarded) {
+            text.push_str(&format!(
+                "note: {}: a join has discarded records, whose files are still in {}\n",
+                node.name,
+                escaped(folder)
+            ));
+        }
         if let Some(view) = details.node(&node.name).and_then(|node| node.oldest_view.as_ref()) {
             let (name, at, age) = (&node.name, view.log_index, duration(Duration::from_millis(view.held_ms)));
             text.push_str(&format!(
@@ -39,7 +46,7 @@ pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> St
         text.push('\n');
         text.push_str(&copies.text());
     }
-    text
+    text + &super::next_step::text(status, details)
 }
 
 fn head(status: &ClusterStatus, details: &StatusDetails) -> String {
@@ -67,7 +74,10 @@ fn head(status: &ClusterStatus, details: &StatusDetails) -> String {
         lines.row(["backup".into(), format!("{} ago", duration(Duration::from_millis(age_ms)))]);
     }
     for warning in &status.warnings {
-        lines.row(["warning".into(), warning.clone()]);
+        // Releases up to 0.1.3 send no codes.
+        let coded = details.coded_warnings.iter().find(|coded| coded.text == *warning);
+        let code = coded.map(|coded| format!(" [{}]", coded.code)).unwrap_or_default();
+        lines.row(["warning".into(), format!("{warning}{code}")]);
     }
     if !status.removed.is_empty() {
         lines.row(["removed".into(), list(&status.removed)]);
@@ -179,7 +189,7 @@ fn unknown_lag(node: &NodeStatus) -> String {
     if node.applied.is_some() { "unknown".into() } else { "-".into() }
 }
 
-fn option(value: Option<u64>) -> String {
+pub(super) fn option(value: Option<u64>) -> String {
     value.map_or_else(|| "-".into(), |value| value.to_string())
 }
 

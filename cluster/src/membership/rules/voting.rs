@@ -11,13 +11,17 @@
 //!
 //! If just one of two nodes has a disk, that node votes alone. Two voters need each other, and a diskless node never
 //! restarts under its id, so its first crash would end the cluster.
+//!
+//! [`Rank`] says which members get those votes. A change of their number happens at once. An exchange of a voter for a
+//! learner waits until the learner is stable, and a voter counts as absent only after `replace_voter_after_ms`.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use tabularaft_schema::NodeId;
 
 /// What the leader knows of a member when it decides who votes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Candidate {
     pub(crate) node: NodeId,
     /// Whether it may be a voter, as its settings and its operators say.
@@ -25,57 +29,163 @@ pub(crate) struct Candidate {
     pub(crate) votes: bool,
     /// Of a voter: it answers. Of a learner: it answers at its advertised address, and has the newest log.
     pub(crate) is_able: bool,
+    /// Of a voter: it has been silent, or its disk has hung, for `replace_voter_after_ms`.
+    pub(crate) is_absent: bool,
+    /// Of a learner: it has answered for `stabilization_ms`, and does not drain.
+    pub(crate) is_stable: bool,
     pub(crate) leads: bool,
     /// `None`: it has not told this node yet.
     pub(crate) has_disk: Option<bool>,
+    /// Members of one zone have the same number.
+    pub(crate) zone: Option<usize>,
 }
 
 /// The number of voters among this many candidates.
-pub(super) fn number_of_voters(candidates: usize, voters_max: usize) -> usize {
+fn number_of_voters(candidates: usize, voters_max: usize) -> usize {
     match candidates.min(voters_max) {
         most @ 0..=2 => most,
         most => most - (most + 1) % 2,
     }
 }
 
-/// The voters that the cluster should have. Present voters come first. If there are too many of them, those that do
-/// not answer lose their votes first, then diskless voters, and the leader last. A diskless leader may not be among them.
-pub(super) fn wanted(candidates: &[Candidate], voters_max: usize) -> BTreeSet<NodeId> {
-    let counts = |candidate: &&Candidate| candidate.may_vote && (candidate.votes || candidate.is_able);
-    let mut ranked: Vec<&Candidate> = candidates.iter().filter(counts).collect();
-    ranked.sort_by_key(|it| (!it.leads, !it.votes, !it.is_able, it.has_disk == Some(false), it.node));
-    let number = number_of_voters(ranked.len(), voters_max);
+/// How good a set of voters is. A lower rank is better, and an earlier field outweighs all later fields.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    is_unreachable: bool,
+    /// Absent voters count, or each absence would let a vote drift to a diskless node.
+    disks_up_to_majority: Reverse<usize>,
+    absent_voters: usize,
+    /// Before the zones: a leader that handed over for its zone could get the leadership back for its `leader_zone`.
+    lacks_leader: bool,
+    newcomers_without_zone: usize,
+    /// The pairs of voters that share a zone.
+    crowding: usize,
+    newcomers: usize,
+    silent_voters: usize,
+    disks: Reverse<usize>,
+}
 
-    let can_vote_alone = |candidate: &&Candidate| candidate.has_disk == Some(true) && candidate.is_able;
-    if is_mixed_pair(ranked.iter().take(number).map(|candidate| candidate.has_disk))
-        && ranked.iter().any(can_vote_alone)
-    {
-        ranked.retain(can_vote_alone);
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// Chooses who gains a free vote, or who loses a spare vote.
+    Resize,
+    /// Exchanges voters for stable learners.
+    Exchange,
+}
+
+/// The search for the best voters.
+struct VoterChoice {
+    /// The members that can keep or get a vote.
+    pool: Vec<Candidate>,
+    present_voters: BTreeSet<NodeId>,
+    able: BTreeSet<NodeId>,
+}
+
+/// The voters that the cluster should have. A diskless leader may not be among them.
+pub(crate) fn wanted(candidates: &[Candidate], voters_max: usize) -> BTreeSet<NodeId> {
+    let choice = VoterChoice::among(candidates);
+    let number = number_of_voters(choice.pool.len(), voters_max);
+    let mut chosen: Vec<Candidate> = choice.pool.iter().copied().take(number).collect();
+
+    for phase in [Phase::Resize, Phase::Exchange] {
+        while let Some(better) = choice.best_swap(&chosen, phase) {
+            chosen = better;
+        }
     }
-    ranked.into_iter().take(number).map(|candidate| candidate.node).collect()
+
+    let running_disks = ids(choice.pool.iter().filter(|it| it.has_disk == Some(true) && it.is_able).take(2));
+    if is_mixed_pair(&chosen) && !running_disks.is_empty() { running_disks } else { ids(&chosen) }
+}
+
+impl VoterChoice {
+    fn among(candidates: &[Candidate]) -> Self {
+        let mut pool = candidates.to_vec();
+        pool.retain(|it| it.may_vote && (it.votes || it.is_able));
+        pool.sort_by_key(|it| (!it.leads, !it.votes, !it.is_able, it.node));
+
+        Self {
+            pool,
+            present_voters: ids(candidates.iter().filter(|it| it.votes)),
+            able: ids(candidates.iter().filter(|it| it.is_able)),
+        }
+    }
+
+    /// The best set that differs from `chosen` in one member, if that set is better.
+    fn best_swap(&self, chosen: &[Candidate], phase: Phase) -> Option<Vec<Candidate>> {
+        let mut best: Option<(Rank, Vec<Candidate>)> = None;
+        // Of learners that are alike only the first is tried, because a cluster may have hundreds.
+        let mut tried = BTreeSet::new();
+
+        for coming in self.pool.iter().filter(|it| !chosen.contains(it)) {
+            if !coming.votes && !tried.insert((coming.has_disk, coming.zone, coming.is_stable)) {
+                continue;
+            }
+            for going in chosen.iter().rev().filter(|going| phase.allows(going, coming)) {
+                let swapped: Vec<_> =
+                    chosen.iter().filter(|it| *it != going).chain([coming]).copied().collect();
+                let rank = self.rank(&swapped, phase);
+                if best.as_ref().is_none_or(|(best_rank, _)| rank < *best_rank) {
+                    best = Some((rank, swapped));
+                }
+            }
+        }
+
+        best.filter(|(rank, _)| *rank < self.rank(chosen, phase)).map(|(_, swapped)| swapped)
+    }
+
+    fn rank(&self, voters: &[Candidate], phase: Phase) -> Rank {
+        let disks = voters.iter().filter(|it| it.has_disk == Some(true)).count();
+        let present = voters.iter().filter(|it| !phase.counts_as_absent(it));
+        let neighbours =
+            present.clone().map(|voter| present.clone().filter(|it| it.zone == voter.zone).count());
+
+        Rank {
+            is_unreachable: steps(&self.present_voters, &ids(voters), &self.able).is_err(),
+            disks_up_to_majority: Reverse(disks.min(voters.len() / 2 + 1)),
+            absent_voters: voters.len() - present.clone().count(),
+            lacks_leader: !voters.iter().any(|it| it.leads),
+            newcomers_without_zone: voters.iter().filter(|it| !it.votes && it.zone.is_none()).count(),
+            crowding: neighbours.sum(),
+            newcomers: voters.iter().filter(|it| !it.votes).count(),
+            silent_voters: voters.iter().filter(|it| !it.is_able).count(),
+            disks: Reverse(disks),
+        }
+    }
+}
+
+impl Phase {
+    fn allows(self, going: &Candidate, coming: &Candidate) -> bool {
+        match self {
+            Self::Resize => going.votes == coming.votes,
+            Self::Exchange => !coming.votes && coming.is_stable,
+        }
+    }
+
+    fn counts_as_absent(self, voter: &Candidate) -> bool {
+        voter.is_absent || (self == Self::Resize && !voter.is_able)
+    }
+}
+
+fn ids<'a>(candidates: impl IntoIterator<Item = &'a Candidate>) -> BTreeSet<NodeId> {
+    candidates.into_iter().map(|candidate| candidate.node).collect()
 }
 
 /// Whether these are two nodes, of which just one has a disk.
-pub(super) fn is_mixed_pair(have_disks: impl IntoIterator<Item = Option<bool>>) -> bool {
-    matches!(Vec::from_iter(have_disks).as_slice(), [Some(first), Some(second)] if first != second)
+fn is_mixed_pair(voters: &[Candidate]) -> bool {
+    matches!(voters, [first, second] if first.has_disk.zip(second.has_disk).is_some_and(|(one, other)| one != other))
 }
 
-/// The voters after the best exchange of a voter for one of the learners: of an absent voter, or else of one whose
-/// zone has at least two votes more than the learner's. `None`: no exchange is an improvement.
-pub(super) fn with_replacement<'z>(
-    voters: &BTreeSet<NodeId>,
-    leader: NodeId,
-    absent: &BTreeSet<NodeId>,
-    learners: &BTreeSet<NodeId>,
-    zone: impl Fn(NodeId) -> Option<&'z str>,
-) -> Option<BTreeSet<NodeId>> {
-    let votes_in_zone = |node| voters.difference(absent).filter(|voter| zone(**voter) == zone(node)).count();
-    let coming =
-        learners.iter().copied().min_by_key(|learner| (zone(*learner).is_none(), votes_in_zone(*learner)))?;
-    let others = voters.iter().copied().filter(|voter| *voter != leader);
-    let going = others.max_by_key(|voter| (absent.contains(voter), votes_in_zone(*voter)))?;
-    let spreads = zone(coming).is_some() && votes_in_zone(going) > votes_in_zone(coming) + 1;
-    (absent.contains(&going) || spreads).then(|| voters ^ &BTreeSet::from([going, coming]))
+/// The voters with a disk that lose their votes, if no new voter runs with a disk. Writes would then reach no disk.
+pub(crate) fn last_disks_going(
+    candidates: &[Candidate],
+    new: &BTreeSet<NodeId>,
+    running: &BTreeSet<NodeId>,
+) -> BTreeSet<NodeId> {
+    let disks = candidates.iter().filter(|it| it.has_disk == Some(true));
+    if disks.clone().any(|it| new.contains(&it.node) && running.contains(&it.node)) {
+        return BTreeSet::new();
+    }
+    ids(disks.filter(|it| it.votes && !new.contains(&it.node)))
 }
 
 /// The successive sets of voters that lead from the old ones to the new ones: directly, or by way of the union of
@@ -88,7 +198,7 @@ pub(super) fn with_replacement<'z>(
 /// # Errors
 ///
 /// The missing voters, if neither way can be agreed to.
-pub(super) fn steps(
+pub(crate) fn steps(
     old: &BTreeSet<NodeId>,
     new: &BTreeSet<NodeId>,
     able: &BTreeSet<NodeId>,
@@ -115,38 +225,28 @@ fn missing_for(
     (!is_possible).then(|| &all - able)
 }
 
-/// Why a member has no vote, for its operator.
-pub(crate) fn why_no_vote(
-    candidate: &Candidate,
-    voters_have_disks: &[Option<bool>],
-    may_vote: usize,
-    voters_max: usize,
-) -> String {
-    if !candidate.may_vote {
-        return "it may not vote: `voter = false`, or demoted".to_owned();
-    }
-    if !candidate.is_able {
-        return "it may become a voter once it runs and has the newest log".to_owned();
-    }
-    let voters = voters_have_disks.len();
-    if voters >= number_of_voters(voters_max, voters_max) {
-        return format!("{voters} nodes vote, as many as voters_max allows");
-    }
-    if number_of_voters(may_vote, voters_max) == 2
-        && voters_have_disks == [Some(true)]
-        && candidate.has_disk == Some(false)
-    {
-        return "it has no disk, so its crash would stop a cluster of two voters; it can be one of three voters"
-            .to_owned();
-    }
-    if number_of_voters(may_vote, voters_max) <= voters {
+/// Why [`wanted`] has given this learner no vote, for its operator.
+pub(crate) fn why_no_vote(learner: &Candidate, candidates: &[Candidate], voters_max: usize) -> String {
+    let wanted = wanted(candidates, voters_max);
+    let voters = wanted.len();
+
+    if !learner.may_vote {
+        "it may not vote: `voter = false`, or demoted".to_owned()
+    } else if !learner.is_able {
+        "it may become a voter once it runs and has the newest log".to_owned()
+    } else if wanted.contains(&learner.node) {
+        "it is about to become a voter".to_owned()
+    } else if voters >= number_of_voters(voters_max, voters_max) {
+        format!("{voters} nodes vote, as many as voters_max allows")
+    } else if voters == 1 {
+        "it has no disk, so its crash would stop a cluster of two voters; it can be one of three voters"
+            .to_owned()
+    } else {
         let even = voters + 1;
-        return format!(
-            "{even} voters tolerate no more failures than {voters}; when one more node joins, both become \
-             voters"
-        );
+        format!(
+            "{even} voters tolerate no more failures than {voters}; when one more node joins, both become voters"
+        )
     }
-    "it is about to become a voter".to_owned()
 }
 
 #[cfg(test)]
@@ -155,7 +255,15 @@ mod tests {
 
     /// A voter that answers; the first one leads.
     fn voter(node: NodeId) -> Candidate {
-        Candidate { node, may_vote: true, votes: true, is_able: true, leads: node == 1, has_disk: Some(true) }
+        Candidate {
+            node,
+            may_vote: true,
+            votes: true,
+            is_able: true,
+            leads: node == 1,
+            has_disk: Some(true),
+            ..Candidate::default()
+        }
     }
 
     fn learner(node: NodeId) -> Candidate {
@@ -244,6 +352,16 @@ mod tests {
     }
 
     #[test]
+    fn an_exchange_waits_for_a_stable_learner_and_an_absent_voter() {
+        let stable = Candidate { is_stable: true, ..learner(4) };
+        let absent = Candidate { is_absent: true, ..dead(voter(3)) };
+
+        assert_eq!(wanted(&[voter(1), voter(2), dead(voter(3)), stable], 5), set(&[1, 2, 3]));
+        assert_eq!(wanted(&[voter(1), voter(2), absent, learner(4)], 5), set(&[1, 2, 3]));
+        assert_eq!(wanted(&[voter(1), voter(2), absent, stable], 5), set(&[1, 2, 4]));
+    }
+
+    #[test]
     fn a_dead_voter_of_two_is_replaced_by_way_of_three() {
         let (old, new) = (set(&[1, 2]), set(&[1, 3]));
         assert_eq!(steps(&old, &new, &set(&[1, 2, 3])), Ok(vec![new.clone()]));
@@ -253,8 +371,10 @@ mod tests {
 
     #[test]
     fn a_learner_learns_why_it_has_no_vote() {
-        let why = |candidate, voters, may_vote, max| {
-            why_no_vote(&candidate, &vec![Some(true); voters], may_vote, max)
+        let why = |candidate: Candidate, voters: u64, may_vote: u64, max| {
+            let learners = (voters + 1..may_vote).map(|node| learner(node + 10));
+            let all: Vec<_> = (1..=voters).map(voter).chain([candidate]).chain(learners).collect();
+            why_no_vote(&candidate, &all, max)
         };
         assert!(why(diskless(learner(2)), 1, 2, 5).contains("no disk"));
         assert!(why(diskless(learner(2)), 1, 3, 5).contains("about to"));

@@ -1,0 +1,74 @@
+//! Asks every member to describe itself, and tells why a member does not.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tabularaft_schema::NodeId;
+
+use crate::engine::replica::Replica;
+use crate::engine::replica::description::describe;
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::error::PeerError;
+use crate::engine::rpc::message::{Answer, Call, Description};
+use crate::transport::Refusal;
+
+/// How long a member may take to describe itself.
+pub(in crate::admin) const DESCRIBE_MS: u64 = 1_000;
+
+/// How a member answered the request to describe itself.
+pub(in crate::admin) enum MemberReport {
+    Description(Box<Description>),
+    /// It runs, but does not describe itself: it has removed the asking node, or is restarting.
+    Nothing,
+    /// No process listens at its address.
+    Gone,
+    /// A node of the cluster with this id runs at its address, such as one that has started without its data.
+    OtherCluster(u128),
+    /// No answer came.
+    Unreachable,
+}
+
+pub(in crate::admin) type Descriptions = BTreeMap<NodeId, MemberReport>;
+
+impl MemberReport {
+    pub(in crate::admin) fn description(&self) -> Option<&Description> {
+        match self {
+            Self::Description(description) => Some(description),
+            Self::Nothing | Self::OtherCluster(_) | Self::Gone | Self::Unreachable => None,
+        }
+    }
+
+    pub(in crate::admin) fn applied(&self) -> Option<u64> {
+        self.description().map(|description| description.applied.0)
+    }
+
+    /// Interprets the answer, or the error, of a call to the address of the member with this id.
+    fn by(id: NodeId, answer: Result<Answer, PeerError>) -> Self {
+        match answer {
+            Ok(Answer::Describe(description)) if description.incarnation.node == id => {
+                Self::Description(description)
+            }
+            // Another node runs at its address.
+            Ok(Answer::Describe(_)) => Self::Unreachable,
+            Ok(_) => Self::Nothing,
+            Err(PeerError::Connect(error)) if error.says_process_is_gone() => Self::Gone,
+            Err(PeerError::Connect(error)) => match error.refusal() {
+                None => Self::Unreachable,
+                Some(Refusal::ClusterId { ours, .. }) => Self::OtherCluster(*ours),
+                Some(_) => Self::Nothing,
+            },
+            Err(_) => Self::Unreachable,
+        }
+    }
+}
+
+/// Asks every member to describe itself.
+pub(in crate::admin) async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
+    let asked = replica.peers.members().into_iter().map(|KnownMember { id, address, .. }| async move {
+        if id == replica.node() {
+            return (id, MemberReport::Description(Box::new(describe(replica))));
+        }
+        (id, MemberReport::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
+    });
+    futures::future::join_all(asked).await.into_iter().collect()
+}

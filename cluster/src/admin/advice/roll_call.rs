@@ -1,0 +1,307 @@
+//! Asks all members, and turns their answers into the facts of the rules.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures::future::join_all;
+use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
+use tabularaft_store::{Member, MemberStatus, Position, View};
+
+use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
+use crate::base::runtime;
+use crate::engine::replica::copy_sources::Source;
+use crate::engine::replica::member_survey::MemberSurvey;
+use crate::engine::replica::{Replica, waiting};
+use crate::engine::rpc::client::KnownMember;
+use crate::engine::rpc::message::{Description, Presence};
+use crate::membership::changes::join_peer::JoinPeer;
+use crate::membership::roster::details::{self, Reported, Standing};
+use crate::membership::roster::placement;
+use crate::membership::roster::status_details::NodeDetails;
+use crate::membership::rules::cluster_facts::{
+    Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
+};
+use crate::membership::rules::voting;
+use crate::node::shared::NodeShared;
+
+/// The answers of all members to one request for the status.
+pub(in crate::admin) struct RollCall<'a> {
+    pub(in crate::admin) replica: &'a Replica,
+    pub(in crate::admin) descriptions: Descriptions,
+    pub(in crate::admin) reports: Vec<Reported>,
+    /// Taken after the answers, so that the view of a leader has every entry of the former leaders.
+    pub(super) view: Arc<View>,
+    further_answers: BTreeMap<NodeId, FurtherAnswer>,
+}
+
+enum FurtherAnswer {
+    /// From a release up to 0.1.3, whose report lacks its log position.
+    Presence(Presence),
+    /// The node of another cluster at the member's address has the member's name.
+    Namesake,
+}
+
+impl<'a> RollCall<'a> {
+    pub(in crate::admin) async fn take(node: &NodeShared, replica: &'a Arc<Replica>) -> Self {
+        let (descriptions, reports) =
+            futures::join!(describe_all(replica), details::of_all(node, replica, DESCRIBE_MS));
+        let mut call = Self {
+            replica,
+            descriptions,
+            reports,
+            view: replica.store.view(),
+            further_answers: BTreeMap::new(),
+        };
+
+        let questions: Vec<_> =
+            replica.peers.members().into_iter().map(|member| call.ask_further(node, member)).collect();
+        call.further_answers = join_all(questions).await.into_iter().flatten().collect();
+        call
+    }
+
+    async fn ask_further(&self, node: &NodeShared, member: KnownMember) -> Option<(NodeId, FurtherAnswer)> {
+        let answer = match self.descriptions.get(&member.id)? {
+            MemberReport::Description(_) if self.standing(member.id).is_none() => {
+                let presence = self.replica.peers.presence_at(&member.address, DESCRIBE_MS).await?;
+                self.replica.member_disks.note(presence.node, !presence.diskless);
+                FurtherAnswer::Presence(presence)
+            }
+            MemberReport::OtherCluster(_) => {
+                let peer = JoinPeer::of(&member.address);
+                let name =
+                    runtime::within(runtime::ms(DESCRIBE_MS), peer.answering_name(node)).await?.ok()??;
+                (name == member.name).then_some(FurtherAnswer::Namesake)?
+            }
+            _ => return None,
+        };
+        Some((member.id, answer))
+    }
+
+    pub(super) fn member(&self, node: NodeId) -> Option<&Member> {
+        self.view.system().members.get(&node)
+    }
+
+    pub(super) fn report(&self, node: NodeId) -> Option<&Reported> {
+        let name = &self.member(node)?.name;
+        self.reports.iter().find(|report| report.details.name == *name)
+    }
+
+    pub(super) fn standing(&self, node: NodeId) -> Option<&Standing> {
+        self.report(node)?.standing.as_ref()
+    }
+
+    pub(super) fn description(&self, node: NodeId) -> Option<&Description> {
+        self.descriptions.get(&node)?.description()
+    }
+
+    fn presence(&self, node: NodeId) -> Option<&Presence> {
+        match self.further_answers.get(&node)? {
+            FurtherAnswer::Presence(presence) => Some(presence),
+            FurtherAnswer::Namesake => None,
+        }
+    }
+
+    pub(in crate::admin) fn facts(&self) -> ClusterFacts {
+        let electorate = self.replica.electorate();
+        let members = self.view.system().members.iter();
+        let mut facts = ClusterFacts {
+            asked: self.replica.node(),
+            leader: None,
+            voter_sets: electorate.sets.iter().map(|voters| voters.keys().copied().collect()).collect(),
+            voters_max: self.replica.config.voters_max as usize,
+            members: members
+                .map(|(node, member)| self.member_facts(*node, member, &electorate.gone))
+                .collect(),
+            tables: BTreeMap::new(),
+            has_waiting_table: false,
+        };
+
+        facts.leader = self.leader(&facts);
+        for member in &mut facts.members {
+            member.fault = self.fault(member.node, facts.leader.is_some());
+        }
+
+        let reporters = facts.members.iter().filter(|it| facts.leader.is_none_or(|leader| leader == it.node));
+        let mut waiting = reporters.filter_map(|it| self.report(it.node)).flat_map(|report| &report.waiting);
+        facts.has_waiting_table = waiting.any(|table| !table.lacks_room);
+
+        // A sound cluster needs no advice, and may have many tables.
+        if facts.has_waiting_table || facts.members.iter().any(|it| !it.is_in_raft || it.fault.is_some()) {
+            self.add_tables(&mut facts);
+        }
+        facts
+    }
+
+    fn member_facts(&self, node: NodeId, member: &Member, without_data: &BTreeSet<NodeId>) -> MemberFacts {
+        let report = self.report(node);
+        let attendance = match self.descriptions.get(&node) {
+            Some(MemberReport::Description(_)) => Attendance::Running,
+            _ if matches!(self.further_answers.get(&node), Some(FurtherAnswer::Namesake)) => {
+                Attendance::InOtherCluster
+            }
+            Some(MemberReport::Gone | MemberReport::OtherCluster(_)) => Attendance::Stopped,
+            Some(MemberReport::Nothing) if without_data.contains(&node) => Attendance::WithoutData,
+            _ if report.is_some_and(|report| report.is_damaged) => Attendance::Stopped,
+            Some(MemberReport::Nothing) => Attendance::Starting,
+            Some(MemberReport::Unreachable) | None => Attendance::Unreachable,
+        };
+
+        let presence = self.presence(node);
+        let reported_last =
+            report.and_then(|it| Some(Position::new(it.details.last_log_term?, it.details.last_log_index?)));
+        let last = reported_last.or_else(|| presence?.last);
+        // Releases up to 0.1.3 name only the applied index. With term 0, a backup never counts as newer than a survivor's log.
+        let described_applied = self.description(node).map(|description| {
+            last.filter(|last| last.index == description.applied.0)
+                .unwrap_or(Position::new(0, description.applied.0))
+        });
+        let is_out_of_raft =
+            report.is_some_and(|it| it.is_out_of_raft) || presence.is_some_and(|it| it.crash_recovering);
+
+        MemberFacts {
+            node,
+            attendance,
+            may_vote: member.may_vote && placement::why_incomplete(&self.view, node).is_none(),
+            is_in_raft: attendance == Attendance::Running && !is_out_of_raft,
+            has_disk: self.replica.member_disks.has_disk(node),
+            last,
+            applied: self.standing(node).and_then(|standing| standing.applied).or(described_applied),
+            fault: None,
+            gives_advice: self.standing(node).is_some(),
+        }
+    }
+
+    /// A leader counts as heard for `election_ms` after its majority has ended, so the members' words are checked.
+    fn leader(&self, facts: &ClusterFacts) -> Option<NodeId> {
+        let leader = facts.running().filter_map(|member| self.leader_named_by(member.node)).find(
+            |leader| match facts
+                .members
+                .iter()
+                .find(|member| member.node == *leader)
+                .map(|member| member.attendance)
+            {
+                Some(Attendance::Running) => self.leader_named_by(*leader) == Some(*leader),
+                Some(Attendance::Unreachable) | None => true,
+                Some(_) => false,
+            },
+        )?;
+
+        // Voters that this node does not reach may still reach another leader.
+        let has_majority = facts.is_majority(|it| {
+            it.runs() || (it.attendance == Attendance::Unreachable && leader != facts.asked)
+        });
+        let knows_voters = facts.running().all(|it| it.last <= self.replica.last_position());
+        (has_majority || !knows_voters).then_some(leader)
+    }
+
+    fn leader_named_by(&self, node: NodeId) -> Option<NodeId> {
+        match self.standing(node) {
+            Some(standing) => standing.leader,
+            None => self.presence(node)?.leads.then_some(node),
+        }
+    }
+
+    fn fault(&self, node: NodeId, has_leader: bool) -> Option<MemberFault> {
+        let report = self.report(node)?;
+        if report.is_damaged {
+            return Some(MemberFault::Damaged);
+        }
+
+        report.details.last_error.as_ref()?;
+        let standing = report.standing.as_ref()?;
+        // Without a leader no rejoin can succeed. A node whose former id is refused cannot tell whether there is one.
+        let is_refused = self.descriptions.values().any(|report| matches!(report, MemberReport::Nothing));
+        if standing.fails_to_rejoin && !has_leader && !(node == self.replica.node() && is_refused) {
+            return None;
+        }
+        Some(if standing.lacks_files { MemberFault::MissingFiles } else { MemberFault::Passing })
+    }
+
+    fn add_tables(&self, facts: &mut ClusterFacts) {
+        let members = self.replica.peers.members().into_iter();
+        let sources = members
+            .map(|member| Source { description: self.description(member.id).cloned().map(Box::new), member });
+        let survey = MemberSurvey(sources.collect());
+        let holders = waiting::awaited_holders(self.replica);
+
+        for table in self.view.schema().tables().filter(|table| !table.def.options.local_content) {
+            let awaited = holders
+                .get(&table.id)
+                .and_then(|holder| Some(holder.with_member(self.id_of(holder.member())?)));
+            let table_facts = TableFacts {
+                copies: survey.placement(self.replica, table),
+                is_restorable: table.def.name.check_not_reserved().is_ok() && !table.def.options.owned,
+                awaited,
+            };
+            facts.tables.insert(table.id, table_facts);
+        }
+    }
+
+    fn id_of(&self, name: &NodeName) -> Option<NodeId> {
+        self.view.system().member_named(name).map(|(id, _)| id)
+    }
+
+    /// Why a member has no vote, or what is known about its absence.
+    pub(in crate::admin) fn note_on(&self, node: NodeId, facts: &ClusterFacts) -> Option<String> {
+        let member = self.member(node)?;
+        let is_member_here = self.replica.removal().is_none();
+        let note = match facts.members.iter().find(|it| it.node == node)?.attendance {
+            Attendance::WithoutData if is_member_here => "it runs without the data of this member",
+            Attendance::Running if member.draining => {
+                "it is drained; `store-admin node undrain` on that node ends the drain"
+            }
+            Attendance::Stopped | Attendance::Unreachable if member.status == MemberStatus::Down => {
+                "it is down"
+            }
+            _ if facts.votes(node) => return None,
+            _ if member.may_vote && !facts.is_majority(MemberFacts::runs) => {
+                "no member gets a vote until a majority of the voters answers"
+            }
+            _ => {
+                let candidates = facts.candidates();
+                let learner = candidates.iter().find(|candidate| candidate.node == node)?;
+                let incomplete = placement::why_incomplete(&self.view, node).filter(|_| member.may_vote);
+                return incomplete
+                    .or_else(|| Some(voting::why_no_vote(learner, &candidates, facts.voters_max)));
+            }
+        };
+        Some(note.to_owned())
+    }
+
+    /// What the member has reported, with what this node knows about the member.
+    pub(in crate::admin) fn details_of(&self, facts: &MemberFacts) -> Option<NodeDetails> {
+        let report = self.report(facts.node)?;
+        let mut details = report.details.clone();
+        let list = self.view.system().hold_only(facts.node).or(report.hold_only.as_ref());
+
+        details.last_log_term = facts.last.map(|last| last.term);
+        details.last_log_index = facts.last.map(|last| last.index);
+        details.can_vote = facts.runs().then_some(facts.is_in_raft);
+        details.has_disk = facts.has_disk;
+        details.held_tables = list.map(|list| list.iter().cloned().collect());
+
+        match self.description(facts.node) {
+            Some(description) => {
+                let loaded: BTreeSet<_> =
+                    description.tables.iter().filter(|held| !held.loading).map(|held| held.id).collect();
+                details.missing_tables = self.table_names(|table| !loaded.contains(&table.id));
+            }
+            None if facts.has_disk == Some(false) => {}
+            None => {
+                details.expected_on_disk = self.table_names(|table| {
+                    table.mode_on(&report.details.name).is_some_and(CopyMode::is_on_disk)
+                })
+            }
+        }
+        Some(details)
+    }
+
+    fn table_names(&self, is_wanted: impl Fn(&tabularaft_schema::Table) -> bool) -> Vec<TableName> {
+        let tables = self
+            .view
+            .schema()
+            .tables()
+            .filter(|table| table.def.name.check_not_reserved().is_ok() && is_wanted(table));
+        tables.map(|table| table.def.name.clone()).collect()
+    }
+}

@@ -1,0 +1,283 @@
+//! Spells out the steps of the advice as texts and commands.
+
+use std::collections::BTreeMap;
+
+use tabularaft_schema::{NodeId, TableId, TableName};
+
+use super::member_report::MemberReport;
+use super::roll_call::RollCall;
+use super::warnings::WarningCode;
+use crate::base::text::joined;
+use crate::membership::roster::status_advice::{AdvisedAction, NextStep};
+use crate::membership::rules::advising::{Advice, Situation, Step, advice};
+use crate::membership::rules::cluster_facts::{ClusterFacts, MemberFault};
+
+impl RollCall<'_> {
+    pub(in crate::admin) fn next_step(&self, facts: &ClusterFacts) -> Option<NextStep> {
+        // A node that is no member can change nothing in its former cluster, and a cluster that shuts down misses nobody.
+        let advice =
+            advice(facts).filter(|_| self.replica.removal().is_none() && !self.replica.is_shutting_down())?;
+        let code = match advice.situation {
+            Situation::MemberFault(MemberFault::MissingFiles) => WarningCode::MissingFiles,
+            Situation::MemberFault(_) => WarningCode::MemberError,
+            Situation::NoQuorum => WarningCode::NoQuorum,
+            Situation::TableWaits => WarningCode::TableWaits,
+            Situation::MemberMissing => WarningCode::MemberMissing,
+        };
+
+        Some(NextStep {
+            code: code.as_str().to_owned(),
+            members: advice
+                .members
+                .iter()
+                .filter_map(|node| Some(self.member(*node)?.name.clone()))
+                .collect(),
+            actions: advice.steps.iter().filter_map(|step| self.action(step)).collect(),
+            last_resort: advice.last_resort.iter().filter_map(|step| self.action(step)).collect(),
+            last_resort_if: (!advice.last_resort.is_empty()).then(|| self.condition(&advice)),
+            tables_at_risk: advice.tables_at_risk.iter().filter_map(|id| self.table_name(*id)).collect(),
+        })
+    }
+
+    fn condition(&self, advice: &Advice) -> String {
+        let names = joined(advice.members.iter().map(|node| self.replica.name_of(*node)), ", ");
+        let awaits_catch_up = advice.situation == Situation::TableWaits
+            && advice.last_resort.iter().any(|step| matches!(step, Step::Restore { .. }));
+
+        match advice.members.as_slice() {
+            [] => "there is still no leader after a minute".to_owned(),
+            [member] if awaits_catch_up || self.description(*member).is_some() => {
+                "the tables still wait after a minute".to_owned()
+            }
+            members
+                if members.iter().any(|node| self.replica.member_disks.has_disk(*node) == Some(false)) =>
+            {
+                format!(
+                    "the data of {names} is permanently lost; a diskless node loses its data when it stops"
+                )
+            }
+            _ => format!("the data of {names} is permanently lost"),
+        }
+    }
+
+    fn action(&self, step: &Step) -> Option<AdvisedAction> {
+        let node = self.member(step.node())?.name.clone();
+        let (code, text) = self.text(step, node.as_str());
+        let tables = self.tables(step);
+        let command = self.command(step, &tables);
+
+        // Without a table, the command would restore all tables.
+        let restores_nothing = matches!(step, Step::Restore { .. }) && tables.is_empty();
+        (!restores_nothing).then(|| AdvisedAction { code: code.to_owned(), node, tables, text, command })
+    }
+
+    /// Persistent: the codes.
+    fn text(&self, step: &Step, name: &str) -> (&'static str, String) {
+        let answers = self.description(step.node()).is_some();
+        match step {
+            Step::AskAt(_) => ("read-status", format!("read the status at {name}, which knows more")),
+            Step::RemoveCause(node) if self.standing(*node).is_some_and(|it| it.lacks_files) => (
+                "replace-node",
+                format!(
+                    "keep {name} running, let a node with a new data directory join, and then let {name} leave"
+                ),
+            ),
+            Step::RemoveCause(_) => (
+                "remove-cause",
+                format!("remove the cause of the error at {name}, which then resumes by itself"),
+            ),
+            Step::BackUp(_) => ("back-up", format!("save the tables of {name}, unless you have this file")),
+            Step::BackUpIfRunning(_) => (
+                "back-up-if-running",
+                format!(
+                    "if {name} still runs, save its tables from its own machine, before you reconnect or restart it"
+                ),
+            ),
+            Step::Start(_) if answers => ("start", format!("start {name} as before")),
+            Step::Start(node)
+                if matches!(
+                    self.descriptions.get(node),
+                    Some(MemberReport::Nothing | MemberReport::OtherCluster(_))
+                ) =>
+            {
+                (
+                    "start",
+                    format!("restart {name} on an intact data directory of this cluster, if it has one"),
+                )
+            }
+            Step::Start(_) => ("start", format!("start or reconnect {name}")),
+            Step::Stop(_) => ("stop", format!("stop {name}")),
+            Step::Recover(_) => ("recover", format!("on the machine of {name}, recover the cluster")),
+            Step::Found(_) => (
+                "found",
+                format!(
+                    "move the data directory of {name} aside if it has one, and start {name} without --join; the new \
+                     cluster has no access tokens, and no records in tables with local content"
+                ),
+            ),
+            Step::Restore { only_if_empty: true, .. } => {
+                ("restore-if-empty", "if these tables then start empty, restore them".to_owned())
+            }
+            Step::Restore { .. } => (
+                "restore",
+                format!(
+                    "before the application writes, restore from the backup of {name}, or from your backup of a higher log index"
+                ),
+            ),
+            Step::Rebuild { .. } => (
+                "rebuild",
+                format!("on the machine of {name}, rebuild the node, with its --config if it has one"),
+            ),
+            Step::StartJoining { peer, .. } => {
+                ("start-joining", format!("start {name} with --join {}", self.address(*peer)))
+            }
+            Step::PutOnDisk { .. } => ("copy-table", format!("put a table on the disk of {name}")),
+            Step::Join { .. } => (
+                "join",
+                format!(
+                    "let {name} join this cluster again; if it has records by now, add --on-local-data export"
+                ),
+            ),
+            Step::Remove { force: false, .. } => ("remove", format!("remove {name}")),
+            Step::Remove { force: true, .. } => {
+                ("force-remove", format!("if the tables still wait, give up the copies of {name}"))
+            }
+            Step::AddDisk(_) => (
+                "add-disk",
+                format!("join or promote a node with a data directory, because {name} has the last disk"),
+            ),
+        }
+    }
+
+    fn command(&self, step: &Step, tables: &BTreeMap<TableName, TableName>) -> Vec<String> {
+        let node = step.node();
+        let name = &self.replica.name_of(node);
+        let address = &self.address(node);
+        let data_dir = self.standing(node).and_then(|standing| standing.data_dir.as_deref()).unwrap_or("DIR");
+        // The log index keeps the file of an earlier incident from being taken for this one.
+        let index =
+            self.description(node).map_or(self.view.applied_index(), |description| description.applied);
+        let file = &format!("{name}-{index}.backup");
+        let selection = tables.keys().flat_map(|table| words(&["--table", table.as_str()]));
+
+        match *step {
+            Step::AskAt(_) => words(&["cluster", "status", "--node", address]),
+            Step::BackUp(_) | Step::BackUpIfRunning(_) => {
+                let mut command = words(&["backup", file, "--read", "local", "--node", address]);
+                command.extend(selection.filter(|_| !self.has_all_tables(node)));
+                command
+            }
+            Step::Restore { at, only_if_empty, .. } => {
+                let renamed = tables.iter().filter(|(saved, live)| saved != live);
+                let mut command = words(&["restore", file, "--node", &self.address(at)]);
+                command.extend(selection);
+                command
+                    .extend(renamed.flat_map(|(saved, live)| words(&["--into", &format!("{saved}={live}")])));
+                command.extend((!only_if_empty).then(|| "--replace".to_owned()));
+                command
+            }
+            Step::PutOnDisk { table, mode, .. } => {
+                let table = joined(self.table_name(table), "");
+                words(&["copy-table", &table, "--to", name, "--copy", &mode.to_string(), "--node", address])
+            }
+            Step::Recover(_) => words(&["recover", "--data-dir", data_dir, "--keep", name, "--yes"]),
+            Step::Rebuild { peer, .. } => {
+                let mut command =
+                    words(&["recover", "--data-dir", data_dir, "--from-cluster", &self.address(peer)]);
+                command.extend(self.rebuild_flags(node));
+                command
+            }
+            Step::Join { peer, .. } => words(&["cluster", "join", &self.address(peer), "--node", address]),
+            Step::Remove { force, .. } => {
+                let mut command = words(&["cluster", "remove", name, "--node", &self.replica.advertise]);
+                command.extend(force.then(|| "--force".to_owned()));
+                command.extend(self.description(node).map(|_| "--live".to_owned()));
+                command
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// A recovered cluster has forgotten the member's list, and the member's identity may be the missing file.
+    fn rebuild_flags(&self, node: NodeId) -> Vec<String> {
+        let address = self.address(node);
+        let standing = self.standing(node);
+        let mut flags = Vec::new();
+
+        if let Some(standing) = standing.filter(|it| it.lacks_files || it.listen != address) {
+            flags = words(&[
+                "--name",
+                &self.replica.name_of(node),
+                "--listen",
+                &standing.listen,
+                "--advertise",
+                &address,
+            ]);
+        }
+        if let Some(list) = self.view.system().hold_only(node) {
+            flags.push("--hold-only".to_owned());
+            flags.extend((!list.is_empty()).then(|| joined(list, ",")));
+        }
+        flags
+    }
+
+    /// The tables of a backup or a restore, by their names at the saved member, which may have missed a renaming.
+    fn tables(&self, step: &Step) -> BTreeMap<TableName, TableName> {
+        let mut saved = self.saved_tables(step.node());
+        match step {
+            Step::BackUp(_) | Step::BackUpIfRunning(_) => {}
+            Step::Restore { tables, .. } => saved.retain(|id, _| tables.contains(id)),
+            _ => saved.clear(),
+        }
+        saved.into_iter().filter_map(|(id, name)| Some((name, self.table_name(id)?))).collect()
+    }
+
+    /// What a backup at this member can have.
+    fn saved_tables(&self, node: NodeId) -> BTreeMap<TableId, TableName> {
+        let mut saved: BTreeMap<_, _> = match (self.description(node), self.member(node)) {
+            (Some(description), _) => {
+                let loaded = description.tables.iter().filter(|held| !held.loading);
+                loaded.filter_map(|held| Some((held.id, TableName::new(&held.name).ok()?))).collect()
+            }
+            (None, member) => {
+                let held = self
+                    .view
+                    .schema()
+                    .tables()
+                    .filter(|table| member.is_some_and(|it| table.mode_on(&it.name).is_some()));
+                held.map(|table| (table.id, table.def.name.clone())).collect()
+            }
+        };
+        saved.retain(|_, name| name.check_not_reserved().is_ok());
+        saved
+    }
+
+    /// A backup of all tables is refused at a member that lacks a table.
+    fn has_all_tables(&self, node: NodeId) -> bool {
+        let saved = self.saved_tables(node);
+        let is_loading = self
+            .description(node)
+            .is_some_and(|description| description.tables.iter().any(|held| held.loading));
+        !is_loading
+            && self.view.schema().tables().all(|table| table.def.is_system() || saved.contains_key(&table.id))
+    }
+
+    fn table_name(&self, id: TableId) -> Option<TableName> {
+        self.view.schema().table_by_id(id).map(|table| table.def.name.clone())
+    }
+
+    fn address(&self, node: NodeId) -> String {
+        if node == self.replica.node() {
+            return self.replica.advertise.clone();
+        }
+        self.replica
+            .peers
+            .address_of(node)
+            .or_else(|| Some(self.member(node)?.address.clone()))
+            .unwrap_or_default()
+    }
+}
+
+fn words(words: &[&str]) -> Vec<String> {
+    words.iter().map(|word| (*word).to_owned()).collect()
+}

@@ -1,0 +1,154 @@
+//! Lets `store-admin` judge a command before it sends the command, from the status of any release.
+
+use std::collections::BTreeSet;
+
+use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
+
+use crate::admin::{ClusterStatus, CopyState, CopyStatus, NodeRole, NodeStatus, StatusDetails};
+use crate::engine::copy_safety::{CopyCommand, CopyContent, CopyRisk, MemberCopy};
+
+/// The placement of all tables before a command. Each method returns the warnings to print once the command has succeeded.
+#[derive(Debug)]
+pub struct CopyReview {
+    status: ClusterStatus,
+    details: StatusDetails,
+}
+
+impl CopyReview {
+    /// From [`AdminClient::detailed_status`](crate::admin::AdminClient::detailed_status).
+    pub fn new((status, details): (ClusterStatus, StatusDetails)) -> Self {
+        Self { status, details }
+    }
+
+    /// For `copy-table`, with the mode of `--copy`. An error is a refusal.
+    pub fn copy(
+        &self,
+        table: &TableDef,
+        to: &NodeName,
+        named: Option<CopyMode>,
+    ) -> Result<Vec<String>, String> {
+        let Some(target) = self.node(to) else { return Ok(Vec::new()) };
+        let name = &table.name;
+        let command = match named {
+            Some(mode) => CopyCommand::SetNamedMode(target.id, Some(mode)),
+            None => CopyCommand::SetDefaultMode(target.id, table.copy),
+        };
+
+        let mut placement = self.placement(name);
+        placement.retain(|copy| !table.options.local_content || copy.node == target.id);
+        let risk = command.risk(&placement);
+        // The node itself refuses a named mode while the table waits.
+        if named.is_none() && command.is_refused_at(risk) {
+            return Err(format!(
+                "{to} may have the only copy of table {name} on a disk, and without --copy that copy would become ram; \
+                 to do that on purpose, run `store-admin copy-table {name} --to {to} --copy ram`"
+            ));
+        }
+
+        let changed_mode = changed_mode(name, target, table.copy).filter(|_| named.is_none());
+        Ok([changed_mode, loss(name, risk), self.unlisted(name, to).filter(|_| !table.options.local_content)]
+            .into_iter()
+            .flatten()
+            .collect())
+    }
+
+    /// For `move-copy`. The node refuses a move that would cost the last disk.
+    pub fn movement(&self, table: &TableName, from: &NodeName, to: &NodeName) -> Vec<String> {
+        let moved = self.node(from).and_then(|source| copy_of(table, source));
+        let changed_mode =
+            moved.zip(self.node(to)).and_then(|(moved, target)| changed_mode(table, target, moved.mode));
+        changed_mode.into_iter().chain(self.unlisted(table, to)).collect()
+    }
+
+    /// For `del-copy`.
+    pub fn deletion(&self, table: &TableName, on: &NodeName) -> Vec<String> {
+        let risk =
+            self.node(on).map(|node| CopyCommand::SetNamedMode(node.id, None).risk(&self.placement(table)));
+        Vec::from_iter(risk.and_then(|risk| loss(table, risk)))
+    }
+
+    /// For `cluster remove`.
+    pub fn removal(&self, member: &NodeName) -> Vec<String> {
+        self.departure(member).into_iter().filter_map(|(table, risk)| loss(table, risk)).collect()
+    }
+
+    /// For `cluster leave` at the node that gave the status. Afterwards that node knows nothing of the cluster.
+    pub fn leave(&self) -> Vec<String> {
+        let warnings = self.departure(&self.status.node).into_iter().filter_map(|(table, risk)| match risk {
+            CopyRisk::OnFewDisks => Some(format!(
+                "table {table} is left on the disks of no majority of the voters; see `store-admin cluster status` at a member"
+            )),
+            _ => loss(table, risk),
+        });
+        warnings.collect()
+    }
+
+    fn departure(&self, member: &NodeName) -> Vec<(&TableName, CopyRisk)> {
+        let Some(member) = self.node(member) else { return Vec::new() };
+        let copies = self.status.nodes.iter().flat_map(|node| &node.tables);
+        let tables: BTreeSet<_> =
+            copies.map(|copy| &copy.table).filter(|it| it.check_not_reserved().is_ok()).collect();
+
+        tables
+            .into_iter()
+            .map(|table| (table, CopyCommand::Depart(member.id).risk(&self.placement(table))))
+            .collect()
+    }
+
+    fn node(&self, name: &NodeName) -> Option<&NodeStatus> {
+        self.status.nodes.iter().find(|node| node.name == *name)
+    }
+
+    fn placement(&self, table: &TableName) -> Vec<MemberCopy> {
+        let at_leader = self.status.leader.as_ref().and_then(|leader| copy_of(table, self.node(leader)?));
+        let waits = at_leader.is_some_and(|copy| copy.state == CopyState::Waiting);
+
+        let copies = self.status.nodes.iter().map(|node| {
+            let details = self.details.node(&node.name);
+            let copy = copy_of(table, node);
+            let expected = details.filter(|it| it.expected_on_disk.contains(table)).map(|_| CopyMode::Disc);
+            MemberCopy {
+                node: node.id,
+                mode: copy.map(|copy| copy.mode).or(expected),
+                // Releases up to 0.1.3 report only the free space of a disk.
+                has_disk: details.and_then(|it| it.has_disk.or(it.disk_free_bytes.map(|_| true))),
+                votes: node.role == NodeRole::Voter,
+                content: match copy.map(|copy| copy.state) {
+                    _ if node.applied.is_none() => CopyContent::Unknown,
+                    Some(CopyState::Ready) if waits => CopyContent::Outdated,
+                    Some(CopyState::Ready) => CopyContent::Current,
+                    _ => CopyContent::Unloaded,
+                },
+            }
+        });
+        copies.collect()
+    }
+
+    fn unlisted(&self, table: &TableName, node: &NodeName) -> Option<String> {
+        let list = self.details.node(node)?.held_tables.as_ref()?;
+        (!list.contains(table)).then(|| {
+            format!("the hold-only list of {node} lacks table {table}, so a restart of that node may drop the copy; add the table to the list")
+        })
+    }
+}
+
+fn copy_of<'a>(table: &TableName, node: &'a NodeStatus) -> Option<&'a CopyStatus> {
+    node.tables.iter().find(|copy| copy.table == *table)
+}
+
+fn changed_mode(table: &TableName, node: &NodeStatus, mode: CopyMode) -> Option<String> {
+    let before = copy_of(table, node).map(|copy| copy.mode).filter(|before| *before != mode)?;
+    Some(format!("the copy of table {table} on {} has changed from {before} to {mode}", node.name))
+}
+
+fn loss(table: &TableName, risk: CopyRisk) -> Option<String> {
+    match risk {
+        CopyRisk::Safe | CopyRisk::OnFewDisks => None,
+        CopyRisk::OnNoDisk | CopyRisk::NoDiskLeft => Some(format!(
+            "table {table} is now on the disk of no running member, and may not survive a restart of all nodes"
+        )),
+        CopyRisk::LastCopy => {
+            Some(format!("table {table} may have lost its last copy, and then starts empty"))
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! What one node has learned about all members, as the rules for recovering and advising need it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tabularaft_schema::{NodeId, TableId};
+use tabularaft_store::Position;
+
+use super::voting::Candidate;
+use crate::engine::copy_safety::MemberCopy;
+use crate::engine::replica::awaited_holder::AwaitedHolder;
+
+#[derive(Debug, Clone)]
+pub(crate) struct ClusterFacts {
+    /// The node that has gathered the facts.
+    pub(crate) asked: NodeId,
+    /// The leader that a majority follows, if any member that answers knows such a leader.
+    pub(crate) leader: Option<NodeId>,
+    /// Two sets while the voters change.
+    pub(crate) voter_sets: Vec<BTreeSet<NodeId>>,
+    pub(crate) voters_max: usize,
+    pub(crate) members: Vec<MemberFacts>,
+    /// The replicated tables.
+    pub(crate) tables: BTreeMap<TableId, TableFacts>,
+    /// Whether a table waits for a member: at the leader, or without a leader at any member.
+    pub(crate) has_waiting_table: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Attendance {
+    Running,
+    /// A process answers, but reports nothing: it restarts, or it joins.
+    Starting,
+    /// No process listens at the member's address.
+    Stopped,
+    /// The member may still run, behind a cut.
+    Unreachable,
+    /// A process runs at the member's address without the member's data.
+    WithoutData,
+    /// A node of the member's name runs at its address, in another cluster.
+    InOtherCluster,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum MemberFault {
+    /// The member resumes by itself once the cause is gone, as on a full disk.
+    Passing,
+    /// The member works, but would not start again.
+    MissingFiles,
+    /// The member cannot open its data again.
+    Damaged,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct MemberFacts {
+    pub(crate) node: NodeId,
+    pub(crate) attendance: Attendance,
+    /// Whether its settings and its copies allow the member a vote.
+    pub(crate) may_vote: bool,
+    /// Whether the member takes part in Raft now. It does not after a crash of its machine.
+    pub(crate) is_in_raft: bool,
+    pub(crate) has_disk: Option<bool>,
+    /// The end of its log, which a recovery would keep.
+    pub(crate) last: Option<Position>,
+    /// What a backup at the member would have.
+    pub(crate) applied: Option<Position>,
+    pub(crate) fault: Option<MemberFault>,
+    /// Releases up to 0.1.3 name no next step.
+    pub(crate) gives_advice: bool,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct TableFacts {
+    /// One for each member.
+    pub(crate) copies: Vec<MemberCopy>,
+    /// False for the store's own tables, and for records that end with their owner.
+    pub(crate) is_restorable: bool,
+    /// Whom the table waits for at the asked node.
+    pub(crate) awaited: Option<AwaitedHolder<NodeId>>,
+}
+
+impl MemberFacts {
+    pub(crate) fn runs(&self) -> bool {
+        self.attendance == Attendance::Running
+    }
+
+    pub(crate) fn is_missing(&self) -> bool {
+        !matches!(self.attendance, Attendance::Running | Attendance::Starting)
+    }
+}
+
+impl TableFacts {
+    pub(crate) fn is_loaded_at(&self, node: NodeId) -> bool {
+        self.copies.iter().any(|copy| copy.node == node && copy.is_loaded())
+    }
+
+    /// Whether the member has records of the table that outlast its process.
+    pub(crate) fn is_on_disk_of(&self, node: NodeId) -> bool {
+        self.copies.iter().any(|copy| copy.node == node && copy.is_loaded() && copy.may_be_on_disk())
+    }
+}
+
+impl ClusterFacts {
+    pub(crate) fn votes(&self, node: NodeId) -> bool {
+        self.voter_sets.iter().any(|voters| voters.contains(&node))
+    }
+
+    pub(crate) fn running(&self) -> impl Iterator<Item = &MemberFacts> {
+        self.members.iter().filter(|member| member.runs())
+    }
+
+    pub(crate) fn restorable_tables(&self) -> impl Iterator<Item = (TableId, &TableFacts)> {
+        self.tables.iter().filter(|(_, table)| table.is_restorable).map(|(id, table)| (*id, table))
+    }
+
+    /// Whether the members that count are a majority of each set of voters.
+    pub(crate) fn is_majority(&self, counts: impl Fn(&MemberFacts) -> bool) -> bool {
+        self.voter_sets.iter().all(|voters| {
+            let counted =
+                self.members.iter().filter(|member| voters.contains(&member.node) && counts(member));
+            counted.count() > voters.len() / 2
+        })
+    }
+
+    /// The members as the rule for votes sees them, without zones.
+    pub(crate) fn candidates(&self) -> Vec<Candidate> {
+        let candidates = self.members.iter().map(|member| Candidate {
+            node: member.node,
+            may_vote: member.may_vote,
+            votes: self.votes(member.node),
+            is_able: member.runs() && member.is_in_raft,
+            leads: self.leader == Some(member.node),
+            has_disk: member.has_disk,
+            ..Candidate::default()
+        });
+        candidates.collect()
+    }
+}

@@ -1,0 +1,19 @@
+//! The decisions about members. Each is a pure function, whose caller gathers the facts and acts.
+//!
+//! | question | rule | caller |
+//! |---|---|---|
+//! | Does a start obey its `--join`? | `starting` | `server/bring_up.rs` |
+//! | Which members vote? | `voting` | `changes/vote_changes.rs` |
+//! | May a member give up a copy? | `engine/copy_safety.rs`, below the code that changes tables | `changes/departure_check.rs`, `data/ddl/copies.rs`, `admin/gateway/copy_review.rs` |
+//! | From which survivor is a cluster recovered? | `recovering` | `advising`, `recover/plan.rs` |
+//! | What should the operator do next? | `advising` | `admin/advice/` |
+//!
+//! `check` tries the rules in every state of a small cluster. Change a rule here, instead of adding a case to its caller.
+
+pub(crate) mod advising;
+#[cfg(test)]
+mod check;
+pub(crate) mod cluster_facts;
+pub(crate) mod recovering;
+pub(crate) mod starting;
+pub(crate) mod voting;

@@ -1,0 +1,63 @@
+//! Keeps the files of records that a join has discarded, and deletes those files when their retention ends.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use tabularaft_store::{DataDir, Retired};
+
+use super::shared::NodeShared;
+use super::storage::NodeStorage;
+use crate::base::runtime;
+use crate::engine::error::StartError;
+use crate::engine::replica::disk_failure::working_space_bytes;
+
+pub(crate) const KEEP_DAYS_DEFAULT: u32 = 7;
+const DAY_MS: u64 = 24 * 60 * 60 * 1000;
+/// A volume can fill within seconds.
+const SWEEP_EVERY: Duration = Duration::from_secs(1);
+
+impl NodeStorage {
+    /// As [`NodeStorage::discard`], for data with records that no other node has.
+    pub(crate) fn discard_records(&self, retired: Option<&Retired>) -> Result<(), StartError> {
+        let Some((dir, retired)) = self.dir().zip(retired) else { return Ok(()) };
+
+        dir.discard_keeping_files(retired, runtime::unix_ms())?;
+        self.sweep_discarded();
+        Ok(())
+    }
+
+    /// Deletes the folders that have expired, and further folders while the volume is short of room, the oldest first.
+    pub(crate) fn sweep_discarded(&self) {
+        let Some(dir) = self.dir() else { return };
+        let Ok(mut folders) = dir.discarded() else { return };
+        let keep_ms = u64::from(self.keep_discarded_days) * DAY_MS;
+
+        folders.retain(|unix_ms, folder| {
+            let has_expired = runtime::unix_ms().saturating_sub(*unix_ms) >= keep_ms;
+            let is_deleted = (has_expired || self.is_short_of_room(&dir)) && dir.files().remove_dir_all(folder).is_ok();
+            if is_deleted && !has_expired {
+                tracing::warn!(folder = %folder.display(), "the volume is short of room, so discarded records were deleted early");
+            }
+            !is_deleted
+        });
+        self.discarded_folders.send_replace(folders.into_values().collect());
+    }
+
+    /// True somewhat before the tables on disk refuse writes.
+    fn is_short_of_room(&self, dir: &DataDir) -> bool {
+        dir.files().free_bytes(dir.path()).is_ok_and(|free| free < 2 * working_space_bytes(&self.config))
+    }
+}
+
+/// A task of the node. It sleeps as long as there is no folder.
+pub(crate) async fn expire(node: Weak<NodeShared>) {
+    let Some(mut folders) = node.upgrade().map(|node| node.storage.discarded_folders.subscribe()) else {
+        return;
+    };
+
+    while folders.wait_for(|folders| !folders.is_empty()).await.is_ok() {
+        runtime::sleep(SWEEP_EVERY).await;
+        let Some(node) = node.upgrade() else { return };
+        let _ = runtime::blocking(move || node.storage.sweep_discarded()).await;
+    }
+}
