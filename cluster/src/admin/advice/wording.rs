@@ -73,7 +73,6 @@ impl RollCall<'_> {
 
     /// Persistent: the codes.
     fn text(&self, step: &Step, name: &str) -> (&'static str, String) {
-        let answers = self.description(step.node()).is_some();
         match step {
             Step::AskAt(_) => ("read-status", format!("read the status at {name}, which knows more")),
             Step::RemoveCause(node) if self.standing(*node).is_some_and(|it| it.lacks_files) => (
@@ -93,19 +92,7 @@ impl RollCall<'_> {
                     "if {name} still runs, save its tables from its own machine, before you reconnect or restart it"
                 ),
             ),
-            Step::Start(_) if answers => ("start", format!("start {name} as before")),
-            Step::Start(node)
-                if matches!(
-                    self.descriptions.get(node),
-                    Some(MemberReport::Nothing | MemberReport::OtherCluster(_))
-                ) =>
-            {
-                (
-                    "start",
-                    format!("restart {name} on an intact data directory of this cluster, if it has one"),
-                )
-            }
-            Step::Start(_) => ("start", format!("start or reconnect {name}")),
+            Step::Start(node) => ("start", self.start_text(*node, name)),
             Step::Stop(_) => ("stop", format!("stop {name}")),
             Step::Recover(_) => ("recover", format!("on the machine of {name}, recover the cluster")),
             Step::Found(_) => (
@@ -146,6 +133,17 @@ impl RollCall<'_> {
                 "add-disk",
                 format!("join or promote a node with a data directory, because {name} has the last disk"),
             ),
+        }
+    }
+
+    fn start_text(&self, node: NodeId, name: &str) -> String {
+        match self.descriptions.get(&node) {
+            // An earlier step stops this member.
+            Some(MemberReport::Description(_)) => format!("start {name} as before"),
+            Some(MemberReport::Nothing | MemberReport::OtherCluster(_)) => {
+                format!("restart {name} on an intact data directory of this cluster, if it has one")
+            }
+            _ => format!("start or reconnect {name}"),
         }
     }
 

@@ -32,8 +32,10 @@ fn varies(words: &[&str], at: usize) -> bool {
     let is_digest = word.len() == 32 && word.chars().all(|digit| digit.is_ascii_hexdigit());
     let is_release = word.split('.').map(|part| part.parse::<u8>().is_ok()).eq([true; 3]);
     let is_progress = words.get(1) == Some(&"voter") && PROGRESS_COLUMNS.contains(&at);
+    // LAST TERM and LAST INDEX, in the facts above a next step.
+    let is_log_end = matches!(words, [_, _, _, "yes", "yes"]) && matches!(at, 1 | 2);
     let follows_phrase = BEFORE_VARYING.iter().any(|phrase| before.ends_with(phrase));
-    is_size || is_digest || is_release || is_progress || follows_phrase
+    is_size || is_digest || is_release || is_progress || is_log_end || follows_phrase
 }
 
 #[test]

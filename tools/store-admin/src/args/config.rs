@@ -66,7 +66,7 @@ pub(crate) struct SettingsArgs {
     /// requests do not count, so a full node still lets them connect.
     #[arg(long, value_name = "N")]
     pub(crate) clients_max: Option<u32>,
-    /// For how many days the files of records that a join has discarded are kept [default: 7].
+    /// For how many days the files of discarded records are kept [default: 7].
     ///
     /// `backup --data-dir` reads these files. With 0, the join deletes the files.
     #[arg(long, value_name = "DAYS")]

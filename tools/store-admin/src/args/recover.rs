@@ -52,7 +52,7 @@ pub(crate) struct RecoverArgs {
     /// The node's settings file, as for `node run --config`
     #[arg(long, value_name = "FILE.toml", conflicts_with = "keep")]
     pub(crate) config: Option<PathBuf>,
-    /// Rebuild a learner that holds only these tables, as for `node run --hold-only`.
+    /// Rebuild a learner that holds only these tables.
     ///
     /// The default is the list that the cluster has for this member.
     #[arg(long, value_name = "TABLES", value_delimiter = ',', num_args = 0.., conflicts_with = "keep")]

@@ -78,7 +78,7 @@ mod tests {
     fn a_shell_reads_each_word_back() {
         for word in ["n1@host", "[::1]:7100", "/data/it's $HOME; `here`"] {
             let script = format!("printf %s {}", quoted(word));
-            let printed = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+            let printed = std::process::Command::new("/bin/sh").args(["-c", &script]).output().unwrap();
             assert_eq!(printed.stdout, word.as_bytes());
         }
     }

@@ -327,6 +327,8 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             "feature_level",
             "on_few_disks",
             "last_backup_age_ms",
+            "coded_warnings",
+            "next_step",
         ];
         assert_eq!(names, wanted);
         assert_eq!(json["nodes"][0]["version"], "0.1.0");
