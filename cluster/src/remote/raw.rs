@@ -121,6 +121,11 @@ pub fn timeout(client: &Client) -> Duration {
     client.timeout
 }
 
+/// Tells the simulation that the target of a cancelled move needs a reconciliation.
+pub fn mark_move_undone_at_source() {
+    simulation::mark!("move undone without its target");
+}
+
 /// Whether the simulation has given the mover its bug.
 pub fn owns_early() -> bool {
     simulation::has(Mutation::OwnedEarly)

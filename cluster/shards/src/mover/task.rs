@@ -175,6 +175,7 @@ impl Shards {
             return Err(failure);
         }
         attempt.undo_at_source(failure).await?;
+        raw::mark_move_undone_at_source();
         tracing::warn!(
             shard = attempt.target.name,
             "a move was undone without its target; if that shard returns, run `store-admin shards reconcile`"

@@ -7,13 +7,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tabularaft::simulation::{self, Mutation};
 use tabularaft::{Node, NodeConfig};
-use tabularaft_shards::{SLOTS, Shards, run_mover};
+use tabularaft_shards::{ReconcileOptions, SLOTS, Shards, run_mover};
 use tokio::task::JoinSet;
 
 use super::callers::{Caller, Counter, Ledger, Mark, OWNERS};
 use crate::sim::discovering::trials::Figures;
 use crate::sim::driver::{Simulation, WorldDriver};
 use crate::sim::fault::Fault;
+use crate::sim::marks;
 use crate::sim::random::Random;
 
 pub(in crate::sim) const BUGS: [Mutation; 3] =
@@ -95,6 +96,7 @@ impl Run {
         self.pass(1)?;
         Ok(Figures::from_iter([
             ("attempts to move", epoch - 1),
+            ("moves undone without their target", moves_undone_without_target()),
             ("checked answers", self.ledger.lock().answers),
         ]))
     }
@@ -229,6 +231,12 @@ async fn interfere(shards: Shards, mut random: Random) {
 }
 
 async fn audit(shards: &Shards, caller: &Caller) -> Result<u64, tabularaft::Error> {
+    shards.moved().await?;
+    // After the last move. Only this case leaves a step to the operator: see "A shard is lost during a move" in the guide.
+    if moves_undone_without_target() > 0 {
+        reconcile(shards).await?;
+    }
+
     if let Some(fault) = shards.verify().await?.pop() {
         return Err(tabularaft::Error::Other(fault.into()));
     }
@@ -237,6 +245,25 @@ async fn audit(shards: &Shards, caller: &Caller) -> Result<u64, tabularaft::Erro
     }
     caller.scan(false).await?;
     Ok(shards.epoch().await?)
+}
+
+fn moves_undone_without_target() -> u64 {
+    marks::counted().get("move undone without its target").copied().unwrap_or(0)
+}
+
+async fn reconcile(shards: &Shards) -> Result<(), tabularaft::Error> {
+    let exports = tempfile::tempdir().map_err(|error| tabularaft::Error::Other(error.into()))?;
+    let mut options = ReconcileOptions::default();
+    options.export_folder = Some(exports.path().to_owned());
+
+    // A shard may still be electing its leader.
+    loop {
+        let report = shards.reconcile(&options).await?;
+        if report.silent.is_empty() && report.unreconciled.is_empty() {
+            return Ok(());
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
 }
 
 #[cfg(test)]
