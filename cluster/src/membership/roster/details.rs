@@ -81,7 +81,8 @@ pub(crate) struct Reported {
 }
 
 /// What the advice of the status needs to know about a member.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(crate) struct Standing {
     /// The leader that it hears, if a majority follows that leader. It names itself only once it has committed an entry.
     pub(crate) leader: Option<NodeId>,
