@@ -36,8 +36,8 @@ struct State {
     is_saving_vote: bool,
     /// Until when the election in which this node has voted may still succeed.
     electing_until: Option<Instant>,
-    /// Until when a leader's successor may still be syncing its vote.
-    successor_awaited_until: Option<Instant>,
+    /// The term of a leader that has handed over, and until when its successor may still be syncing its vote.
+    hand_over: Option<(u64, Instant)>,
 }
 
 impl DiskTimes {
@@ -64,13 +64,15 @@ impl DiskTimes {
         state.electing_until = Some(runtime::now() + pause);
     }
 
-    /// The leader hands over to another node than this one.
-    pub(super) fn note_hand_over(&self) {
-        self.0.lock().successor_awaited_until = Some(runtime::now() + VOTE_SYNC_MAX);
+    /// The leader of this term hands over to another node than this one.
+    pub(super) fn note_hand_over(&self, term: u64) {
+        self.0.lock().hand_over = Some((term, runtime::now() + VOTE_SYNC_MAX));
     }
 
-    pub(super) fn awaits_successor(&self) -> bool {
-        let is_awaited = self.0.lock().successor_awaited_until.is_some_and(|until| runtime::now() < until);
+    /// Whether a successor has the first right to this term. If the successor then fails, the next term waits for nobody.
+    pub(super) fn awaits_successor_in(&self, term: u64) -> bool {
+        let hand_over = self.0.lock().hand_over;
+        let is_awaited = hand_over.is_some_and(|(ended, until)| term <= ended + 1 && runtime::now() < until);
         is_awaited && !simulation::has(Mutation::SlowDisksGivenUp)
     }
 

@@ -189,7 +189,7 @@ impl RaftHandle {
     }
 
     pub(crate) async fn hand_over_to(&self, node: NodeId) -> Result<(), RaftError> {
-        self.times.note_hand_over();
+        self.times.note_hand_over(self.vote().leader_id.term);
         self.log.around(self.raft.trigger().transfer_leader(node)).await.map_err(failed)
     }
 

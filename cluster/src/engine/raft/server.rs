@@ -127,7 +127,7 @@ async fn answer_transfer(
     request: TransferLeaderRequest<TypeConfig>,
 ) -> Option<RaftAnswer> {
     if *request.to_node_id() != handle.node() {
-        handle.times.note_hand_over();
+        handle.times.note_hand_over(request.from_leader().leader_id.term);
     }
     let answer = handle.raft.handle_transfer_leader(request).await.ok()?;
     Some(RaftAnswer::TransferLeader(TransferRefusal::of(answer)))

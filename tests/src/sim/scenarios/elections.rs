@@ -138,3 +138,16 @@ fn writes_return_soon_when_the_leader_dies_while_a_follower_is_behind() {
     }
     assert!(terms <= 12, "{terms} terms for 8 elections");
 }
+
+#[test]
+fn a_leader_that_hangs_right_after_a_transfer_is_replaced_within_one_election_timeout() {
+    let mut world = formed(1, 3);
+    let former = leader(&world).unwrap();
+    let successor = (former + 1) % 3;
+    super::dropped_calls::in_time(&mut world, successor, |node| async move {
+        node.transfer_leader(Some(node.name())).await.unwrap();
+    });
+
+    world.machine(successor).stop();
+    assert!(written_after_ms(&mut world, former, 1_600).is_some());
+}
