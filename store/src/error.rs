@@ -172,6 +172,12 @@ pub enum StoreError {
     /// The store was closed while the caller waited, or held a view of records on disk.
     #[error("the store is closed")]
     Closed,
+    /// The store has ended a long read, because the overwritten records that the read needs would fill the volume.
+    #[error(
+        "the node has ended this long read, because its volume has no room for the records that were overwritten meanwhile; \
+         free some space on that node, or read at another node"
+    )]
+    LeaseEnded,
     /// The file of the tables with local content is gone.
     #[error(
         "{file} is missing. It held the tables with local content, which no other node has: put the file back, or \

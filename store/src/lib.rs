@@ -23,6 +23,7 @@ mod entry;
 mod error;
 mod history;
 mod indexes;
+mod lease;
 mod open;
 mod options;
 mod replicated;

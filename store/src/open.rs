@@ -13,10 +13,10 @@ use crate::entry::position::{LogIndex, Position};
 use crate::error::StoreError;
 use crate::history::Recorder;
 use crate::options::StoreOptions;
-use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 use crate::snapshot::retained_tables::RetainedTables;
 use crate::table::disk_records::DiskRecords;
+use crate::table::load_marker::LoadMarker;
 use crate::table::local_file;
 use crate::table::local_tables::LocalTables;
 use crate::table::state::{Body, Saved, TableState};
@@ -33,13 +33,23 @@ pub(crate) fn open(
     retained: Option<&RetainedTables>,
 ) -> Result<(State, Arc<StoreFailure>), StoreError> {
     let mut alarms = 0;
+    let mut is_salvaged = false;
     loop {
         let failure = Arc::new(StoreFailure::new(options.on_change.clone()));
         match attempt(options, &failure, retained.cloned()) {
             Err(_) if failure.damage().is_some() && alarms < ALARMS_MAX => alarms += 1,
+            Err(StoreError::Damaged { ref file, .. }) if !is_salvaged && salvage(file, options) => {
+                is_salvaged = true
+            }
             opened => return opened.map(|state| (state, failure)),
         }
     }
+}
+
+/// Whether the damaged file is the checkpoint, and has been replaced by an intact one with all records.
+fn salvage(file: &Path, options: &StoreOptions) -> bool {
+    options.dir.as_ref().is_some_and(|dir| dir.join(TABLES) == file)
+        && checkpoint::salvage(file, &options.files)
 }
 
 fn attempt(
@@ -66,8 +76,9 @@ fn attempt(
         state.local.version = retained.local_version;
     }
     state.replayed_upto = state.retained.as_ref().map(|retained| retained.upto).or(options.replayed_upto);
+    state.postponed_loads = LoadMarker::found(options)?;
     if let Some(loaded) = loaded {
-        load_tables(&mut state, &loaded, options.threads.as_ref())?;
+        load_tables(&mut state, &loaded, options)?;
     }
     state.unsaved = Unsaved::default();
     state.recorder = Recorder::new(options.history_bytes);
@@ -108,7 +119,7 @@ fn reaches(file: &Path, reached: Option<LogIndex>, purged: LogIndex) -> Result<(
 fn load_tables(
     state: &mut State,
     loaded: &LoadedCheckpoint,
-    threads: &dyn Threads,
+    options: &StoreOptions,
 ) -> Result<(), StoreError> {
     let (schema, applied) = (Arc::clone(&state.cluster.schema), state.applied_index());
     for table in schema.tables() {
@@ -118,7 +129,12 @@ fn load_tables(
             Some((saved, disk)) => {
                 // Its memory is free before the records are read again.
                 drop(state.retained.as_mut().and_then(|retained| retained.take(table.id)));
-                state.insert_table(loaded_table(table, mode, saved, disk, threads)?);
+                let stays_on_disk = mode == CopyMode::DiscOnly || state.postponed_loads.contains(&table.id);
+                let body = match stays_on_disk {
+                    true => Body::Disk(DiskRecords::of(Arc::clone(disk), disk.len()?, saved.bytes)),
+                    false => body_in_memory(table, saved, disk, options)?,
+                };
+                state.insert_table(loaded_table(table, mode, saved, body));
                 restore_indexes(state, table.id, saved.generation, loaded)?;
             }
             None => state.await_records(table, mode, applied),
@@ -142,24 +158,25 @@ fn restore_indexes(
     }
 }
 
-fn loaded_table(
+fn body_in_memory(
     table: &Table,
-    mode: CopyMode,
     saved: &SavedTable,
     disk: &Arc<DiskTable>,
-    threads: &dyn Threads,
-) -> Result<TableState, StoreError> {
-    let body = match mode {
-        CopyMode::DiscOnly => Body::Disk(DiskRecords::of(Arc::clone(disk), disk.len()?, saved.bytes)),
-        _ => Body::in_memory(checkpoint::load_memory(&table.def, disk, threads)?, false),
-    };
+    options: &StoreOptions,
+) -> Result<Body, StoreError> {
+    let _marker = LoadMarker::set(options, table.id, saved.bytes);
+    Ok(Body::in_memory(checkpoint::load_memory(&table.def, disk, options.threads.as_ref())?, false))
+}
+
+fn loaded_table(table: &Table, mode: CopyMode, saved: &SavedTable, body: Body) -> TableState {
+    let is_saved = mode.is_on_disk() || matches!(body, Body::Disk(_));
     let on_disk = Saved { generation: Some(saved.generation), unreferred: None, in_checkpoint: true };
     let mut state = TableState {
         body,
         from: saved.from,
-        saved: mode.is_on_disk().then_some(on_disk),
+        saved: is_saved.then_some(on_disk),
         ..TableState::empty(table.id, Arc::clone(&table.def), mode, saved.from, None)
     };
     state.indexes.want_all();
-    Ok(state)
+    state
 }

@@ -20,6 +20,7 @@ use crate::snapshot::retained_tables::RetainedTables;
 use crate::snapshot::staged::Staging;
 use crate::sort::SortSpace;
 use crate::store_shared::Shared;
+use crate::table::load_marker::LoadMarker;
 use crate::view::{View, ViewPeriod};
 use crate::{indexes, open};
 
@@ -113,7 +114,7 @@ impl Store {
         self.read().outcome(request)
     }
 
-    /// The view at the barrier with this token, if it has been passed lately.
+    /// The view at the barrier with this token, if it has been passed lately. It is a lease, without stored indexes.
     pub fn barrier_view(&self, token: u64) -> Option<Arc<View>> {
         self.shared.barriers.get(token)
     }
@@ -240,7 +241,13 @@ impl Store {
     /// The bytes are no snapshot that this build reads.
     pub fn begin_install(&self, snapshot: &[u8]) -> Result<Staging, StoreError> {
         let node = self.shared.lock().node.clone();
-        Staging::new(snapshot, node, self.shared.file.clone(), Arc::clone(&self.shared.options.threads))
+        Staging::new(
+            snapshot,
+            node,
+            self.shared.file.clone(),
+            Arc::clone(&self.shared.options.threads),
+            self.sort_space(),
+        )
     }
 
     /// Replaces the whole store, except for tables with local content, by what was staged. The caller must not hold
@@ -287,9 +294,16 @@ impl Store {
     ///
     /// In mode `disc` the records are gathered in memory and written to disk by [`TableBuilder::finish`], in key
     /// order, since that costs a tenth of the order in which a set arrives. In mode `disc-only` they are written as
-    /// they arrive, in transactions of some megabytes.
+    /// they arrive, in transactions of some megabytes; records in another order pass through an external sort.
     pub fn table_builder(&self, id: TableId, def: Arc<TableDef>, mode: CopyMode) -> TableBuilder {
-        TableBuilder::new(id, def, mode, self.shared.file.as_ref(), &self.shared.options.threads)
+        TableBuilder::new(
+            id,
+            def,
+            mode,
+            self.shared.file.as_ref(),
+            &self.shared.options.threads,
+            &self.sort_space(),
+        )
     }
 
     /// Begins to build a stored index again. Its present entries serve reads until then, but not after a restart. The caller
@@ -308,6 +322,35 @@ impl Store {
 
         state.save_soon(table);
         self.shared.fatal(indexes::start_wanted_of(&self.shared, &mut state, &[table]))?;
+        state.publish_own(&self.shared, was_staged);
+        Ok(())
+    }
+
+    /// Whether the last process died while it read a table into memory. Such a table is read from disk until
+    /// [`resume_loads`](Self::resume_loads).
+    #[doc(hidden)]
+    pub fn has_postponed_loads(&self) -> bool {
+        !self.shared.lock().postponed_loads.is_empty()
+    }
+
+    /// Begins the postponed loads of the tables whose mode still asks for memory. The caller must not hold the writer.
+    ///
+    /// # Errors
+    /// The store is closed or poisoned.
+    #[doc(hidden)]
+    pub fn resume_loads(&self) -> Result<(), StoreError> {
+        let mut state = self.shared.lock();
+        self.shared.check_open()?;
+        let was_staged = state.is_staged();
+
+        for table in std::mem::take(&mut state.postponed_loads) {
+            // Before the load, which sets the marker again.
+            LoadMarker::remove(&self.shared.options, table);
+            if state.tables.get(&table).is_some_and(|table| !table.def.options.local_content) {
+                self.shared.fatal(state.follow_copied_mode(table, &self.shared))?;
+                state.note_changed(table);
+            }
+        }
         state.publish_own(&self.shared, was_staged);
         Ok(())
     }

@@ -8,7 +8,7 @@ use arc_swap::ArcSwap;
 
 use crate::apply::barrier::Barriers;
 use crate::apply::writer_state::State;
-use crate::checkpoint::{CheckpointControl, MeasuredVolume, StoreFailure, TablesFile};
+use crate::checkpoint::{CheckpointControl, LeaseList, MeasuredVolume, StoreFailure, TablesFile};
 use crate::entry::position::Position;
 use crate::error::StoreError;
 use crate::history::History;
@@ -25,6 +25,8 @@ pub(crate) struct Shared {
     /// The standard library's mutex, because a panic of the writer must poison it.
     state: Mutex<State>,
     pub(crate) barriers: Barriers,
+    /// Locked after `state`, if both are.
+    pub(crate) leases: parking_lot::Mutex<LeaseList>,
     pub(crate) history: History,
     pub(crate) control: CheckpointControl,
     /// How many checkpoints were written, and how long the last one took.
@@ -59,6 +61,7 @@ impl Shared {
             period: Arc::clone(&state.period),
             state: Mutex::new(state),
             barriers: Barriers::default(),
+            leases: parking_lot::Mutex::default(),
             history,
             control: CheckpointControl::default(),
             checkpoints: parking_lot::Mutex::default(),

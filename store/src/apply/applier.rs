@@ -259,7 +259,7 @@ impl<'a> Applier<'a> {
             }
         }
         if let Some(token) = barrier {
-            self.state.take_barrier(token);
+            self.state.take_barrier(token, &mut self.shared.leases.lock());
         }
         Ok(())
     }

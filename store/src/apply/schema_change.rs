@@ -28,6 +28,12 @@ impl State {
         {
             self.node = to.clone();
         }
+        if let (SchemaChange::ActivateIndex { table, index }, Ok(None)) = (change, &next)
+            && let Some(table) =
+                self.cluster.schema.table(table).and_then(|table| self.tables.get_mut(&table.id))
+        {
+            table.indexes.confirm(index, at);
+        }
         self.take_schema(next, touched, at, shared)
     }
 
@@ -94,6 +100,7 @@ impl State {
                 if before.table_by_id(id).is_some() && !table.def.options.local_content =>
             {
                 self.await_records(table, mode, at);
+                self.tables.entry(id).and_modify(|added| added.added_at = Some(at));
             }
             (Some((table, mode)), false) => self.create_table(table, mode, at)?,
         }
@@ -106,6 +113,7 @@ impl State {
         if at.0 < state.from && state.def.shape != table.def.shape {
             state.indexes.want_all();
         }
+        state.indexes.forget_confirmations_before(at);
         if let Some(entries) = state.follow_definition(&self.cluster.schema, table) {
             self.garbage.extend(entries);
             self.note_changed(table.id);

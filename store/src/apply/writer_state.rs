@@ -6,9 +6,10 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tabularaft_schema::{NodeName, TableId, TableName};
 
-use crate::checkpoint::{CheckpointJob, Checkpointed, TablesFile, Volume};
+use crate::checkpoint::{CheckpointJob, Checkpointed, LeaseList, TablesFile, Volume};
 use crate::entry::position::{LogIndex, Position};
 use crate::history::Recorder;
+use crate::lease::LeasedParts;
 use crate::os::drop_thread::Garbage;
 use crate::replicated::cluster_state::ClusterState;
 use crate::replicated::feature_level;
@@ -35,6 +36,8 @@ pub(crate) struct State {
     /// Tables that the last store of this process had in memory; kept until the log is applied up to their
     /// position.
     pub(crate) retained: Option<RetainedTables>,
+    /// The tables during whose load the last process died. They stay on disk, whatever their mode.
+    pub(crate) postponed_loads: BTreeSet<TableId>,
     /// Set by the checkpoint thread when it found changes that were not published yet.
     pub(crate) wake_checkpoint_after_publish: bool,
     pub(crate) unsaved: Unsaved,
@@ -107,6 +110,7 @@ impl State {
             replayed_upto: None,
             is_replaying: false,
             retained: None,
+            postponed_loads: BTreeSet::new(),
             wake_checkpoint_after_publish: false,
             unsaved: Unsaved::default(),
             saving_bytes: 0,
@@ -237,9 +241,9 @@ impl State {
         })
     }
 
-    /// Keeps the present state under the barrier's token.
-    pub(crate) fn take_barrier(&mut self, token: u64) {
-        let view = self.view();
+    /// Keeps a lease of the present state under the barrier's token.
+    pub(crate) fn take_barrier(&mut self, token: u64, leases: &mut LeaseList) {
+        let view = self.view().leased(leases, &|_| Some(LeasedParts::Records));
         self.barriers.push((token, view));
     }
 
@@ -250,8 +254,7 @@ impl State {
             return None;
         }
 
-        let mut job =
-            CheckpointJob { cluster: self.cluster.clone(), tables: Vec::new(), indexes: Vec::new() };
+        let mut job = CheckpointJob::new(self.cluster.clone(), Vec::new());
         for table in self.tables.values_mut() {
             let records = table.freeze(file);
             let generation = records.as_ref().map(|records| records.generation);

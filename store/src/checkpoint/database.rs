@@ -1,6 +1,5 @@
 //! The database file of the disc tables.
 
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -11,6 +10,7 @@ use redb::{Database, ReadTransaction, TableHandle, WriteTransaction};
 use super::background_writes::BackgroundWrites;
 use super::detachable::DetachableFile;
 use super::failure::StoreFailure;
+use super::generation_holds::GenerationHolds;
 use super::integrity::Unopened;
 use super::orphans::Orphans;
 use super::space::{NEARLY_FULL_BYTES, free_bytes};
@@ -37,8 +37,7 @@ pub(crate) struct TablesFile {
     /// The length of the file when it was opened.
     pub(super) opened_bytes: u64,
     next_generation: AtomicU64,
-    /// The number of each [`Generation`].
-    held: Mutex<BTreeSet<u64>>,
+    pub(super) holds: Mutex<GenerationHolds>,
     pub(super) orphans: Orphans,
     pub(super) background_writes: BackgroundWrites,
     /// How many bytes had been written to the file when the last write transaction began.
@@ -74,7 +73,7 @@ impl TablesFile {
             path,
             opened_bytes,
             next_generation: AtomicU64::new(1),
-            held: Mutex::default(),
+            holds: Mutex::default(),
             orphans: Orphans::default(),
             background_writes: BackgroundWrites::default(),
             written_before_transaction: AtomicU64::new(0),
@@ -171,13 +170,8 @@ impl TablesFile {
 
     /// The generation must not be held already.
     pub(crate) fn hold_generation(self: &Arc<Self>, number: u64) -> Generation {
-        let is_new = self.held.lock().insert(number);
-        debug_assert!(is_new, "generation {number} is held twice");
+        self.holds.lock().own(number);
         Generation { number, file: Arc::clone(self) }
-    }
-
-    pub(super) fn is_held(&self, generation: u64) -> bool {
-        self.held.lock().contains(&generation)
     }
 
     pub(crate) fn failed(&self, doing: &'static str, error: impl Into<redb::Error>) -> StoreError {
@@ -241,7 +235,7 @@ impl Generation {
 impl Drop for Generation {
     fn drop(&mut self) {
         // In this order: the sweep that follows must find the generation released.
-        self.file.held.lock().remove(&self.number);
+        self.file.holds.lock().disown(self.number);
         self.file.orphans.note();
     }
 }

@@ -4,10 +4,13 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use redb::{Range, ReadOnlyTable, ReadTransaction, ReadableTableMetadata};
+use tabularaft_schema::TableId;
 
 use super::database::TablesFile;
 use super::integrity;
 use super::layout::{self, Bytes};
+use super::lease_list::LeaseList;
+use super::leased_tree::LeasedTree;
 use crate::error::StoreError;
 use crate::table::bounds::KeyBounds;
 use crate::table::row::{Row, RowRef};
@@ -27,11 +30,8 @@ impl TablesFile {
         transaction: &ReadTransaction,
         name: &str,
     ) -> Result<Option<DiskTable>, StoreError> {
-        match transaction.open_table(layout::records(name)) {
-            Ok(table) => Ok(Some(DiskTable { table, name: name.into(), file: Arc::clone(self) })),
-            Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
-            Err(error) => Err(self.failed("reading", error)),
-        }
+        let table = layout::existing_tree(self, transaction, name)?;
+        Ok(table.map(|table| DiskTable { table, name: name.into(), file: Arc::clone(self) }))
     }
 
     /// As [`disk_table`](Self::disk_table), for a tree that a checkpoint has written.
@@ -56,6 +56,16 @@ impl DiskTable {
                 .map(|stored| Ok(layout::row(&self.file, &self.name, key, stored.value())?.to_row()))
                 .transpose()
         })
+    }
+
+    /// The same tree without the read transaction; `None` if the tree is being swept.
+    pub(crate) fn leased(
+        &self,
+        leases: &mut LeaseList,
+        table: TableId,
+        bytes: u64,
+    ) -> Option<Arc<LeasedTree>> {
+        leases.lease(&self.file, table, layout::generation_of(&self.name)?, bytes)
     }
 
     pub(crate) fn len(&self) -> Result<u64, StoreError> {

@@ -118,7 +118,7 @@ impl Unopened<'_> {
 }
 
 /// With the full check, redb verifies all pages before it uses any, and builds its map of free pages anew.
-fn open_backend(
+pub(super) fn open_backend(
     path: &Path,
     backend: impl StorageBackend,
     cache_bytes: usize,

@@ -18,7 +18,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use redb::{ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
+use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::TableId;
 
@@ -31,9 +31,9 @@ use crate::table::row::RowRef;
 /// How redb sees keys and values: as bytes.
 pub(crate) type Bytes = &'static [u8];
 
-const META: TableDefinition<'_, &str, Bytes> = TableDefinition::new("meta");
+pub(super) const META: TableDefinition<'_, &str, Bytes> = TableDefinition::new("meta");
 const CLUSTER: &str = "cluster";
-const TABLES: &str = "tables";
+pub(super) const TABLES: &str = "tables";
 const LOCAL: &str = "local";
 
 /// The version of the whole layout: `tables` carries it, and is read before anything is changed.
@@ -74,14 +74,14 @@ impl SavedTrees {
         self.tables.values().map(|table| table.generation).chain(of_indexes).collect()
     }
 
-    fn seal(&self) -> Vec<u8> {
+    pub(super) fn seal(&self) -> Vec<u8> {
         match self.indexes.is_empty() {
             true => checksummed::seal(FORMAT, &self.tables),
             false => checksummed::seal(FORMAT_WITH_INDEXES, self),
         }
     }
 
-    fn unseal(bytes: &[u8]) -> Result<Self, SealError> {
+    pub(super) fn unseal(bytes: &[u8]) -> Result<Self, SealError> {
         if bytes.first() != Some(&FORMAT) {
             return checksummed::unseal(FORMAT_WITH_INDEXES, bytes);
         }
@@ -101,6 +101,19 @@ pub(crate) fn generation_of(name: &str) -> Option<u64> {
 
 pub(crate) fn records(name: &str) -> TableDefinition<'_, Bytes, Bytes> {
     TableDefinition::new(name)
+}
+
+/// `None` if the commit has no tree of this name.
+pub(super) fn existing_tree(
+    file: &TablesFile,
+    transaction: &ReadTransaction,
+    name: &str,
+) -> Result<Option<ReadOnlyTable<Bytes, Bytes>>, StoreError> {
+    match transaction.open_table(records(name)) {
+        Ok(tree) => Ok(Some(tree)),
+        Err(redb::TableError::TableDoesNotExist(_)) => Ok(None),
+        Err(error) => Err(file.failed("reading", error)),
+    }
 }
 
 /// Writes everything but records and entries. The trees that are no longer named are swept after the commit.

@@ -19,7 +19,7 @@ const STEP_BYTES_MIN: u64 = 64 << 10;
 /// The space around a database file.
 ///
 /// Two steps may wait for a checkpoint or be in one, one more may be on its way through the log, and then comes the largest
-/// request. Together that is under half of the free space. The rest is for branch pages, and for a new segment of the log.
+/// request. Together that is under half of the free space. The rest is for undo trees, branch pages and a new segment of the log.
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
@@ -51,6 +51,11 @@ impl Volume {
     #[must_use]
     pub fn request_bytes_max(self) -> u64 {
         if self.free_bytes < 2 * SPARE_BYTES { 0 } else { self.free_bytes / 4 }
+    }
+
+    /// What one checkpoint may add to the undo trees of leases.
+    pub(super) fn undo_bytes_max(self) -> u64 {
+        self.free_bytes / 4
     }
 
     pub(crate) fn has_room_for(self, needed_bytes: u64) -> bool {

@@ -1,5 +1,5 @@
 //! Removing the trees that nothing refers to any more: those of cleared and dropped tables, of dropped indexes, and of
-//! copies and builds that were given up. Such a tree is an *orphan*.
+//! copies, builds and leases that have ended. Such a tree is an *orphan*.
 //!
 //! redb reads each page of a tree that it deletes, and has one writer. So a large orphan is removed in slices, one
 //! transaction each. The file itself shows what is left, so the sweep continues after a restart.
@@ -55,7 +55,9 @@ impl TablesFile {
     fn orphan_names(&self, transaction: &WriteTransaction) -> Result<Vec<String>, StoreError> {
         let referred_to = layout::referred_generations(self, transaction)?;
         let mut trees = self.generations(transaction)?;
-        trees.retain(|(generation, _)| !referred_to.contains(generation) && !self.is_held(*generation));
+        trees.retain(|(generation, _)| {
+            !referred_to.contains(generation) && self.holds.lock().condemn(*generation)
+        });
 
         Ok(trees.into_iter().map(|(_, name)| name).collect())
     }

@@ -91,6 +91,9 @@ impl CheckpointThread {
                 shared.control.request_sweep();
             }
         }
+
+        // After the sweep, which finds the trees that only leases keep.
+        shared.leases.lock().make_room(shared.volume.get());
         Ok(())
     }
 
@@ -133,6 +136,7 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     let needed = state.unsaved.needed_on(volume);
     let done = Outcome::Done { changed_bytes: state.unsaved.changed_bytes };
     let Some(mut job) = state.freeze(file) else { return Ok(done) };
+    job.undo = shared.leases.lock().freeze(file, volume);
     file.background_writes.reset();
     let epoch = shared.epoch();
     state.saving_bytes = needed;

@@ -10,11 +10,13 @@ use super::database::{Generation, TablesFile};
 use super::disk_table::DiskTable;
 use super::layout::{self, Bytes, SavedIndex, SavedTable, SavedTrees};
 use super::spill::{SpillWriter, SpilledChanges};
+use super::undo_writer::{KeyChange, UndoWriter};
 use crate::error::StoreError;
 use crate::maps::MemoryTable;
 use crate::replicated::cluster_state::ClusterState;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::Overlay;
+use crate::table::row::RowRef;
 
 /// Everything that one checkpoint writes. It shares its records with the tables and takes none of their locks.
 pub(crate) struct CheckpointJob {
@@ -22,6 +24,7 @@ pub(crate) struct CheckpointJob {
     pub(crate) tables: Vec<TableJob>,
     /// The checkpoint refers to no other stored index.
     pub(crate) indexes: Vec<IndexJob>,
+    pub(super) undo: UndoWriter,
 }
 
 /// What a checkpoint writes of one table.
@@ -71,6 +74,10 @@ pub(crate) struct Checkpointed {
 }
 
 impl CheckpointJob {
+    pub(crate) fn new(cluster: ClusterState, tables: Vec<TableJob>) -> Self {
+        Self { cluster, tables, indexes: Vec::new(), undo: UndoWriter::default() }
+    }
+
     /// At most this many bytes of changed records have to be copied out of tables in memory.
     pub(super) fn copied_bytes(&self) -> usize {
         let bytes = self.tables.iter().map(|table| match &table.work {
@@ -105,11 +112,11 @@ impl CheckpointJob {
         }
 
         for table in &mut self.tables {
-            table.write(file, &transaction)?;
+            table.write(file, &transaction, &mut self.undo)?;
         }
         for index in &self.indexes {
-            let mut tree = open_tree(file, &transaction, &index.tree_name())?;
-            write_overlay(file, &mut tree, &index.changes)?;
+            let mut tree = OpenTree::new(file, &transaction, index.table, index.held.number())?;
+            tree.write_overlay(&index.changes, &mut self.undo)?;
         }
         layout::write_meta(file, &transaction, &self.cluster, &self.saved_trees())?;
         file.commit(transaction)?;
@@ -151,17 +158,22 @@ impl CheckpointJob {
 
 impl TableJob {
     /// Stops early once the store has failed; the commit is refused then.
-    fn write(&mut self, file: &TablesFile, transaction: &WriteTransaction) -> Result<(), StoreError> {
+    fn write(
+        &mut self,
+        file: &TablesFile,
+        transaction: &WriteTransaction,
+        undo: &mut UndoWriter,
+    ) -> Result<(), StoreError> {
         if self.unreferred.is_none() && matches!(self.work, TableWork::Nothing) {
             return Ok(());
         }
 
-        let mut tree = open_tree(file, transaction, &layout::table_name(self.id, self.generation))?;
+        let mut tree = OpenTree::new(file, transaction, self.id, self.generation)?;
         match std::mem::replace(&mut self.work, TableWork::Nothing) {
             TableWork::Nothing => Ok(()),
             TableWork::Whole(records) => {
                 let written = records.sorted(|sorted| {
-                    layout::insert_sorted(&mut tree, sorted.take_while(|_| !file.has_failed()))
+                    layout::insert_sorted(&mut tree.rows, sorted.take_while(|_| !file.has_failed()))
                 });
                 written.map_err(|error| file.failed("writing", error))
             }
@@ -169,15 +181,16 @@ impl TableJob {
                 let changes = changed.changes_in(&records);
                 // Holding the table while the file is written would keep each page that is replaced meanwhile.
                 drop((changed, records));
-                write_overlay(file, &mut tree, &changes)
+                tree.write_overlay(&changes, undo)
             }
             TableWork::Spilled(changes) => changes.try_for_each_slice(|slice| {
-                let deleted = slice.iter().filter(|(_, row)| row.is_none()).map(|(key, _)| *key);
-                let puts = slice.iter().filter_map(|(key, row)| Some((*key, (*row)?)));
-                let written = layout::write_changes(file, &mut tree, deleted, puts);
-                written.map_err(|error| file.failed("writing", error))
+                tree.write_changes(
+                    || slice.iter().filter(|(_, row)| row.is_none()).map(|(key, _)| *key),
+                    || slice.iter().filter_map(|(key, row)| Some((*key, (*row)?))),
+                    undo,
+                )
             }),
-            TableWork::Overlay(changes) => write_overlay(file, &mut tree, &changes),
+            TableWork::Overlay(changes) => tree.write_overlay(&changes, undo),
         }
     }
 }
@@ -188,20 +201,50 @@ impl IndexJob {
     }
 }
 
-/// Creates the tree if it is not there.
-fn open_tree<'t>(
-    file: &TablesFile,
+/// A tree in the transaction of a checkpoint.
+struct OpenTree<'t> {
+    file: &'t TablesFile,
     transaction: &'t WriteTransaction,
-    name: &str,
-) -> Result<Table<'t, Bytes, Bytes>, StoreError> {
-    transaction.open_table(layout::records(name)).map_err(|error| file.failed("writing", error))
+    generation: u64,
+    rows: Table<'t, Bytes, Bytes>,
 }
 
-fn write_overlay(
-    file: &TablesFile,
-    tree: &mut Table<'_, Bytes, Bytes>,
-    changes: &Overlay,
-) -> Result<(), StoreError> {
-    let written = layout::write_changes(file, tree, changes.deleted_keys(), changes.puts().iter());
-    written.map_err(|error| file.failed("writing", error))
+impl<'t> OpenTree<'t> {
+    /// Creates the tree if it is not there.
+    fn new(
+        file: &'t TablesFile,
+        transaction: &'t WriteTransaction,
+        table: TableId,
+        generation: u64,
+    ) -> Result<Self, StoreError> {
+        let rows = transaction.open_table(layout::records(&layout::table_name(table, generation)));
+        let rows = rows.map_err(|error| file.failed("writing", error))?;
+        Ok(Self { file, transaction, generation, rows })
+    }
+
+    fn write_overlay(&mut self, changes: &Overlay, undo: &mut UndoWriter) -> Result<(), StoreError> {
+        self.write_changes(|| changes.deleted_keys(), || changes.puts().iter(), undo)
+    }
+
+    /// Every change of a tree that a view has shown passes here.
+    fn write_changes<'c, D, P>(
+        &mut self,
+        deleted: impl Fn() -> D,
+        puts: impl Fn() -> P,
+        undo: &mut UndoWriter,
+    ) -> Result<(), StoreError>
+    where
+        D: Iterator<Item = &'c [u8]>,
+        P: Iterator<Item = (&'c [u8], RowRef<'c>)>,
+    {
+        // First, while the tree has the former rows.
+        let recorded = undo.record(self.transaction, self.generation, &self.rows, || {
+            let deletions = deleted().map(|key| (key, KeyChange::Deletion));
+            deletions.chain(puts().map(|(key, _)| (key, KeyChange::Put)))
+        });
+
+        let written =
+            recorded.and_then(|()| layout::write_changes(self.file, &mut self.rows, deleted(), puts()));
+        written.map_err(|error| self.file.failed("writing", error))
+    }
 }

@@ -11,6 +11,7 @@ use crate::checkpoint::{Generation, TablesFile};
 use crate::error::StoreError;
 use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
 use crate::os::threads::Threads;
+use crate::sort::SortSpace;
 use crate::table::digest::TableDigest;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_records::DiskRecords;
@@ -48,7 +49,7 @@ enum Target {
     /// A set in memory; they come in any order.
     Hashed(HashedBuilder),
     /// The disk alone.
-    Disk(DiskWriter),
+    Disk(Box<DiskWriter>),
 }
 
 /// A complete copy, ready to be installed.
@@ -86,9 +87,10 @@ impl TableBuilder {
         mode: CopyMode,
         file: Option<&Arc<TablesFile>>,
         threads: &Arc<dyn Threads>,
+        space: &SortSpace,
     ) -> Self {
         let target = match (mode, file) {
-            (CopyMode::DiscOnly, Some(file)) => Target::Disk(DiskWriter::new(file, id)),
+            (CopyMode::DiscOnly, Some(file)) => Target::Disk(Box::new(DiskWriter::new(file, id, space))),
             _ if def.kind == TableKind::Set => Target::Hashed(HashedBuilder::new()),
             _ => Target::Ordered(OrderedBuilder::new()),
         };

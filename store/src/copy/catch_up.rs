@@ -104,7 +104,7 @@ impl CatchUp {
         self.table.unsaved_keys = 0;
         self.table.unsaved_bytes = 0;
         if let LoadedRecords::Disk(records) = &mut self.table.records {
-            records.disk = Some(disk);
+            records.disk = Some(disk.into());
         }
 
         // The other disc-only tables read the file as of the last checkpoint. Until the next checkpoint they keep the

@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use tabularaft_schema::TableId;
 
+use super::row_sorter::RowSorter;
 use crate::checkpoint::{DiskTable, Generation, GenerationWriter, TablesFile};
 use crate::error::StoreError;
 use crate::maps::{MemoryTable, OrderedBuilder, OrderedMap};
 use crate::os::threads::{self, Threads};
+use crate::sort::SortSpace;
 use crate::table::row::RowRef;
 
 /// How much is gathered before it is written in one transaction, in key order: large enough that the sync at its end
@@ -21,15 +23,48 @@ pub(super) struct DiskWriter {
     writer: GenerationWriter,
     gathered: OrderedMap,
     gathered_bytes: usize,
+    space: SortSpace,
+    /// The last key, as long as the keys ascend.
+    last_key: Vec<u8>,
+    /// Takes the records from the first one that is out of order. Each transaction would rewrite the whole tree otherwise.
+    sorter: Option<RowSorter>,
 }
 
 impl DiskWriter {
-    pub(super) fn new(file: &Arc<TablesFile>, table: TableId) -> Self {
-        Self { writer: GenerationWriter::new(file, table), gathered: OrderedMap::new(), gathered_bytes: 0 }
+    pub(super) fn new(file: &Arc<TablesFile>, table: TableId, space: &SortSpace) -> Self {
+        Self {
+            writer: GenerationWriter::new(file, table),
+            gathered: OrderedMap::new(),
+            gathered_bytes: 0,
+            space: space.clone(),
+            last_key: Vec::new(),
+            sorter: None,
+        }
     }
 
     /// Takes a record, in any order.
     pub(super) fn push(&mut self, key: &[u8], row: RowRef<'_>) -> Result<(), StoreError> {
+        if self.sorter.is_none() && self.last_key.as_slice() <= key {
+            key.clone_into(&mut self.last_key);
+            return self.gather(key, row);
+        }
+
+        let sorter = self.sorter.get_or_insert_with(|| RowSorter::new(&self.space));
+        // The gathered keys lie all over the table, and only what follows the last key of a tree is written in full pages.
+        if std::mem::take(&mut self.gathered_bytes) > 0 {
+            std::mem::take(&mut self.gathered).iter().try_for_each(|(key, row)| sorter.push(key, row))?;
+        }
+
+        sorter.push(key, row)?;
+        if sorter.is_full() { self.gather_sorted().and_then(|()| self.flush()) } else { Ok(()) }
+    }
+
+    fn gather_sorted(&mut self) -> Result<(), StoreError> {
+        let Some(sorter) = self.sorter.take() else { return Ok(()) };
+        sorter.try_for_each(|key, row| self.gather(key, row))
+    }
+
+    fn gather(&mut self, key: &[u8], row: RowRef<'_>) -> Result<(), StoreError> {
         self.gathered_bytes += key.len() + row.encoded_bytes();
         self.gathered.insert(key, row);
         if self.gathered_bytes >= TRANSACTION_BYTES { self.flush() } else { Ok(()) }
@@ -37,6 +72,7 @@ impl DiskWriter {
 
     /// Writes what is left, and returns the records as they are on disk.
     pub(super) fn finish(mut self) -> Result<(Generation, Arc<DiskTable>), StoreError> {
+        self.gather_sorted()?;
         self.flush()?;
         self.writer.finish()
     }

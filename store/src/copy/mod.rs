@@ -5,6 +5,7 @@ mod catch_up;
 mod chunk;
 mod disk_writer;
 mod error;
+mod row_sorter;
 
 pub(crate) use builder::LoadedRecords;
 pub use builder::{LoadedTable, Received, TableBuilder, UncheckedTable};

@@ -72,6 +72,21 @@ impl Content {
         Self { entries: Some(entries), build: None }
     }
 
+    /// The entries stay through a migration. A build would read records of both layouts, so it begins again.
+    pub(super) fn keep_through_migration(&mut self) {
+        self.build = None;
+        if let Some(Entries::Stored(entries)) = &mut self.entries {
+            entries.outlast_migration |= entries.place == Place::Disk;
+        }
+    }
+
+    /// This program's migration gives other values than the leader's.
+    pub(super) fn doubt_migration(&mut self) {
+        if let Some(Entries::Stored(entries)) = &mut self.entries {
+            entries.outlast_migration = false;
+        }
+    }
+
     /// `scratch` saves an allocation.
     pub(super) fn insert(&mut self, value: &[u8], key: &[u8], scratch: &mut Vec<u8>) -> UnsavedChanges {
         let mut unsaved = UnsavedChanges::default();

@@ -8,6 +8,7 @@ use tabularaft_schema::{IndexValues, TableDef, TableId};
 use super::build_progress::{log_progress, records_per_log_line};
 use super::build_room::{PostponedBuilds, room_for};
 use super::build_scan::{BuildScan, ScanSource};
+use super::stored_entries::TREE_OVERHEAD_BYTES;
 use super::table_indexes::Begun;
 use crate::apply::writer_state::State;
 use crate::checkpoint::{TablesFile, layout};
@@ -18,8 +19,6 @@ use crate::table::state::TableState;
 
 /// How many indexes share a scan. Each holds a run in memory.
 const INDEXES_PER_SCAN_MAX: usize = 4;
-/// What an entry takes in a full page besides its own bytes: offsets, a checksum and an empty row.
-const TREE_OVERHEAD_BYTES: u64 = 16;
 
 /// The result of a slice.
 pub(super) enum DiskBuildStep {

@@ -19,8 +19,8 @@ use crate::table::bounds::ALL_KEYS;
 use crate::table::row::RowRef;
 use crate::table::view::Records;
 
-/// How many records are read between two checks whether the store is being closed.
-const RECORDS_PER_LOOK: u64 = 1_024;
+/// How many records are read between two checks whether the index is still wanted.
+const RECORDS_PER_LOOK: u64 = 4_096;
 /// At most this many changes are applied under the writer's lock; if there are more, they are applied without it
 /// first.
 const CHANGES_AT_ONCE: usize = 256;
@@ -62,11 +62,19 @@ impl MemoryBuild {
     /// Builds the index beside the writer, unless the store is closed meanwhile.
     pub(super) fn run(&self, shared: &Shared) -> Result<(), StoreError> {
         self.log_progress(0);
-        let Some(entries) = self.read(|| shared.control.is_stopped())? else { return Ok(()) };
+        let Some(entries) = self.read(|| self.is_given_up(shared))? else { return Ok(()) };
 
         self.hand_over(shared, entries);
         tracing::info!(table = %self.def.name, index = self.begun.name, "the build of a secondary index has ended");
         Ok(())
+    }
+
+    /// A cancelled build must not go on to fill the memory.
+    fn is_given_up(&self, shared: &Shared) -> bool {
+        let state = shared.lock();
+        let keys =
+            state.tables.get(&self.table).and_then(|table| table.indexes.keys_of_build(self.begun.ticket));
+        keys.is_none() || shared.control.is_stopped()
     }
 
     /// The entries of all records; `None` if reading was stopped.

@@ -31,6 +31,7 @@ mod table_indexes;
 mod view;
 
 pub(crate) use build::{start_wanted, start_wanted_of};
+pub(crate) use build_progress::BuildProgress;
 pub use check::IndexMismatch;
 pub use duplicates::{DuplicateFinder, Duplicates};
 pub(crate) use entries::values_of;

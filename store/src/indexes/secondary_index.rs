@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{IndexDef, IndexError, IndexKeys, Layout, TableDef};
+use tabularaft_schema::{IndexDef, IndexError, IndexKeys, Layout, TableDef, Upgrade};
 
 use super::build_progress::BuildProgress;
 use super::content::{Content, Entries};
 use super::place::{Place, Placement};
 use super::view::{IndexView, ViewedEntries};
+use crate::entry::position::LogIndex;
 use crate::os::checksummed;
 
 /// The version of the stamp, of the entries' form, and of the encoding of their values. A stored index of another version is
@@ -27,6 +28,8 @@ pub(super) struct SecondaryIndex {
     pub(super) is_rebuilt: bool,
     /// `Some` if its last build on disk was given up, until the volume has this many free bytes.
     pub(super) awaited_free_bytes: Option<u64>,
+    /// The log entry whose change of the layout leaves its values as they are.
+    pub(super) confirmed_at: Option<LogIndex>,
 }
 
 impl SecondaryIndex {
@@ -40,12 +43,18 @@ impl SecondaryIndex {
             place: Place::Memory,
             is_rebuilt: false,
             awaited_free_bytes: None,
+            confirmed_at: None,
         }
     }
 
     /// Whether its building has to be started.
     pub(super) fn is_wanted(&self) -> bool {
         !self.is_in_its_place() && self.content.build.is_none() && self.keys.is_ok()
+    }
+
+    /// A program that lacks the migration could not find the entries of a former record to remove them.
+    pub(super) fn keeps_values_in(&self, upgrade: &Upgrade) -> bool {
+        upgrade.is_automatic() || (self.confirmed_at.is_some() && upgrade.check().is_ok())
     }
 
     fn is_in_its_place(&self) -> bool {
@@ -63,10 +72,8 @@ impl SecondaryIndex {
         let place = placement.place_of(&self.def);
         self.place = place;
 
-        if let Some(Entries::Stored(entries)) = &mut self.content.entries
-            && placement.runs_migrations
-        {
-            entries.place = Place::DiskUnstamped;
+        if let Some(Entries::Stored(entries)) = &mut self.content.entries {
+            entries.follow_migrations(placement.runs_migrations);
         }
 
         let is_in_its_place = self.is_in_its_place();

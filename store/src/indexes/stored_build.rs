@@ -116,6 +116,7 @@ impl StoredBuild {
             generation: Some(Arc::clone(&self.trees.entries)),
             place: self.place,
             is_distrusted: false,
+            outlast_migration: false,
         })
     }
 

@@ -17,6 +17,8 @@ use crate::table::unsaved_changes::UnsavedChanges;
 
 /// About what an entry takes besides its value and its storage key, in a page and in an overlay.
 pub(super) const ENTRY_OVERHEAD_BYTES: usize = 32;
+/// What an entry takes in a full page besides its own bytes: offsets, a checksum and an empty row.
+pub(super) const TREE_OVERHEAD_BYTES: u64 = 16;
 
 /// The trees of all indexes as of one checkpoint, by their generations.
 pub(crate) type IndexTrees = BTreeMap<u64, Arc<DiskTable>>;
@@ -30,6 +32,8 @@ pub(crate) struct StoredEntries {
     pub(super) place: Place,
     /// Whether they were found to differ from the records. They then serve only until the index is built again.
     pub(super) is_distrusted: bool,
+    /// Whether they are from before a migration that changes none of them. They get their stamp back after the rewrite.
+    pub(super) outlast_migration: bool,
 }
 
 pub(super) fn entry_bytes(entry: &[u8]) -> usize {
@@ -38,7 +42,21 @@ pub(super) fn entry_bytes(entry: &[u8]) -> usize {
 
 impl StoredEntries {
     pub(super) fn empty(place: Place) -> Self {
-        Self { records: DiskRecords::empty(), generation: None, place, is_distrusted: false }
+        Self {
+            records: DiskRecords::empty(),
+            generation: None,
+            place,
+            is_distrusted: false,
+            outlast_migration: false,
+        }
+    }
+
+    pub(super) fn follow_migrations(&mut self, runs_migrations: bool) {
+        if runs_migrations {
+            self.place = Place::DiskUnstamped;
+        } else if std::mem::take(&mut self.outlast_migration) {
+            self.place = Place::Disk;
+        }
     }
 
     /// Adds an entry that the index does not have. The old row has told the caller so, which saves a read of the disk.
@@ -82,7 +100,8 @@ impl StoredEntries {
     /// entries.
     pub(super) fn checkpointed(&mut self, trees: &IndexTrees) -> Option<DiskRecords> {
         let tree = trees.get(&self.generation.as_ref()?.number())?;
-        let records = DiskRecords { disk: Some(Arc::clone(tree)), frozen: None, ..self.records.clone() };
+        let records =
+            DiskRecords { disk: Some(Arc::clone(tree).into()), frozen: None, ..self.records.clone() };
         Some(std::mem::replace(&mut self.records, records))
     }
 }

@@ -16,6 +16,7 @@ use super::stored_entries::{IndexTrees, StoredEntries};
 use super::view::IndexView;
 use crate::checkpoint::layout::SavedIndex;
 use crate::checkpoint::{DiskTable, IndexJob, TablesFile};
+use crate::entry::position::LogIndex;
 use crate::error::StoreError;
 use crate::os::drop_thread::Garbage;
 use crate::table::disk_records::DiskRecords;
@@ -91,6 +92,11 @@ impl TableIndexes {
             if old == new {
                 continue;
             }
+            // Only a rewrite keeps the version of its row.
+            if before.zip(after).is_some_and(|(before, after)| before.version() == after.version()) {
+                index.content.doubt_migration();
+            }
+
             for value in old.iter().filter(|value| !new.contains(value)) {
                 unsaved += index.content.remove(value, key, entry)?;
             }
@@ -119,6 +125,19 @@ impl TableIndexes {
         self.all.iter().all(|index| index.active != building.contains(&index.def.name))
     }
 
+    /// The leader has found that the change of the layout in this entry alters no value of the index.
+    pub(crate) fn confirm(&mut self, name: &str, at: LogIndex) {
+        if let Some(index) = self.all.iter_mut().find(|index| index.def.name == name) {
+            index.confirmed_at = Some(at);
+        }
+    }
+
+    pub(crate) fn forget_confirmations_before(&mut self, at: LogIndex) {
+        for index in &mut self.all {
+            index.confirmed_at.take_if(|confirmed_at| *confirmed_at < at);
+        }
+    }
+
     /// Adapts the indexes to a changed definition. `before` is the former layout if the records are rewritten; then an
     /// index has to be rebuilt unless its values are certain to be the same. Returns the entries that are no longer needed.
     /// The caller must then call [`follow_placement`](Self::follow_placement).
@@ -135,7 +154,7 @@ impl TableIndexes {
             Some(before) => {
                 known.def.renamed(before, layout).is_some_and(|renamed| renamed.stands_for(wanted))
                     && known.keys.is_ok()
-                    && upgrade.is_some_and(Upgrade::is_automatic)
+                    && upgrade.is_some_and(|upgrade| known.keeps_values_in(upgrade))
                     && known.def.on.keeps_entries(before, layout)
             }
         };
@@ -146,7 +165,11 @@ impl TableIndexes {
             };
             let is_rebuilt = known.iter().any(|index| index.def.name == wanted.name && was_in_use(index));
             let kept = known.iter().position(|index| is_same(index, wanted));
-            let content = kept.map_or_else(Content::default, |at| known.swap_remove(at).content);
+            let mut content = kept.map_or_else(Content::default, |at| known.swap_remove(at).content);
+            if before.is_some() && upgrade.is_some_and(|upgrade| !upgrade.is_automatic()) {
+                content.keep_through_migration();
+            }
+
             let mut index = SecondaryIndex::new(def, layout, wanted, content);
             if let Err(error) = &index.keys {
                 tracing::warn!(%error, "a secondary index is not available on this node");
@@ -313,6 +336,7 @@ impl TableIndexes {
                 generation: Some(Arc::new(file.hold_generation(saved.generation))),
                 place: Place::Disk,
                 is_distrusted: false,
+                outlast_migration: false,
             };
             index.content.entries = Some(Entries::Stored(Box::new(entries)));
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{FieldType, IndexDef, IndexError, IndexKeys};
+use tabularaft_schema::{FieldType, IndexDef, IndexError, IndexKeys, TableId};
 
 use super::build_progress::BuildProgress;
 use super::duplicates::{DuplicateFinder, Duplicates};
@@ -10,8 +10,13 @@ use super::entry::IndexBounds;
 use super::entry_set::EntrySet;
 use super::range::IndexEntries;
 use super::scan::IndexScan;
+use super::stored_entries::{ENTRY_OVERHEAD_BYTES, TREE_OVERHEAD_BYTES};
+use crate::checkpoint::LeaseList;
 use crate::error::StoreError;
 use crate::table::disk_records::DiskRecords;
+
+/// So many entries stand for the size of all entries of an index in memory.
+const SAMPLE_ENTRIES: usize = 256;
 
 /// A secondary index of a [`TableView`](crate::table::view::TableView), at the same log index as the records.
 #[derive(Debug, Clone)]
@@ -63,6 +68,15 @@ impl IndexView {
             entries: ViewedEntries::Memory(entries),
             build: None,
         }
+    }
+
+    pub(crate) fn leased(&self, leases: &mut LeaseList, table: TableId) -> Self {
+        let ViewedEntries::Stored(entries) = &self.entries else { return self.clone() };
+        Self { entries: ViewedEntries::Stored(Arc::new(entries.leased(leases, table))), ..self.clone() }
+    }
+
+    pub(crate) fn without_stored_entries(&self) -> Self {
+        if self.is_stored() { Self { entries: ViewedEntries::Missing, ..self.clone() } } else { self.clone() }
     }
 
     /// Whether it was in use, and is being built again for a changed layout.
@@ -163,6 +177,23 @@ impl IndexView {
             ViewedEntries::Stored(entries) => entries.bytes,
             ViewedEntries::Memory(_) | ViewedEntries::Missing => 0,
         }
+    }
+
+    /// About how much of a volume the build of this index as a stored index takes: the runs of the sort, and the tree.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn build_bytes(&self) -> u64 {
+        let entries = self.len() as u64;
+        let entry_bytes = if self.is_stored() {
+            self.stored_bytes().saturating_sub(entries * ENTRY_OVERHEAD_BYTES as u64)
+        } else {
+            // From the end, because missing values come first.
+            let sample = self.entries(&IndexBounds::ALL, true).take(SAMPLE_ENTRIES);
+            let sample_bytes: usize =
+                sample.map(|entry| entry.value().len() + entry.storage_key().len()).sum();
+            entries * (sample_bytes / self.len().clamp(1, SAMPLE_ENTRIES)) as u64
+        };
+        2 * entry_bytes + entries * TREE_OVERHEAD_BYTES
     }
 
     /// How its values are found in a record; `None` if this program cannot.

@@ -13,6 +13,7 @@ use crate::entry::position::Position;
 use crate::error::StoreError;
 use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
+use crate::sort::SortSpace;
 
 /// The snapshot of another node's view, and the copies of its tables that have arrived. Nothing of it is visible, and
 /// on disk nothing refers to it, until it is [installed](crate::store::Store::install).
@@ -23,6 +24,7 @@ pub struct Staging {
     held: BTreeMap<TableId, HeldTable>,
     file: Option<Arc<TablesFile>>,
     threads: Arc<dyn Threads>,
+    space: SortSpace,
 }
 
 /// A table that this node holds according to the snapshot.
@@ -42,6 +44,7 @@ impl Staging {
         node: NodeName,
         file: Option<Arc<TablesFile>>,
         threads: Arc<dyn Threads>,
+        space: SortSpace,
     ) -> Result<Self, StoreError> {
         let cluster = ClusterState::unseal(bytes).map_err(|source| StoreError::Snapshot { source })?;
         let tables = cluster.schema.tables().filter(|table| !table.def.options.local_content);
@@ -49,7 +52,7 @@ impl Staging {
             let mode = table.mode_on(&node)?;
             Some((table.id, HeldTable { id: table.id, def: Arc::clone(&table.def), mode }))
         });
-        Ok(Self { held: held.collect(), cluster, node, loaded: BTreeMap::new(), file, threads })
+        Ok(Self { held: held.collect(), cluster, node, loaded: BTreeMap::new(), file, threads, space })
     }
 
     /// The position of the snapshot.
@@ -76,7 +79,14 @@ impl Staging {
     /// This node does not hold the table.
     pub fn builder(&self, table: TableId) -> Result<TableBuilder, StoreError> {
         let held = self.held.get(&table).ok_or(StoreError::NotHeld { table })?;
-        Ok(TableBuilder::new(held.id, Arc::clone(&held.def), held.mode, self.file.as_ref(), &self.threads))
+        Ok(TableBuilder::new(
+            held.id,
+            Arc::clone(&held.def),
+            held.mode,
+            self.file.as_ref(),
+            &self.threads,
+            &self.space,
+        ))
     }
 
     /// Adds a table that was copied from the view of which the snapshot was taken. Tables that are not added are

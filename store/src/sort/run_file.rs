@@ -14,7 +14,7 @@ const NAME_BEGINNING: &str = "sort-";
 const NAME_ENDING: &str = ".tmp";
 
 /// What the errors of a sort say was being done.
-const SORTING: &str = "sorting index entries in";
+const SORTING: &str = "sorting records or index entries in";
 
 /// Counts for the whole process, since a sort may outlive its store and meet a sort of the next store.
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);

@@ -4,7 +4,9 @@ use std::ops::Bound;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
-use crate::checkpoint::DiskTable;
+use tabularaft_schema::TableId;
+
+use crate::checkpoint::{DiskTable, LeaseList};
 use crate::error::StoreError;
 use crate::maps::MemoryTable;
 use crate::table::bounds::KeyBounds;
@@ -14,6 +16,7 @@ use crate::table::gaps::Gap;
 use crate::table::range::{Merged, TableRange};
 use crate::table::record_change::RecordChange;
 use crate::table::row::{Row, RowRef};
+use crate::table::saved_rows::SavedRows;
 
 /// The records of a disc-only copy: those on disk, and an overlay of changes that are not there yet.
 #[derive(Clone)]
@@ -23,7 +26,7 @@ pub(crate) struct DiskRecords {
     /// Changes that the checkpoint being written will hold.
     pub(crate) frozen: Option<Overlay>,
     /// The last checkpoint; `None` if the table is not in it.
-    pub(crate) disk: Option<Arc<DiskTable>>,
+    pub(crate) disk: Option<SavedRows>,
     pub(crate) len: u64,
     /// Keys and values together.
     pub(crate) bytes: u64,
@@ -37,7 +40,7 @@ impl DiskRecords {
 
     /// A table that is on disk as a whole.
     pub(crate) fn of(disk: Arc<DiskTable>, len: u64, bytes: u64) -> Self {
-        Self { pending: Overlay::default(), frozen: None, disk: Some(disk), len, bytes }
+        Self { pending: Overlay::default(), frozen: None, disk: Some(disk.into()), len, bytes }
     }
 
     /// A table that was held in memory, and is on disk but for the keys that have changed since.
@@ -45,10 +48,18 @@ impl DiskRecords {
         Self {
             pending: changed.changes_in(records),
             frozen: None,
-            disk: Some(disk),
+            disk: Some(disk.into()),
             len: records.len() as u64,
             bytes: records.payload_bytes() as u64,
         }
+    }
+
+    /// The same records without a read transaction.
+    pub(crate) fn leased(&self, leases: &mut LeaseList, table: TableId) -> Self {
+        let is_disk_read = !self.overlays().any(Overlay::is_whole);
+        let disk =
+            self.disk.as_ref().filter(|_| is_disk_read).map(|disk| disk.leased(leases, table, self.bytes));
+        Self { disk, ..self.clone() }
     }
 
     /// Takes the changes for a checkpoint. They stay readable until that checkpoint is on disk.
@@ -87,7 +98,7 @@ impl DiskRecords {
             return Ok(());
         }
         let after = (Bound::Excluded(key), Bound::Unbounded);
-        let mut older = Merged::new(self.frozen.iter(), self.disk.as_deref(), after, false)?;
+        let mut older = Merged::new(self.frozen.iter(), self.disk.as_ref(), after, false)?;
         let next = older.next().transpose()?;
         self.pending.gaps.add(Gap { start: key, end: next.as_ref().map(|record| record.key()) });
         Ok(())
@@ -124,7 +135,7 @@ impl DiskRecords {
     }
 
     pub(crate) fn range(&self, bounds: KeyBounds<'_>, reverse: bool, limit: Option<usize>) -> TableRange<'_> {
-        match Merged::new(self.overlays(), self.disk.as_deref(), bounds, reverse) {
+        match Merged::new(self.overlays(), self.disk.as_ref(), bounds, reverse) {
             Ok(merged) => TableRange::merged(merged, limit),
             Err(error) => TableRange::failed(error),
         }

@@ -140,7 +140,11 @@ impl LocalTables {
                 && let Body::Disk(_) = table.body
             {
                 let disk = self.saved.get(&id).and_then(|saved| saved.table.clone());
-                table.body = Body::Disk(DiskRecords { disk, pending: Overlay::default(), ..records });
+                table.body = Body::Disk(DiskRecords {
+                    disk: disk.map(Into::into),
+                    pending: Overlay::default(),
+                    ..records
+                });
                 table.view = None;
             }
         }
@@ -202,7 +206,7 @@ impl LocalTables {
         let saved = self.saved.get(&id);
         let (disk, bytes) =
             (saved.and_then(|saved| saved.table.clone()), saved.map_or(0, |saved| saved.bytes));
-        DiskRecords { disk, pending: Overlay::default(), frozen: None, len, bytes }
+        DiskRecords { disk: disk.map(Into::into), pending: Overlay::default(), frozen: None, len, bytes }
     }
 
     fn open_file(&mut self, system: &SystemState) -> Result<(), StoreError> {
@@ -247,7 +251,7 @@ impl LocalTables {
         tables.extend(writes.into_iter().map(|(id, write)| job(id, write, None, &file)));
         let bytes: BTreeMap<TableId, u64> = tables.iter().map(|table| (table.id, table.bytes)).collect();
         let cluster = ClusterState { last_version: self.version, ..ClusterState::default() };
-        let job = CheckpointJob { cluster, tables, indexes: Vec::new() };
+        let job = CheckpointJob::new(cluster, tables);
         let Some(written) = job.write(&file, || true)? else { return Ok(()) };
         for (id, (generation, table)) in written.tables {
             let bytes = bytes.get(&id).copied().unwrap_or(0);

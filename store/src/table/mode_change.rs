@@ -1,7 +1,10 @@
 //! Changing how a table is held.
 
+use std::sync::Arc;
+
 use tabularaft_schema::CopyMode;
 
+use crate::indexes::BuildProgress;
 use crate::maps::MemoryTable;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::Overlay;
@@ -25,8 +28,9 @@ impl TableState {
                 None
             }
             Body::Disk(_) if mode == CopyMode::DiscOnly => None,
-            Body::Disk(_) => {
-                self.refill = Some(Refill { ticket, since: Overlay::default() });
+            Body::Disk(records) => {
+                let progress = Arc::new(BuildProgress::new(records.len));
+                self.refill = Some(Refill { ticket, since: Overlay::default(), progress });
                 Some(ticket)
             }
         };
@@ -51,7 +55,9 @@ impl TableState {
         if !self.mode.is_on_disk() {
             self.saved = None;
         }
-        self.view = None;
-        std::mem::replace(&mut self.body, Body::Memory { records, changed })
+
+        let before = std::mem::replace(&mut self.body, Body::Memory { records, changed });
+        self.place_indexes();
+        before
     }
 }

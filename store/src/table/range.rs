@@ -2,12 +2,12 @@
 
 use std::ops::Bound;
 
-use crate::checkpoint::DiskTable;
 use crate::error::StoreError;
 use crate::maps::{OrderedRange, TableIter, excludes_all};
 use crate::table::bounds::{KeyBounds, contains};
 use crate::table::disk_overlay::{Overlaid, Overlay};
 use crate::table::row::RowRef;
+use crate::table::saved_rows::SavedRows;
 use crate::table::stored_record::StoredRecord;
 
 /// The records of a range of a table. After an error there is nothing more.
@@ -108,7 +108,7 @@ pub(crate) struct Merged<'a> {
 #[derive(Clone, Copy)]
 enum Origin<'a> {
     Changes(&'a Overlay),
-    Disk(&'a DiskTable),
+    Disk(&'a SavedRows),
 }
 
 type LevelRecords<'a> = Box<dyn Iterator<Item = Result<StoredRecord<'a>, StoreError>> + Send + 'a>;
@@ -124,7 +124,7 @@ impl<'a> Merged<'a> {
     /// `overlays` are ordered from the youngest to the oldest; `disc` is below them.
     pub(crate) fn new(
         overlays: impl Iterator<Item = &'a Overlay>,
-        disk: Option<&'a DiskTable>,
+        disk: Option<&'a SavedRows>,
         bounds: KeyBounds<'_>,
         reverse: bool,
     ) -> Result<Self, StoreError> {
@@ -209,8 +209,13 @@ impl<'a> Level<'a> {
             Origin::Changes(changes) => {
                 Box::new(TableRange::ordered(changes.puts().range(bounds), reverse, None))
             }
-            Origin::Disk(disk) if reverse => Box::new(disk.range(bounds)?.rev().map(as_short_lived)),
-            Origin::Disk(disk) => Box::new(disk.range(bounds)?.map(as_short_lived)),
+            Origin::Disk(SavedRows::Leased(tree)) => {
+                Box::new(tree.range(bounds, reverse).map(as_short_lived))
+            }
+            Origin::Disk(SavedRows::Pinned(disk)) if reverse => {
+                Box::new(disk.range(bounds)?.rev().map(as_short_lived))
+            }
+            Origin::Disk(SavedRows::Pinned(disk)) => Box::new(disk.range(bounds)?.map(as_short_lived)),
         };
         let mut level = Self { origin, records, head: None };
         level.advance()?;

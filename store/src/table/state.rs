@@ -9,7 +9,7 @@ use crate::copy::{LoadedRecords, LoadedTable};
 use crate::entry::effect::Effect;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
-use crate::indexes::{Placement, TableIndexes};
+use crate::indexes::{BuildProgress, Placement, TableIndexes};
 use crate::maps::MemoryTable;
 use crate::os::drop_thread::Garbage;
 use crate::snapshot::retained_tables::RetainedTable;
@@ -35,6 +35,8 @@ pub(crate) struct TableState {
     pub(crate) from: u64,
     /// `Some` while the records have not arrived.
     pub(crate) loading: Option<CatchUpBuffer>,
+    /// See [`TableView::added_at`].
+    pub(crate) added_at: Option<LogIndex>,
     pub(crate) body: Body,
     pub(crate) indexes: TableIndexes,
     /// Whether the cluster's feature level allows stored indexes.
@@ -73,6 +75,7 @@ pub(crate) struct Refill {
     pub(crate) ticket: u64,
     /// What has changed since the reading began.
     pub(crate) since: Overlay,
+    pub(crate) progress: Arc<BuildProgress>,
 }
 
 /// The result of a change of records.
@@ -118,6 +121,7 @@ impl TableState {
             mode,
             from,
             loading: None,
+            added_at: None,
             body,
             indexes,
             may_store_indexes: false,
@@ -247,7 +251,9 @@ impl TableState {
 
     /// Decides anew which indexes are stored, and ends the present view. An index that has to move is then wanted.
     pub(crate) fn place_indexes(&mut self) {
-        let is_disc_only = self.mode == CopyMode::DiscOnly && self.saved.is_some();
+        // The indexes follow the records into memory, so a change of mode that is cancelled costs no build.
+        let is_disc_only =
+            (self.mode == CopyMode::DiscOnly || matches!(self.body, Body::Disk(_))) && self.saved.is_some();
         let placement = Placement {
             is_stored: is_disc_only && self.layout.stores_indexes() && self.may_store_indexes,
             runs_migrations: self.upgrade.as_ref().is_some_and(|upgrade| !upgrade.is_automatic()),
@@ -318,6 +324,9 @@ impl TableState {
             records: self.records(),
             indexes: self.indexes.views(),
             upgrade: self.upgrade.clone(),
+            added_at: self.added_at,
+            refill: self.refill.as_ref().map(|refill| Arc::clone(&refill.progress)),
+            records_lease: Default::default(),
         });
         self.view = Some(Arc::clone(&view));
         view
@@ -386,7 +395,7 @@ impl TableState {
         saved.in_checkpoint |= is_current;
         let disk = disk.filter(|_| is_current)?;
         let records = match &self.body {
-            Body::Disk(records) => DiskRecords { disk: Some(disk), frozen: None, ..records.clone() },
+            Body::Disk(records) => DiskRecords { disk: Some(disk.into()), frozen: None, ..records.clone() },
             Body::Memory { records, changed } if self.mode == CopyMode::DiscOnly => {
                 DiskRecords::from_memory(records, changed, disk)
             }

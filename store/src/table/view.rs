@@ -2,14 +2,14 @@
 
 use std::borrow::Cow;
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, Weak};
 
 use tabularaft_schema::{CopyMode, IndexValues, Key, Layout, TableDef, TableId, TableKind, Upgrade};
 
 use crate::copy::CopyChunk;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
-use crate::indexes::{self, IndexReadError, IndexState, IndexView};
+use crate::indexes::{self, BuildProgress, IndexReadError, IndexState, IndexView};
 use crate::maps::{MemoryTable, STAGED_KEYS};
 use crate::table::bag_key::key_of_storage_key;
 use crate::table::bounds::{ALL_KEYS, KeyBounds};
@@ -33,6 +33,10 @@ pub struct TableView {
     /// How records of former versions are read; `Some` while there may be any.
     pub(crate) upgrade: Option<Arc<Upgrade>>,
     pub(crate) indexes: Vec<IndexView>,
+    pub(crate) added_at: Option<LogIndex>,
+    pub(crate) refill: Option<Arc<BuildProgress>>,
+    /// Leases of one state are one allocation, so that a source computes one digest for all its receivers.
+    pub(crate) records_lease: Mutex<Weak<TableView>>,
 }
 
 /// Whether a copy can be read.
@@ -93,6 +97,24 @@ impl TableView {
     /// Whether the copy's records have yet to arrive.
     pub fn is_loading(&self) -> bool {
         !self.is_ready()
+    }
+
+    /// The entry that gave this node a copy of the existing table; `None` for a copy that came in another way.
+    #[doc(hidden)]
+    pub fn added_at(&self) -> Option<LogIndex> {
+        self.added_at
+    }
+
+    /// Whether the records are not in memory. After a change of the mode, that takes a while to follow.
+    #[doc(hidden)]
+    pub fn is_read_from_disk(&self) -> bool {
+        matches!(self.records, Records::Disk(_))
+    }
+
+    /// While the records are on their way from disk into memory: how many have been read, and how many there are.
+    #[doc(hidden)]
+    pub fn refill_progress(&self) -> Option<(u64, u64)> {
+        self.refill.as_ref().map(|progress| progress.get())
     }
 
     /// How many records the copy holds.

@@ -175,3 +175,38 @@ proptest! {
         prop_assert!(builder.finish(held.digest().unwrap()).is_ok());
     }
 }
+
+#[test]
+fn a_set_arrives_on_disk_in_full_pages_also_if_its_sort_has_little_room() {
+    let mut log = Log::new();
+    let id = log.create("t", TableKind::Set, CopyMode::DiscOnly);
+    let effects = (0..20_000).map(|key| log.put_effect(id, &format!("{key:05}"), &"v".repeat(900))).collect();
+    log.append(effects);
+    let source = diskless();
+    log.feed(&source);
+    let original = table(&source, id);
+
+    for (free_bytes, pages_max) in [(u64::MAX, 5_200), (30 << 20, 10_000)] {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = tabularaft_store::os::faulty_disk::FaultyDisk::new();
+        disk.report_free_bytes(free_bytes);
+        let files = std::sync::Arc::new(disk);
+        let store = tabularaft_store::Store::open(tabularaft_store::StoreOptions {
+            files,
+            ..options().with_dir(dir.path())
+        })
+        .unwrap();
+
+        let mut staging = store.begin_install(&source.view().snapshot_meta()).unwrap();
+        let mut builder = staging.builder(id).unwrap();
+        copy_into(&mut builder, &original, 1 << 20);
+        staging.add(builder.finish(original.digest().unwrap()).unwrap()).unwrap();
+        store.install(staging).unwrap();
+        assert_eq!(digests(&store), digests(&source));
+
+        store.close().unwrap();
+        let file = redb::Database::open(dir.path().join("tables.redb")).unwrap();
+        let pages = file.begin_write().unwrap().stats().unwrap().leaf_pages();
+        assert!(pages <= pages_max, "{pages} pages with {free_bytes} free bytes");
+    }
+}

@@ -20,6 +20,8 @@ mod index_places;
 mod indexes;
 mod installs;
 mod large_checkpoints;
+mod leases;
+mod load_markers;
 mod loading;
 mod local_content;
 mod mode_changes;

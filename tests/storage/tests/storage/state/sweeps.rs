@@ -122,7 +122,7 @@ fn filled(dir: &Path) -> Log {
 }
 
 /// How many records each tree of a closed file has, in ascending order.
-fn records_in_trees(file: &Path) -> Vec<u64> {
+pub(super) fn records_in_trees(file: &Path) -> Vec<u64> {
     use redb::{ReadableDatabase as _, ReadableTableMetadata as _, TableHandle as _};
 
     let database = redb::Database::open(file).unwrap();

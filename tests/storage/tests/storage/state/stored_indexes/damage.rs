@@ -6,10 +6,12 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use tabularaft_store::os::faulty_disk::FaultyDisk;
 use tabularaft_store::os::files::OsFiles;
-use tabularaft_store::{Store, StoreError};
+use tabularaft_store::{IndexBounds, Store, StoreError};
 
-use super::script::{Script, open};
+use super::script::{Script, TABLE, open, settle};
+use crate::state::harness::table;
 use crate::state::running_damage::strike;
 use crate::whole_node::damages::{self, Numbers};
 use crate::whole_node::flips::{copy, scratch};
@@ -76,4 +78,49 @@ fn damage_anywhere_in_a_database_with_stored_indexes_gives_no_wrong_answer() {
     }
     println!("stored indexes: {} harmless, {reported} reported", count - reported);
     assert!(reported > 0 && reported < count, "both happen");
+}
+
+/// A closed store in which a bit of an index entry has flipped, and which has noticed that.
+fn with_damaged_index(script: &Script, dir: &Path) {
+    let store = open(dir, Arc::new(OsFiles)).unwrap();
+    script.play(&store).unwrap();
+    let copy = table(&store, TABLE);
+    let entries = copy.index("team").unwrap().try_entries(&IndexBounds::ALL, true).take(2);
+    let entries: Vec<_> = entries
+        .map(|entry| entry.unwrap())
+        .map(|entry| [entry.value(), entry.storage_key()].concat())
+        .collect();
+    let neighbours = [&entries[1][..], &entries[0]].concat();
+    store.close().unwrap();
+
+    let file = dir.join("tables.redb");
+    let mut bytes = fs::read(&file).unwrap();
+    while let Some(at) = bytes.windows(neighbours.len()).position(|window| window == neighbours) {
+        bytes[at] ^= 1;
+    }
+    fs::write(&file, bytes).unwrap();
+    assert!(script.check(&open(dir, Arc::new(OsFiles)).unwrap()).is_err());
+}
+
+#[test]
+fn a_damaged_index_is_built_again_wherever_a_crash_interrupts_that() {
+    let script = Script::filled();
+    let damaged = scratch();
+    with_damaged_index(&script, damaged.path());
+
+    let dir = scratch();
+    for step in 1.. {
+        copy(damaged.path(), dir.path());
+        let disk = FaultyDisk::new();
+        disk.die_at_step(step);
+        let has_opened = open(dir.path(), Arc::new(disk)).is_ok();
+
+        let store = open(dir.path(), Arc::new(OsFiles)).unwrap();
+        assert_eq!(store.view().applied_index(), script.log.last());
+        settle(&store).unwrap();
+        script.check(&store).unwrap();
+        if has_opened {
+            break;
+        }
+    }
 }

@@ -3,4 +3,5 @@
 mod damage;
 mod disk_faults;
 mod formats;
+mod leases;
 mod script;

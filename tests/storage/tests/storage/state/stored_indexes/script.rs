@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{CopyMode, IndexDef, Record, SchemaChange, TableDef, TableId, TableOption};
 use tabularaft_store::os::files::FileSystem;
 use tabularaft_store::{
-    Effect, IndexBounds, IndexView, MemberChange, Store, StoreError, StoreOptions, TableView, feature_level,
+    Effect, IndexBounds, IndexView, MemberChange, Store, StoreError, StoreOptions, TableView, View,
+    feature_level,
 };
 
 use crate::state::harness::{Log, options, table_name, wait_until};
@@ -191,7 +192,10 @@ impl Script {
 
     /// Compares each readable index with the model. Panics at a wrong answer.
     pub(super) fn check(&self, store: &Store) -> Result<(), StoreError> {
-        let view = store.view();
+        self.check_view(&store.view())
+    }
+
+    pub(super) fn check_view(&self, view: &View) -> Result<(), StoreError> {
         let Some(table) = view.table(TABLE).filter(|table| table.is_ready()) else { return Ok(()) };
         let badges = &self.states[view.applied_index().0 as usize];
         assert_eq!(table.len(), badges.len() as u64);
