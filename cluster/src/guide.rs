@@ -65,6 +65,7 @@ chapter!(services, "services.md", "Call a service on another node by its name.")
 chapter!(locks, "locks.md", "Take a lock in the cluster, and use its fencing token.");
 chapter!(singletons, "singletons.md", "Run a task or a scheduled job on one node at a time.");
 chapter!(operations, "operations.md", "Operate a cluster with `store-admin`.");
+chapter!(copy_table, "copy-table.md", "Change a copy mode, give a learner a table, or move a copy.");
 chapter!(
     production_checklist,
     "production-checklist.md",

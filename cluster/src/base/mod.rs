@@ -9,6 +9,7 @@ pub(crate) mod example;
 pub(crate) mod executor;
 pub(crate) mod handover;
 pub(crate) mod host;
+pub(crate) mod memory_limit;
 pub(crate) mod progress;
 mod relief;
 pub(crate) mod runtime;

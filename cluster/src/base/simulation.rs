@@ -126,6 +126,7 @@ struct Simulation {
     has_caches: bool,
     has_slow_rewrites: bool,
     has_small_load_buffers: bool,
+    memory_limit: Option<u64>,
 }
 
 #[cfg(any(test, feature = "test-hooks"))]
@@ -167,6 +168,7 @@ mod control {
             has_caches: true,
             has_slow_rewrites: false,
             has_small_load_buffers: false,
+            memory_limit: None,
         }));
     }
 
@@ -216,6 +218,11 @@ mod control {
         running(|simulation| simulation.has_slow_rewrites = true);
     }
 
+    /// From now on all nodes report this many bytes as their limit of memory.
+    pub fn limit_memory(bytes: Option<u64>) {
+        running(|simulation| simulation.memory_limit = bytes);
+    }
+
     /// Sets the time of day that nodes on this thread see, in milliseconds since 1970. It may jump.
     pub fn set_unix_ms(unix_ms: u64) {
         running(|simulation| simulation.unix_ms = unix_ms);
@@ -224,8 +231,8 @@ mod control {
 
 #[cfg(any(test, feature = "test-hooks"))]
 pub use control::{
-    begin, clear, disable_caches, end, inject, mutate, mutate_process, set_unix_ms, shrink_load_buffers,
-    slow_rewrites,
+    begin, clear, disable_caches, end, inject, limit_memory, mutate, mutate_process, set_unix_ms,
+    shrink_load_buffers, slow_rewrites,
 };
 #[cfg(any(test, feature = "test-hooks"))]
 use control::{process_has, running};
@@ -253,6 +260,10 @@ pub(crate) fn store_defaults(node: NodeName) -> StoreOptions {
     }
     let has_cache = running(|simulation| simulation.has_caches).unwrap_or(true);
     if has_cache { defaults } else { StoreOptions { cache_bytes: 0, ..defaults } }
+}
+
+pub(super) fn memory_limit() -> Option<u64> {
+    running(|simulation| simulation.memory_limit).flatten()
 }
 
 pub(crate) fn has_slow_rewrites() -> bool {

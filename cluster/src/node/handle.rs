@@ -64,8 +64,10 @@ impl Node {
 
     /// Whether all tables of this node can be read, also through their active indexes, and writes have a leader. It needs no network.
     /// [`Node::wait_for_tables`] says what is missing.
+    ///
+    /// A copy that `copy-table` adds to a ready learner does not count, unless the learner's `hold_only` list names the table.
     pub fn is_ready(&self) -> bool {
-        self.inner.replica().is_some_and(|replica| readiness::is_ready(&self.inner, &replica, &[]))
+        self.inner.replica().is_some() && super::health::of(&self.inner).why_not_ready().is_none()
     }
 
     /// Waits until these tables can be read here, also through their active indexes, and writes have a leader. An empty

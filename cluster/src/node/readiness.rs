@@ -101,7 +101,7 @@ fn is_loaded(copy: &TableView) -> bool {
 }
 
 /// Whether these tables can be read here (an empty list: all of them), and writes have a leader.
-pub(crate) fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) -> bool {
+fn is_ready(node: &NodeShared, replica: &Replica, tables: &[&str]) -> bool {
     // In this order: catching up may add tables.
     health::of(node).why_not_current().is_none() && not_loaded(replica, tables).is_empty()
 }

@@ -18,6 +18,7 @@ use crate::engine::replica::copy_loader::CopyLoader;
 use crate::engine::replica::log_purge::LogPurge;
 use crate::engine::replica::migration::Migrations;
 use crate::engine::replica::owner_cleanup::OwnerCleanup;
+use crate::engine::replica::postponed_loads::PostponedLoads;
 use crate::engine::replica::reconcile::run;
 use crate::engine::replica::record_ends::RecordEnds;
 use crate::engine::replica::ttl::Expiry;
@@ -48,9 +49,10 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 34] = [
+const TASKS: [(&str, When, Run); 35] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica).boxed()),
     ("log purge", When::Raft, |_, replica| run(LogPurge::new(&replica), replica)),
+    ("postponed loads", When::Raft, |_, replica| run(PostponedLoads::default(), replica)),
     ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
     ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),

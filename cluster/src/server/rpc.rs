@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::{NodeId, NodeName, TableId};
 use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
 
@@ -12,6 +12,8 @@ use crate::admin::handlers::watch_elsewhere;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::AdminReply;
 use crate::base::executor::Executor;
+use crate::data::ddl::compare;
+use crate::engine::replica::copy_report::CopyReport;
 use crate::engine::replica::description::describe;
 use crate::engine::replica::read_index::read_index;
 use crate::engine::replica::{Replica, informants};
@@ -23,6 +25,7 @@ use crate::membership::changes::removal_watch::{accept_removal, other_members};
 use crate::membership::changes::{self, incarnation_check};
 use crate::membership::failure_detector::prober;
 use crate::membership::roster::{details, leadership};
+use crate::node::health;
 use crate::node::shared::NodeShared;
 use crate::transport::fault_log::PeerFaults;
 use crate::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
@@ -188,7 +191,9 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::AuditEvents => reports::as_answer(&node.lifecycle.journal.audits()),
         Call::Report => reports::as_answer(&reports::own(node)),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
-        Call::Digests { token, of } => crate::data::ddl::compare::own_digests(&replica, token, of).await,
+        Call::Digests { token, of } => compare::answer_for_all(&replica, token, of).await,
+        Call::TableDigests { token, tables } => compare::answer_for(&replica, token, &tables).await,
+        Call::CopyReport { table } => copy_report(node, &replica, table),
         Call::CompareIndexes => crate::data::ddl::compare_indexes::answer(&replica).await,
         Call::PreferSource { table, from } => {
             replica.loading.prefer(table, from);
@@ -237,6 +242,14 @@ fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {
         | Call::Remove { .. } => Answer::NotLeader { leader: None },
         _ => Answer::Failed(node.why_no_replica()),
     }
+}
+
+fn copy_report(node: &NodeShared, replica: &Replica, table: TableId) -> Answer {
+    // A command asks before it adds the copy. A ready learner has to know by then that it is ready.
+    if replica.loading.ready_at.get().is_none() {
+        health::of(node);
+    }
+    reports::as_answer(&CopyReport::own(replica, table))
 }
 
 fn note_removal(node: &Arc<NodeShared>, replica: &Arc<Replica>, removed: NodeId, at: LogIndex) -> Answer {

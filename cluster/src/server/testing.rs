@@ -167,6 +167,11 @@ impl Node {
         self.inner.replica().map(|replica| replica.store.view())
     }
 
+    /// The same as a lease.
+    pub fn store_lease(&self) -> Option<Arc<View>> {
+        self.inner.replica().map(|replica| replica.store.lease())
+    }
+
     /// The id of the node that leads, as far as this one knows.
     pub fn leader_id(&self) -> Option<NodeId> {
         let replica = self.inner.replica()?;

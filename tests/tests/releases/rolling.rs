@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde_json::Value;
 use tabularaft::RemoteError;
+use tabularaft::admin::AdminClient;
+use tabularaft::admin::protocol::{ReadMode, ScanRequest, TableRef};
 use tabularaft::remote::Client;
 use tabularaft_processes::{NodeProcess, await_one_cluster, create_table, poll};
 use tabularaft_tests::fleet::{Writer, Writes, longest_gap};
@@ -102,11 +104,17 @@ fn old_and_new_nodes_join_and_copy_tables_and_snapshots_from_each_other() {
         (joiner.flags, joiner.config) =
             (vec![format!("--join={}", nodes[source].address)], format!("{SHORT_LOG}voter = false"));
         start_as(&mut joiner, &program);
-        joiner.done(&format!("del-copy t --on {}", joiner.name));
-        joiner.done(&format!(
-            "copy-table t --to {} --from {} --copy disc-only",
-            joiner.name, nodes[source].name
-        ));
+        // Each version of the command meets each version of the node that runs the copy.
+        for operator in [released(), todays()] {
+            joiner.operator = operator;
+            for asked in [&joiner.address, &nodes[source].address] {
+                joiner.done(&format!("del-copy t --on {} --node {asked}", joiner.name));
+                joiner.done(&format!(
+                    "copy-table t --to {} --from {} --copy disc-only --node {asked}",
+                    joiner.name, nodes[source].name
+                ));
+            }
+        }
         poll("the joiner has needed a snapshot", || {
             joiner.stop();
             let records =
@@ -221,4 +229,48 @@ async fn a_client_names_a_release_that_is_too_old_and_needs_only_one_upgraded_vo
     let words = client.table::<DiscWord>().await.unwrap();
     words.insert(&DiscWord::new("k", "a")).await.unwrap();
     assert_eq!(words.modify("k", |it| it.word.push('b')).await.unwrap(), Some(DiscWord::new("k", "ab")));
+}
+
+#[tokio::test]
+#[ignore = "`cargo xtask upgrade` runs it"]
+async fn a_directory_that_was_killed_during_a_lease_opens_whole_in_the_release() {
+    let mut node = NodeProcess::new(0);
+    start_as(&mut node, &released());
+    node.done("table create t --kind set --copy disc-only --field id:u64 --field text:string --key id");
+    node.stop();
+    start_as(&mut node, &todays());
+    save_texts(&node, "first");
+
+    // The scan's lease lives until its last page is read.
+    let admin = AdminClient::connect(&node.address, None, Duration::from_secs(60)).await.unwrap();
+    let table = admin.table(&"t".parse().unwrap()).await.unwrap();
+    let scan = ScanRequest {
+        table: TableRef { name: table.def.name, id: table.id },
+        from: None,
+        to: None,
+        prefix: None,
+        filters: Vec::new(),
+        reverse: false,
+        limit: 1,
+        after: None,
+        read: ReadMode::Local,
+    };
+    let first_page = admin.scan(&scan, None).await.unwrap();
+    save_texts(&node, "second");
+    assert!(admin.scan(&scan, first_page.next).await.unwrap().records[0].ends_with(b"first"));
+
+    let records = node.done("dump t");
+    node.kill();
+    start_as(&mut node, &released());
+    assert_eq!(node.done("dump t"), records);
+    node.done("verify");
+}
+
+/// Gives all records of the table `t` this text. `copy-table` waits for a checkpoint.
+fn save_texts(node: &NodeProcess, text: &str) {
+    let records: Vec<_> =
+        (0..1_000).map(|id| serde_json::json!({"id": id, "text": text}).to_string()).collect();
+    std::fs::write(node.dir().join("records"), records.join("\n")).unwrap();
+    node.done("load t records");
+    node.done(&format!("copy-table t --to {} --copy disc-only", node.name));
 }

@@ -3,7 +3,8 @@
 use tabularaft_schema::TableName;
 
 use crate::admin::protocol::{
-    AdminRequest, ControlRequest, CoordinationRequest, LayoutRequest, TableRef, TokenRequest, WatchScope,
+    AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, TableRef, TokenRequest,
+    WatchScope,
 };
 use crate::base::text::joined;
 
@@ -47,6 +48,7 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
         Ask::PutMany { table, .. } | Ask::Delete { table, .. } => return Action::Writes(Some(table)),
         Ask::Verify { .. }
         | Ask::Reports
+        | Ask::PlanCopy(_)
         | Ask::BackupRead { .. }
         | Ask::BackupEnd { .. }
         | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped) => {
@@ -76,8 +78,12 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
         Ask::TableSet { table, options } => format!("table set {table} {}", serde_json::json!(options)),
         Ask::TableCopyMode { table, mode } => format!("table set {table} --copy {mode}"),
         Ask::TableTransform { table, .. } => format!("table transform {table}"),
-        Ask::CopyTable { table, to, mode, .. } => format!("copy-table {table} --to {to} --copy {mode}"),
-        Ask::MoveCopy { table, from, to } => format!("move-copy {table} --from {from} --to {to}"),
+        Ask::CopyTable { table, to, mode, .. } | Ask::MakeCopy(CopyOrder::Copy { table, to, mode, .. }) => {
+            format!("copy-table {table} --to {to} --copy {mode}")
+        }
+        Ask::MoveCopy { table, from, to } | Ask::MakeCopy(CopyOrder::Move { table, from, to }) => {
+            format!("move-copy {table} --from {from} --to {to}")
+        }
         Ask::DeleteCopy { table, on } => format!("del-copy {table} --on {on}"),
         Ask::IndexAdd { table, index } => format!("index add {table} {}", index.name),
         Ask::IndexDrop { table, index } => format!("index drop {table} {index}"),

@@ -61,6 +61,7 @@ fn names_in(request: &AdminRequest) -> &[TableName] {
             | Layouts::Transform { table, .. }
             | Layouts::Change { table, .. },
         ) => slice::from_ref(table),
+        Ask::PlanCopy(order) | Ask::MakeCopy(order) => slice::from_ref(order.table()),
         Ask::BackupBegin { tables, .. } => tables,
         _ => &[],
     }

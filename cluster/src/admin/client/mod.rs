@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod admin_client;
 pub(crate) mod coordination;
+mod copies;
 pub(crate) mod indexes;
 pub(crate) mod layouts;
 pub(crate) mod link;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
 
 use crate::admin::{ClusterStatus, CopyState, CopyStatus, NodeRole, NodeStatus, StatusDetails};
+use crate::data::ddl::copies::CopyOrder;
 use crate::engine::copy_safety::{CopyCommand, CopyContent, CopyRisk, MemberCopy};
 
 /// The placement of all tables before a command. Each method returns the warnings to print once the command has succeeded.
@@ -34,9 +35,7 @@ impl CopyReview {
             None => CopyCommand::SetDefaultMode(target.id, table.copy),
         };
 
-        let mut placement = self.placement(name);
-        placement.retain(|copy| !table.options.local_content || copy.node == target.id);
-        let risk = command.risk(&placement);
+        let risk = command.risk(&self.placement_for(table, target));
         // The node itself refuses a named mode while the table waits.
         if named.is_none() && command.is_refused_at(risk) {
             return Err(format!(
@@ -58,6 +57,36 @@ impl CopyReview {
         let changed_mode =
             moved.zip(self.node(to)).and_then(|(moved, target)| changed_mode(table, target, moved.mode));
         changed_mode.into_iter().chain(self.unlisted(table, to)).collect()
+    }
+
+    /// For `--dry-run`: what the table would no longer survive, and whether the copy would last.
+    pub fn forecast(&self, order: &CopyOrder, definition: &TableDef) -> Vec<String> {
+        let table = order.table();
+        let Some(target) = self.node(order.target()) else { return Vec::new() };
+        let command = match order {
+            CopyOrder::Copy { mode, .. } => Some(CopyCommand::SetNamedMode(target.id, Some(*mode))),
+            CopyOrder::Move { from, .. } => {
+                self.node(from).map(|from| CopyCommand::Move { from: from.id, to: target.id })
+            }
+        };
+
+        let risk =
+            command.map_or(CopyRisk::Safe, |command| command.risk(&self.placement_for(definition, target)));
+        let leaves_disk = matches!(order, CopyOrder::Copy { mode: CopyMode::Ram, .. })
+            && copy_of(table, target).is_some_and(|copy| copy.mode.is_on_disk());
+        let loss = match risk {
+            CopyRisk::Safe => leaves_disk
+                .then(|| format!("table {table} would no longer be on the disk of {}", target.name)),
+            CopyRisk::OnFewDisks => {
+                Some(format!("table {table} would be on the disks of no majority of the voters"))
+            }
+            CopyRisk::OnNoDisk | CopyRisk::NoDiskLeft | CopyRisk::LastCopy => Some(format!(
+                "table {table} would be on the disk of no running member, and might not survive a restart of all nodes"
+            )),
+        };
+        loss.into_iter()
+            .chain(self.unlisted(table, &target.name).filter(|_| !definition.options.local_content))
+            .collect()
     }
 
     /// For `del-copy`.
@@ -97,6 +126,13 @@ impl CopyReview {
 
     fn node(&self, name: &NodeName) -> Option<&NodeStatus> {
         self.status.nodes.iter().find(|node| node.name == *name)
+    }
+
+    /// No other node has the local content of the target.
+    fn placement_for(&self, table: &TableDef, target: &NodeStatus) -> Vec<MemberCopy> {
+        let mut placement = self.placement(&table.name);
+        placement.retain(|copy| !table.options.local_content || copy.node == target.id);
+        placement
     }
 
     fn placement(&self, table: &TableName) -> Vec<MemberCopy> {

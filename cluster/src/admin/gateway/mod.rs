@@ -16,6 +16,8 @@ pub use super::backup::stopped_node::StoppedNode;
 pub use super::client::link::Link;
 pub use crate::base::budget::{Part, Share};
 pub use crate::base::system::resident_bytes;
+pub use crate::data::ddl::copies::CopyResult;
+pub use crate::data::ddl::copy_room::CopyPlan;
 pub use condition::{Condition, Versions};
 pub use copy_review::CopyReview;
 pub use documents::{change_json, status_json};

@@ -55,7 +55,7 @@ pub(crate) async fn source(
 ) -> Result<(BackupHeader, BackupSource), AdminError> {
     let replica = replica(node)?;
     records::wait(node, &replica, read).await?;
-    let view = replica.store.view();
+    let view = replica.store.lease_of(|copy| tables.is_empty() || tables.contains(&copy.def().name));
     let header = header_of(&view, &node.config.cluster_name, &node.name);
     let schema = Arc::clone(view.schema());
     let source = BackupSource::new(view, &header, tables).map_err(|error| match error {
@@ -147,6 +147,7 @@ fn refused(error: BackupError) -> AdminError {
         BackupError::Store(StoreError::TableLoading { .. }) => {
             AdminError::not_ready(format!("{message}; {SAVING_OTHER_TABLES}"))
         }
+        BackupError::Store(StoreError::LeaseEnded) => AdminError::refused(message),
         _ => AdminError::internal(message),
     }
 }
@@ -164,7 +165,7 @@ pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> 
         }
     }
 
-    let copy = Arc::clone(records::copy(&replica.store.view(), table)?);
+    let copy = Arc::clone(records::copy(&replica.store.lease_of(|copy| copy.id() == table.id), table)?);
     let digest = runtime::blocking(move || copy.content_digest()).await;
     let digest = digest.map_err(AdminError::internal)?;
     digest.map(AdminReply::ContentDigest).map_err(AdminError::internal)

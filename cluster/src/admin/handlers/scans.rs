@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::TableKind;
-use tabularaft_store::{IndexBounds, KeyBounds, TableView, View};
+use tabularaft_store::{IndexBounds, KeyBounds, Store, TableView};
 
 use super::records::{copy, wait};
 use super::response::{replica, room};
@@ -80,7 +80,13 @@ pub(crate) async fn scan(
     let inner = Arc::clone(node);
     let page = node.transport.budget.work(Part::Pages, move || match resumed {
         Some((held, resumed_at)) => page(&inner, &held, Some(resumed_at), &scan, &comparisons),
-        None => page(&inner, &Arc::new(HeldScan::begin(replica.store.view())), None, &scan, &comparisons),
+        None => page(
+            &inner,
+            &Arc::new(HeldScan::begin(&replica.store, &scan, &comparisons)),
+            None,
+            &scan,
+            &comparisons,
+        ),
     });
     page.await.map_err(AdminError::internal)?.map(AdminReply::Page)
 }
@@ -108,7 +114,12 @@ fn resume(node: &NodeShared, cursor: &Cursor) -> Result<(Arc<HeldScan>, ScanCurs
 }
 
 impl HeldScan {
-    fn begin(view: Arc<View>) -> Self {
+    /// Only a filter can use an index.
+    fn begin(store: &Store, scan: &ScanRequest, comparisons: &[Comparison]) -> Self {
+        let view = match scan.filters.is_empty() && comparisons.is_empty() {
+            true => store.lease_of(|copy| copy.id() == scan.table.id),
+            false => store.lease_with_indexes(scan.table.id),
+        };
         Self { view, sorted: OnceLock::new() }
     }
 

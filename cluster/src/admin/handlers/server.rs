@@ -14,7 +14,7 @@ use super::{
 use crate::admin::auth::tokens;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult};
+use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, CopyOrder};
 use crate::base::budget::Share;
 use crate::base::runtime;
 use crate::engine::rpc::member_outcome::RemoveOptions;
@@ -66,8 +66,14 @@ pub(crate) fn answer<'a>(
             Ask::TableCopyMode { table, mode } => table_changes::set_copy_mode(node, table, mode),
             Ask::TableTransform { table, shape, now } => table_changes::transform(node, table, shape, now),
             Ask::FormerShapes { table } => table_changes::former_shapes(node, &table),
-            Ask::CopyTable { table, to, from, mode } => table_changes::copy(node, table, to, from, mode),
-            Ask::MoveCopy { table, from, to } => table_changes::move_copy(node, table, from, to),
+            Ask::CopyTable { table, to, from, mode } => {
+                table_changes::copy(node, CopyOrder::Copy { table, to, from, mode })
+            }
+            Ask::MoveCopy { table, from, to } => {
+                table_changes::copy(node, CopyOrder::Move { table, from, to })
+            }
+            Ask::PlanCopy(order) => table_changes::plan_copy(node, &order).await,
+            Ask::MakeCopy(order) => table_changes::make_copy(node, order),
             Ask::DeleteCopy { table, on } => table_changes::delete_copy(node, table, on),
             Ask::IndexAdd { table, index } => indexes::add(node, table, index),
             Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,

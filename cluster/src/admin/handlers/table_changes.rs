@@ -5,11 +5,11 @@ use std::sync::Arc;
 use tabularaft_schema::{CopyMode, NodeName, RecordShape, SchemaChange, TableDef, TableName, TableOption};
 
 use super::response::{no_table, replica, start_operation, written};
-use super::verify::hex;
+
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
 use crate::base::progress::OnProgress;
-use crate::data::ddl::copies::{self, Copied};
+use crate::data::ddl::copies::{self, CopyOrder, CopyResult};
 use crate::data::ddl::spread::await_members;
 use crate::data::ddl::{settings, transform};
 use crate::engine::error::TableError;
@@ -64,16 +64,36 @@ pub(crate) async fn changed(node: &NodeShared, change: SchemaChange) -> AdminRes
     Ok(AdminReply::Written { records: 0, log_index: index.0 })
 }
 
-pub(crate) fn copy(
+pub(super) async fn plan_copy(node: &NodeShared, order: &CopyOrder) -> AdminResult {
+    let plan = copies::plan(&*replica(node)?, order).await?;
+    Ok(AdminReply::Json(serde_json::json!(plan).to_string()))
+}
+
+pub(super) fn make_copy(node: &Arc<NodeShared>, order: CopyOrder) -> AdminResult {
+    start_copy(node, order, |result| Outcome::CopyMade(serde_json::json!(result).to_string()))
+}
+
+/// With the outcome that the clients of all releases read.
+pub(super) fn copy(node: &Arc<NodeShared>, order: CopyOrder) -> AdminResult {
+    start_copy(node, order, |CopyResult { records, bytes, digest, source, .. }| Outcome::Copied {
+        records,
+        bytes,
+        digest,
+        from: source,
+    })
+}
+
+fn start_copy(
     node: &Arc<NodeShared>,
-    table: TableName,
-    to: NodeName,
-    from: Option<NodeName>,
-    mode: CopyMode,
+    order: CopyOrder,
+    outcome_of: fn(CopyResult) -> Outcome,
 ) -> AdminResult {
-    start_operation(node, "copying", |node, reporter| async move {
-        let on_progress = |progress| reporter.working("copying", &table, progress);
-        Ok(copied(copies::copy_table(&node, &table, &to, from.as_ref(), mode, &on_progress).await?))
+    start_operation(node, "checking the room", |node, reporter| async move {
+        let result = copies::carry_out(&node, &order, &|phase, progress| {
+            reporter.working(phase, order.table(), progress)
+        })
+        .await?;
+        Ok(outcome_of(result))
     })
 }
 
@@ -84,27 +104,12 @@ pub(crate) fn delete_copy(node: &Arc<NodeShared>, table: TableName, on: NodeName
     })
 }
 
-pub(crate) fn move_copy(
-    node: &Arc<NodeShared>,
-    table: TableName,
-    from: NodeName,
-    to: NodeName,
-) -> AdminResult {
-    start_operation(node, "moving the copy", |node, reporter| async move {
-        let on_progress = |progress| reporter.working("copying", &table, progress);
-        Ok(copied(copies::move_copy(&node, &table, &from, &to, &on_progress).await?))
-    })
-}
-
-fn copied(copy: Copied) -> Outcome {
-    let Copied { records, bytes, digest, from } = copy;
-    Outcome::Copied { records, bytes, digest: hex(&digest), from }
-}
-
 pub(crate) fn set_copy_mode(node: &Arc<NodeShared>, table: TableName, mode: CopyMode) -> AdminResult {
     start_operation(node, "changing the mode", |node, reporter| async move {
-        let on_progress = |progress| reporter.working("copying", &table, progress);
-        copies::set_default_copy(&node, &table, mode, &on_progress).await?;
+        copies::set_default_copy(&node, &table, mode, &|phase, progress| {
+            reporter.working(phase, &table, progress)
+        })
+        .await?;
         Ok(Outcome::Done)
     })
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeName};
-use tabularaft_store::TableDigest;
 
 use super::response::{replica, start_operation};
 use crate::admin::AdminError;
@@ -11,6 +10,7 @@ use crate::admin::protocol::document::{CopyDigest, TableVerdict, VerifyReport};
 use crate::admin::protocol::{AdminReply, Outcome};
 use crate::base::text::joined;
 use crate::data::ddl::compare;
+use crate::data::ddl::compare::hex;
 use crate::data::ddl::compare_indexes::{self, MemberIndexes, WrongIndex};
 use crate::engine::rpc::message::DigestOf;
 use crate::node::shared::NodeShared;
@@ -85,13 +85,10 @@ async fn copies(node: &NodeShared, of: DigestOf) -> Result<VerifyReport, AdminEr
     Ok(VerifyReport { log_index, tables, unreachable })
 }
 
-/// A digest as operators read it.
-pub(crate) fn hex(digest: &TableDigest) -> String {
-    format!("{:032x}", digest.sum)
-}
-
 #[cfg(test)]
 mod tests {
+    use tabularaft_store::TableDigest;
+
     use super::*;
 
     fn member(name: &str, wrong: Option<Vec<WrongIndex>>) -> MemberIndexes {

@@ -280,6 +280,10 @@ pub enum AdminRequest {
     Reports,
     /// A step of a restore. Releases up to 0.1.2 refuse it.
     Restore(RestoreRequest),
+    /// The dry run of a copy. Answered with [`AdminReply::Json`]. Releases up to 0.1.3 refuse it, and the next one.
+    PlanCopy(super::CopyOrder),
+    /// An operation that ends in [`Outcome::CopyMade`](super::Outcome::CopyMade).
+    MakeCopy(super::CopyOrder),
 }
 
 /// What a node answers.

@@ -82,6 +82,8 @@ impl AdminRequest {
             Self::Tokens(_) => "tokens",
             Self::Events => "events",
             Self::Reports => "reports",
+            Self::PlanCopy(_) => "plan-copy",
+            Self::MakeCopy(_) => "make-copy",
         }
     }
 
@@ -109,6 +111,7 @@ impl AdminRequest {
                 | Self::Tokens(TokenRequest::List | TokenRequest::ListScoped)
                 | Self::Events
                 | Self::Reports
+                | Self::PlanCopy(_)
                 | Self::Membership
                 | Self::Reachability
                 | Self::DiscoveryStatus

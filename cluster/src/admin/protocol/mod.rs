@@ -27,6 +27,7 @@ pub(crate) mod token_request;
 pub(crate) mod token_role;
 pub(crate) mod watch_request;
 
+pub use crate::data::ddl::copies::CopyOrder;
 pub use batch::BATCH_RECORDS_MAX;
 pub use control_request::{ControlRequest, FoundingOptions};
 pub use coordination_request::{

@@ -67,4 +67,6 @@ pub enum Outcome {
     Restored(String),
     /// Of reading a restored table back.
     ContentDigest(ContentDigest),
+    /// As [`Outcome::Copied`], in JSON and with the compared holders.
+    CopyMade(String),
 }

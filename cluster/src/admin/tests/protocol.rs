@@ -115,6 +115,25 @@ fn every_request_is_read_as_it_was_written_and_keeps_its_tag() {
 }
 
 #[test]
+fn the_orders_of_copies_keep_their_bytes() {
+    use crate::admin::protocol::CopyOrder;
+
+    let copy = CopyOrder::Copy {
+        table: "t".parse().unwrap(),
+        to: "a@h".parse().unwrap(),
+        from: None,
+        mode: CopyMode::Disc,
+    };
+    let moved = CopyOrder::Move {
+        table: "t".parse().unwrap(),
+        from: "a@h".parse().unwrap(),
+        to: "b@h".parse().unwrap(),
+    };
+    assert!(content(&AdminRequest::PlanCopy(copy).encode()).starts_with(b"\x2e\x00\x01t\x03a@h\x00\x01"));
+    assert!(content(&AdminRequest::MakeCopy(moved).encode()).starts_with(b"\x2f\x01\x01t\x03a@h\x03b@h"));
+}
+
+#[test]
 fn a_damaged_request_is_none() {
     for request in requests() {
         let bytes = request.encode().to_vec();

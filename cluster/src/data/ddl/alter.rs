@@ -72,7 +72,7 @@ impl Node {
     /// If the future is dropped the change may or may not be made; work that follows from it continues in the
     /// background.
     pub async fn set_copy_mode(&self, table: &TableName, mode: CopyMode) -> Result<(), TableError> {
-        copies::set_default_copy(&self.inner, table, mode, &|_| {}).await
+        copies::set_default_copy(&self.inner, table, mode, &|_, _| {}).await
     }
 
     /// Makes `to` hold the table instead of `from`, in the same mode: first the copy is made and compared with the
@@ -93,7 +93,8 @@ impl Node {
         from: &NodeName,
         to: &NodeName,
     ) -> Result<(), TableError> {
-        copies::move_copy(&self.inner, table, from, to, &|_| {}).await.map(drop)
+        let order = copies::CopyOrder::Move { table: table.clone(), from: from.clone(), to: to.clone() };
+        copies::carry_out(&self.inner, &order, &|_, _| {}).await.map(drop)
     }
 
     /// Deletes a node's copy of a table.

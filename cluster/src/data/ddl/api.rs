@@ -1,5 +1,6 @@
 //! The methods of a node that create, drop and copy tables.
 
+use super::copies::{self, CopyOrder};
 use crate::base::example::example;
 use crate::engine::error::TableError;
 use crate::node::handle::Node;
@@ -56,6 +57,7 @@ impl Node {
         to: &NodeName,
         mode: CopyMode,
     ) -> Result<(), TableError> {
-        crate::data::ddl::copies::copy_table(&self.inner, table, to, None, mode, &|_| {}).await.map(|_| ())
+        let order = CopyOrder::Copy { table: table.clone(), to: to.clone(), from: None, mode };
+        copies::carry_out(&self.inner, &order, &|_, _| {}).await.map(|_| ())
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tabularaft_schema::{NodeName, TableId};
-use tabularaft_store::{StoreError, TableDigest, TableView, View};
+use tabularaft_store::{LogIndex, StoreError, TableDigest, TableView, View};
 
 use crate::base::runtime;
 use crate::engine::error::WriteError;
@@ -17,7 +17,7 @@ use crate::node::shared::NodeShared;
 /// How long a node may take to apply the barrier and digest small tables.
 const DIGEST_MS: u64 = 120_000;
 /// How slowly a node may read large tables.
-const READ_BYTES_PER_MS: u64 = 2_000;
+pub(super) const READ_BYTES_PER_MS: u64 = 2_000;
 const BARRIER_WAIT_MS: u64 = 30_000;
 
 /// The digests of one member; `None` if it gave none.
@@ -39,20 +39,25 @@ pub(super) fn reading_ms(view: &View) -> u64 {
     DIGEST_MS + bytes / READ_BYTES_PER_MS
 }
 
+/// Has every member keep its view of one log index. Returns the token of those views, and the index.
+pub(super) async fn barrier(replica: &Arc<Replica>) -> Result<(u64, LogIndex), WriteError> {
+    let token = runtime::random_u64();
+    let deadline = runtime::after(replica.config.write_timeout());
+    Ok((token, replica.write(Request::one(Op::Barrier { token }), deadline).await?.index))
+}
+
 /// The digests of all members at one log index.
 pub(crate) async fn collect(
     node: &NodeShared,
     of: DigestOf,
 ) -> Result<(u64, Vec<MemberDigests>), WriteError> {
     let replica = node.replica().ok_or(WriteError::Stopped)?;
-    let token = runtime::random_u64();
-    let deadline = runtime::after(node.config.write_timeout());
-    let at = replica.write(Request::one(Op::Barrier { token }), deadline).await?.index;
+    let (token, at) = barrier(&replica).await?;
     let patience_ms = reading_ms(&replica.store.view());
     let replica = &replica;
     let asked = replica.peers.members().into_iter().map(|KnownMember { id, name, address }| async move {
         let answer = if id == replica.node() {
-            own_digests(replica, token, of).await
+            answer_for_all(replica, token, of).await
         } else {
             let answer = replica.peers.call_within(&address, &Call::Digests { token, of }, patience_ms).await;
             answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
@@ -69,32 +74,52 @@ pub(crate) async fn collect(
     Ok((at.0, futures::future::join_all(asked).await))
 }
 
-/// This node's digests at the barrier, once it has applied it.
-pub(crate) async fn own_digests(replica: &Arc<Replica>, token: u64, of: DigestOf) -> Answer {
+/// This node's digests of all tables at the barrier.
+pub(crate) async fn answer_for_all(replica: &Replica, token: u64, of: DigestOf) -> Answer {
+    own_digests(replica, token, of, |_| true).await.unwrap_or_else(Answer::Failed)
+}
+
+/// The same for some tables. Without any table, this only releases the barrier.
+pub(crate) async fn answer_for(replica: &Replica, token: u64, tables: &[TableId]) -> Answer {
+    let digests = own_digests(replica, token, DigestOf::Copies, |table| tables.contains(&table));
+    digests.await.unwrap_or_else(|why| Answer::Obstacle(Some(why)))
+}
+
+async fn own_digests(
+    replica: &Replica,
+    token: u64,
+    of: DigestOf,
+    is_wanted: impl Fn(TableId) -> bool,
+) -> Result<Answer, String> {
     replica.wait_until(runtime::ms(BARRIER_WAIT_MS), |_| replica.store.barrier_view(token).is_some()).await;
-    let Some(view) = replica.store.barrier_view(token) else {
-        return Answer::Failed("this node did not apply the barrier in time".to_owned());
-    };
-    let digest = move |copy: &Arc<TableView>| {
-        if !copy.is_ready() {
-            return Ok((copy.id(), None));
-        }
-        let digest = match of {
-            DigestOf::Copies => copy.digest()?,
-            DigestOf::Content => {
-                let content = copy.content_digest()?;
-                TableDigest { records: content.records, sum: content.sum }
-            }
-        };
-        Ok((copy.id(), Some(digest)))
-    };
-    let computed =
-        runtime::blocking(move || view.tables().map(digest).collect::<Result<Vec<_>, StoreError>>());
-    let answer = match computed.await {
-        Ok(Ok(digests)) => Answer::Digests(digests),
-        Ok(Err(error)) => Answer::Failed(error.to_string()),
-        Err(error) => Answer::Failed(error.to_string()),
-    };
+    let view = replica.store.barrier_view(token).ok_or("this node did not apply the barrier in time")?;
+    let copies: Vec<_> = view.tables().filter(|copy| is_wanted(copy.id())).cloned().collect();
+
+    // Before the reading, so that each table is leased only until it has been read.
+    drop(view);
     replica.store.release_barrier(token);
-    answer
+
+    let computed = runtime::blocking(move || {
+        copies
+            .into_iter()
+            .map(|copy| Ok((copy.id(), digest_of(&copy, of)?)))
+            .collect::<Result<_, StoreError>>()
+    });
+    computed.await.map_err(|error| error.to_string())?.map(Answer::Digests).map_err(|error| error.to_string())
+}
+
+/// `None` while the copy is loading.
+fn digest_of(copy: &TableView, of: DigestOf) -> Result<Option<TableDigest>, StoreError> {
+    match of {
+        _ if !copy.is_ready() => Ok(None),
+        DigestOf::Copies => copy.digest().map(Some),
+        DigestOf::Content => copy
+            .content_digest()
+            .map(|content| Some(TableDigest { records: content.records, sum: content.sum })),
+    }
+}
+
+/// A digest as operators read it.
+pub(crate) fn hex(digest: &TableDigest) -> String {
+    format!("{:032x}", digest.sum)
 }

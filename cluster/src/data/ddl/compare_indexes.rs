@@ -73,9 +73,14 @@ pub(crate) async fn answer(replica: &Arc<Replica>) -> Answer {
 }
 
 fn wrong_indexes(store: &Store) -> Result<Vec<WrongIndex>, StoreError> {
-    let view = store.view();
+    let tables: Vec<_> =
+        store.view().tables().filter(|copy| copy.layout().stores_indexes()).map(|copy| copy.id()).collect();
+
     let mut wrong = Vec::new();
-    for copy in view.tables().filter(|copy| copy.is_ready()) {
+    for id in tables {
+        let lease = store.lease_with_indexes(id);
+        let Some(copy) = lease.table(id).filter(|copy| copy.is_ready()) else { continue };
+
         let table = &copy.def().name;
         for found in copy.check_stored_indexes()? {
             tracing::error!(%table, index = %found.index, "a stored index differs from the records of its table");

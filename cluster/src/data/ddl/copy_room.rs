@@ -1,71 +1,231 @@
-//! Refuses a copy that does not fit on its node's volume, before the schema asks for the copy.
+//! What a copy needs of its node's memory and volume. A copy that cannot fit is refused before the schema asks for it.
 
 use std::sync::Arc;
 
 use futures::future::join_all;
-use serde::Deserialize;
-use tabularaft_schema::{CopyMode, TableId, TableName, TableOption};
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{CopyMode, NodeName, Table, TableName, TableOption};
 
+use crate::base::text::size_text;
 use crate::engine::error::TableError;
 use crate::engine::replica::Replica;
-use crate::engine::replica::copy_sources::Source;
+use crate::engine::replica::copy_report::{CopyReport, ReportedCopy};
 use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::room::{CopySize, Room};
+use crate::engine::transfer::room::{CopySize, Room, travelling_bytes};
 
-const ANSWER_MS: u64 = 1_000;
+/// From this share of its memory limit on, a node is close to the limit.
+const CLOSE_PERCENT: u64 = 80;
 
-struct MemberVolume {
-    room: Room,
-    /// The mode in which the member has the table now.
-    loaded_in: Option<CopyMode>,
+/// What a copy would cost its node. A size is `None` if the node does not tell it.
+// It travels as JSON, and `--dry-run --json` prints it: add fields, never change one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CopyPlan {
+    /// The table.
+    pub table: TableName,
+    /// The node that gets the copy.
+    pub to: NodeName,
+    /// The mode of the copy.
+    pub mode: CopyMode,
+    /// The mode in which the node holds the table now.
+    pub former_mode: Option<CopyMode>,
+    /// Whether the node lacks the table, or is still receiving a copy that an earlier command has added.
+    pub is_new: bool,
+    /// The records of the table.
+    pub records: Option<u64>,
+    /// Their keys and values together.
+    pub bytes: Option<u64>,
+    /// About how much more memory the node needs.
+    pub memory_needed_bytes: Option<u64>,
+    /// The resident memory of its process.
+    pub memory_used_bytes: Option<u64>,
+    /// The most that its process can get, swap included.
+    pub memory_limit_bytes: Option<u64>,
+    /// About how much more disk space the node needs, also while it builds indexes.
+    pub disk_needed_bytes: Option<u64>,
+    /// The free space of its volume.
+    pub disk_free_bytes: Option<u64>,
+    /// Why the copy does not fit.
+    pub refusal: Option<String>,
+    /// What the operator should know before the copy.
+    pub warnings: Vec<String>,
 }
 
-/// The part of a member's details that is needed here.
-#[derive(Deserialize)]
-struct ReportedVolume {
-    disk_free_bytes: Option<u64>,
+impl CopyPlan {
+    pub(super) fn check(&self) -> Result<(), TableError> {
+        self.refusal.clone().map_or(Ok(()), |why| Err(TableError::Copy(why)))?;
+        for warning in &self.warnings {
+            tracing::warn!(warning, "a copy may not fit on its node");
+        }
+        Ok(())
+    }
+
+    /// `new_bytes` are the records that come into memory. Only they refuse a copy, because the rest is an estimate.
+    fn judge_memory(&mut self, needed_bytes: u64, new_bytes: u64) {
+        self.memory_needed_bytes = Some(needed_bytes);
+        let Some(limit_bytes) = self.memory_limit_bytes else { return };
+
+        let Self { table, to, .. } = self;
+        let limit = size_text(limit_bytes);
+        let total_bytes = self.memory_used_bytes.unwrap_or(0) + needed_bytes;
+        if new_bytes > limit_bytes {
+            self.refusal = Some(format!(
+                "the copy does not fit on {to}: the records of table {table} take {} of memory, and the node's limit is \
+                 {limit}, swap included; give the node more memory, or use the mode disc-only on a node with a disk",
+                size_text(new_bytes)
+            ));
+        } else if needed_bytes > 0 && total_bytes > limit_bytes / 100 * CLOSE_PERCENT {
+            self.warnings.push(format!(
+                "with table {table}, {to} needs about {} of memory, and its limit is {limit}; the node may be killed",
+                size_text(total_bytes)
+            ));
+        }
+    }
+
+    fn judge_disk(&mut self, needed_bytes: u64) {
+        self.disk_needed_bytes = Some(needed_bytes);
+        if let Err(no_room) = Room::of_free_bytes(self.disk_free_bytes).take(&self.table, needed_bytes) {
+            self.refusal = Some(format!("the copy does not fit on {}: {no_room}", self.to));
+        }
+    }
+}
+
+/// Plans copies of one table in one mode.
+pub(super) struct CopyPlanner<'a> {
+    replica: &'a Replica,
+    table: Arc<Table>,
+    stores_indexes_now: bool,
+    wanted: CopyForm,
+    /// A loaded copy, which gives the sizes.
+    model: Option<ReportedCopy>,
+}
+
+#[derive(Clone, Copy)]
+struct CopyForm {
+    mode: CopyMode,
+    stores_indexes: bool,
+}
+
+impl<'a> CopyPlanner<'a> {
+    /// `options` are set together with the mode.
+    pub(super) async fn new(
+        replica: &'a Replica,
+        table: Arc<Table>,
+        mode: CopyMode,
+        options: &[TableOption],
+    ) -> Self {
+        let stores_indexes_now = replica.store.view().schema().layout(&table).stores_indexes();
+        let wanted =
+            CopyForm { mode, stores_indexes: stored_indexes_set_by(options).unwrap_or(stores_indexes_now) };
+        let model = if table.def.options.local_content { None } else { loaded_copy(replica, &table).await };
+        Self { replica, table, stores_indexes_now, wanted, model }
+    }
+
+    /// A member that does not answer is not refused: a mode must be changeable while its node is down.
+    pub(super) async fn plan(&self, member: &KnownMember) -> CopyPlan {
+        let answer = CopyReport::ask(self.replica, member, self.table.id).await;
+        let silence = answer
+            .as_ref()
+            .err()
+            .map(|why| format!("the memory and the volume of {} were not checked: {why}", member.name));
+        let report = answer.unwrap_or_default();
+        let model = self.model.as_ref().or(report.copy.as_ref().filter(|copy| copy.is_loaded));
+
+        let former_mode = self.table.mode_on(&member.name);
+        let mut plan = CopyPlan {
+            table: self.table.def.name.clone(),
+            to: member.name.clone(),
+            mode: self.wanted.mode,
+            former_mode,
+            is_new: former_mode.is_none()
+                || report.copy.as_ref().is_some_and(|copy| copy.is_added && !copy.is_loaded),
+            records: model.map(|model| model.records),
+            bytes: model.map(|model| model.payload_bytes),
+            memory_needed_bytes: None,
+            memory_used_bytes: report.resident_bytes,
+            memory_limit_bytes: report.memory_limit_bytes,
+            disk_needed_bytes: None,
+            disk_free_bytes: report.disk_free_bytes,
+            refusal: None,
+            warnings: Vec::from_iter(silence),
+        };
+        if let Some(model) = model {
+            self.judge(&mut plan, model, &report);
+        }
+        plan
+    }
+
+    fn judge(&self, plan: &mut CopyPlan, model: &ReportedCopy, report: &CopyReport) {
+        let present = report.copy.as_ref().and_then(|copy| self.form_of(copy)).map(|form| form.on(report));
+        let wanted = self.wanted.on(report);
+
+        let memory_bytes =
+            wanted.memory_bytes(model).saturating_sub(present.map_or(0, |form| form.memory_bytes(model)));
+        let enters_memory = wanted.is_in_memory() && !present.is_some_and(CopyForm::is_in_memory);
+        plan.judge_memory(memory_bytes, if enters_memory { model.payload_bytes } else { 0 });
+
+        let taken_bytes = present.map_or(0, |form| self.disk_bytes(form, model));
+        plan.judge_disk(self.disk_bytes(wanted, model).saturating_sub(taken_bytes));
+    }
+
+    /// Where the records are. A transfer that is under way counts as done, since it has taken a part of its room.
+    fn form_of(&self, copy: &ReportedCopy) -> Option<CopyForm> {
+        let mode = if copy.is_read_from_disk { CopyMode::DiscOnly } else { copy.mode? };
+        (copy.is_loaded || copy.transfer.is_some())
+            .then_some(CopyForm { mode, stores_indexes: self.stores_indexes_now })
+    }
+
+    fn disk_bytes(&self, form: CopyForm, model: &ReportedCopy) -> u64 {
+        let CopyForm { mode, stores_indexes } = form;
+        let size = CopySize {
+            def: &self.table.def,
+            stores_indexes,
+            mode,
+            records: model.records,
+            bytes: model.payload_bytes,
+        };
+        match model.storable_index_bytes.filter(|_| form.has_stored_indexes()) {
+            Some(index_bytes) => CopySize { stores_indexes: false, ..size }.on_disk() + index_bytes,
+            None => size.on_disk(),
+        }
+    }
+}
+
+impl CopyForm {
+    /// A diskless node has every table in memory.
+    fn on(self, node: &CopyReport) -> Self {
+        if node.is_diskless { Self { mode: CopyMode::Ram, ..self } } else { self }
+    }
+
+    fn is_in_memory(self) -> bool {
+        self.mode != CopyMode::DiscOnly
+    }
+
+    fn has_stored_indexes(self) -> bool {
+        self.stores_indexes && !self.is_in_memory()
+    }
+
+    /// The build of an index takes about as much in memory as on disk.
+    fn memory_bytes(self, model: &ReportedCopy) -> u64 {
+        let record_bytes =
+            if self.is_in_memory() { travelling_bytes(model.records, model.payload_bytes) } else { 0 };
+        let stored_bytes = model.storable_index_bytes.filter(|_| self.has_stored_indexes()).unwrap_or(0);
+        record_bytes + model.all_index_bytes.unwrap_or(0).saturating_sub(stored_bytes)
+    }
 }
 
 /// Checks that every member that holds the table can hold it in this mode, and with these options.
 pub(crate) async fn check_holders(
     replica: &Replica,
-    table: &TableName,
-    mode: CopyMode,
-    options: &[TableOption],
-) -> Result<(), TableError> {
-    let mut holders = replica.peers.members();
-    holders.retain(|member| replica.store.read().schema().mode_on(table.as_str(), &member.name).is_some());
-    check(replica, table, mode, options, &holders).await
-}
-
-/// As [`check_holders`], for these members. A member that does not answer is not refused.
-pub(super) async fn check(
-    replica: &Replica,
     name: &TableName,
     mode: CopyMode,
     options: &[TableOption],
-    members: &[KnownMember],
 ) -> Result<(), TableError> {
-    let schema = Arc::clone(replica.store.view().schema());
-    let table = schema.table(name.as_str()).filter(|table| !table.def.options.local_content);
-    let Some(table) = table.filter(|_| mode.is_on_disk()) else { return Ok(()) };
-    let Some((records, bytes)) = size(replica, table.id).await else { return Ok(()) };
+    let Some(table) = replica.store.view().schema().table(name.as_str()).cloned() else { return Ok(()) };
+    let holders = holders_of(replica, &table);
 
-    let stores_indexes = schema.layout(table).stores_indexes();
-    let present = CopySize { def: &table.def, stores_indexes, mode, records, bytes };
-    let wanted =
-        CopySize { stores_indexes: stored_indexes_set_by(options).unwrap_or(stores_indexes), ..present };
-
-    let volumes = join_all(members.iter().map(|member| volume_of(replica, member, table.id))).await;
-    for (member, volume) in members.iter().zip(volumes) {
-        let Some(MemberVolume { mut room, loaded_in }) = volume else { continue };
-        let taken_bytes = loaded_in.map_or(0, |mode| CopySize { mode, ..present }.on_disk());
-        if let Err(no_room) = room.take(name, wanted.on_disk().saturating_sub(taken_bytes)) {
-            return Err(TableError::Copy(format!("the copy does not fit on {}: {no_room}", member.name)));
-        }
-    }
-    Ok(())
+    let planner = CopyPlanner::new(replica, table, mode, options).await;
+    join_all(holders.iter().map(|holder| planner.plan(holder))).await.iter().try_for_each(CopyPlan::check)
 }
 
 /// Whether the options switch stored indexes on or off.
@@ -76,32 +236,29 @@ pub(super) fn stored_indexes_set_by(options: &[TableOption]) -> Option<bool> {
     })
 }
 
-/// The table's records and bytes, by this node's copy or by that of another member.
-async fn size(replica: &Replica, table: TableId) -> Option<(u64, u64)> {
+pub(super) fn holders_of(replica: &Replica, table: &Table) -> Vec<KnownMember> {
+    let mut holders = replica.peers.members();
+    holders.retain(|member| table.mode_on(&member.name).is_some());
+    holders
+}
+
+/// This node's copy, or that of another member.
+async fn loaded_copy(replica: &Replica, table: &Table) -> Option<ReportedCopy> {
     let own = replica
         .store
         .view()
-        .table(table)
+        .table(table.id)
         .filter(|copy| copy.is_ready())
-        .map(|copy| (copy.len(), copy.payload_bytes()));
+        .map(|copy| ReportedCopy::own(replica, copy));
     if own.is_some() {
         return own;
     }
-    Source::ask_all(replica).await.iter().filter_map(|source| source.size_of(table)).max()
-}
 
-/// `None` if the member is copying the table to its disk already, or does not answer.
-async fn volume_of(replica: &Replica, member: &KnownMember, table: TableId) -> Option<MemberVolume> {
-    let description = Source::ask(replica, member.clone()).await.description?;
-    let held = description.tables.iter().find(|held| held.id == table);
-    if held.is_some_and(|held| held.mode.is_on_disk() && held.loading && held.progress.is_some()) {
-        return None;
-    }
-    let loaded_in = held.filter(|held| !held.loading).map(|held| held.mode);
-
-    let answer =
-        replica.peers.call_within(&member.address, &Call::Details, replica.config.patience_ms(ANSWER_MS));
-    let Ok(Answer::Details { json, .. }) = answer.await else { return None };
-    let reported: ReportedVolume = serde_json::from_str(&json).ok()?;
-    Some(MemberVolume { room: Room::of_free_bytes(reported.disk_free_bytes), loaded_in })
+    let holders = holders_of(replica, table);
+    let reports = join_all(holders.iter().map(|holder| CopyReport::ask(replica, holder, table.id))).await;
+    reports
+        .into_iter()
+        .filter_map(|report| report.ok()?.copy)
+        .filter(|copy| copy.is_loaded)
+        .max_by_key(|copy| copy.payload_bytes)
 }

@@ -136,7 +136,7 @@ pub(super) async fn follow_copy_mode(node: &NodeShared, before: &Table) -> Resul
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let mode = replica.store.view().schema().table_by_id(before.id).map(|table| table.def.copy);
     match mode.filter(|mode| mode.is_on_disk() && !before.def.copy.is_on_disk()) {
-        Some(mode) => await_holders(&replica, &before.def.name, mode, |held| held == mode, &|_| {}).await,
+        Some(mode) => await_holders(&replica, &before.def.name, mode, |held| held == mode, &|_, _| {}).await,
         None => Ok(()),
     }
 }

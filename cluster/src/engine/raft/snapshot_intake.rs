@@ -60,7 +60,7 @@ impl RaftHandle {
         let at = LogIndex(offer.last.map_or(0, |last| last.index));
         let peers = Arc::clone(peers);
         let SnapshotOffer { address, token, meta, tables, .. } = offer;
-        let copy = OpenedCopy { peers, address, token, at, meta, tables, stride: OpenedCopy::first_stride() };
+        let copy = OpenedCopy::new(peers, address, token, at, meta, tables);
         let on_disk = copies_on_disk(&store.view());
         let staging =
             copy.fetch_store(store, &on_disk, &|_, _| {}).await.map_err(|error| error.to_string())?;

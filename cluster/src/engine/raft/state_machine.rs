@@ -207,7 +207,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-        ViewBuilder { view: self.store.view() }
+        ViewBuilder { view: self.store.lease() }
     }
 
     async fn install_snapshot(
@@ -232,7 +232,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<SnapshotOf>, io::Error> {
-        let view = self.store.view();
+        let view = self.store.lease();
         if view.applied().is_none() {
             return Ok(None);
         }

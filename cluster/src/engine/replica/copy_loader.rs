@@ -5,54 +5,30 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
-use futures::StreamExt as _;
 use futures::future::join_all;
-use tabularaft_schema::{CopyMode, NodeId, Table, TableId, TableName};
-use tabularaft_store::{CopyState, LoadedTable, LogIndex, MemberStatus, View, feature_level};
+use tabularaft_schema::{NodeId, Table, TableId, TableName};
+use tabularaft_store::{CopyState, LogIndex, MemberStatus, View, feature_level};
 
 use super::Replica;
-use super::copy_catch_up;
+use super::copy_run::{Task, Wanted, copy};
 use super::copy_sources::{Source, why_waiting};
 use super::informants;
-use super::progress::{LogHold, Obstacle, ObstacleCause};
+use super::progress::{Obstacle, ObstacleCause};
 use super::reconcile::{Next, Reconcile};
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::downing::OnDown;
 use crate::engine::raft::{Hearing, RaftHandle, last_changes, voters_of};
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::transfer::room::{CopySize, Room, travelling_bytes};
-use crate::engine::transfer::{CopyError, OpenedCopy, blocking};
+
+use crate::engine::transfer::room::{CopySize, Room};
+use crate::engine::transfer::{CopyError, OpenedCopy};
 use crate::engine::write::{Op, Request, held_copies};
 use crate::transport::fault_log::Report;
 
 const POLL_MS: u64 = 50;
 /// The members are asked at once. While none has the wanted tables, the interval doubles, up to this.
 const ASK_AGAIN_MS_MAX: u64 = 1_000;
-
-/// A copy that has to be loaded.
-struct Wanted {
-    table: Arc<Table>,
-    mode: CopyMode,
-    /// This node has the table's changes after this index.
-    floor: LogIndex,
-}
-
-impl Wanted {
-    /// What is known about a copy holds only as long as this stays the same.
-    fn key(&self) -> (TableId, LogIndex) {
-        (self.table.id, self.floor)
-    }
-}
-
-/// A wanted copy, and the members that may give it, the best one first.
-struct Task<'a> {
-    wanted: &'a Wanted,
-    /// The index that a source must have applied.
-    needed: LogIndex,
-    holders: VecDeque<&'a KnownMember>,
-}
 
 #[derive(Default)]
 pub(crate) struct CopyLoader {
@@ -180,6 +156,12 @@ impl CopyLoader {
                     table = %failed.wanted.table.def.name, peer = %member.name, address = member.address, times, %error,
                     "a copy was not loaded, it is tried again"
                 );
+            }
+            if let Some(failed) = run
+                .front()
+                .filter(|_| is_open && matches!(error, CopyError::Failed { .. } | CopyError::Store(_)))
+            {
+                replica.loading.note_failure(failed.wanted.table.id, error.to_string());
             }
             // The fault of one table must not keep the others from their source.
             let failed = if is_open && !matches!(error, CopyError::Source { .. }) { 1 } else { run.len() };
@@ -343,71 +325,6 @@ async fn ask_some(replica: &Replica, wanted: &[Wanted]) -> Vec<Source> {
     names.extend(wanted.iter().filter_map(|wanted| replica.loading.preferred(wanted.table.id)));
     let asked = replica.peers.members().into_iter().filter(|member| names.contains(&member.name));
     join_all(asked.map(|member| Source::ask(replica, member))).await
-}
-
-/// Takes out each task that is done. After an error the first one is the one that has failed. Otherwise those are left
-/// that follow a catch-up: a newer view serves them better.
-async fn copy(
-    replica: &Arc<Replica>,
-    tasks: &mut VecDeque<Task<'_>>,
-    source: OpenedCopy,
-) -> Result<(), CopyError> {
-    tasks.retain(|task| source.offers(task.wanted.table.id).is_some());
-    let offered = tasks.iter().filter_map(|task| source.offers(task.wanted.table.id));
-    let copy_bytes = offered.map(|table| travelling_bytes(table.records, table.bytes)).sum();
-    let _held_log = replica.loading.hold_log(LogHold { after: source.at, copy_bytes });
-
-    let behind = install_until_behind(replica, tasks, &source).await;
-    let snapshot = source.meta.clone();
-    // Before the catch-up: the source keeps all that is overwritten for as long as it holds the view.
-    source.close().await;
-
-    let installed = match (behind, tasks.front().map(|task| task.wanted)) {
-        (Ok(Some(loaded)), Some(wanted)) => {
-            let installed = copy_catch_up::install(replica, loaded, snapshot, wanted.floor).await;
-            installed.map(|at| finish_first(replica, tasks, at))
-        }
-        (behind, _) => behind.map(drop),
-    };
-    tasks.iter().for_each(|task| replica.loading.ended(task.wanted.table.id));
-    installed
-}
-
-/// Installs the copies in their order, up to one that has to catch up from the log. Returns that copy.
-async fn install_until_behind(
-    replica: &Replica,
-    tasks: &mut VecDeque<Task<'_>>,
-    source: &OpenedCopy,
-) -> Result<Option<LoadedTable>, CopyError> {
-    let builder = |Wanted { table, mode, .. }: &Wanted| {
-        replica.store.table_builder(table.id, Arc::clone(&table.def), *mode)
-    };
-    let on_progress = |table, progress| replica.loading.set_progress(table, progress);
-    let mut fetched = source.fetch_all(tasks.iter().map(|task| builder(task.wanted)).collect(), &on_progress);
-    while let Some((loaded, &Task { wanted, .. })) = fetched.next().await.zip(tasks.front()) {
-        let loaded = loaded?;
-        let at = source.at.max(wanted.floor);
-        if copy_catch_up::is_needed(&replica.store.view(), wanted.table.id, at) {
-            return Ok(Some(loaded));
-        }
-
-        let store = Arc::clone(&replica.store);
-        let installed = blocking(move || {
-            let mut writer = store.writer();
-            writer.install_table(loaded, at)?;
-            writer.publish();
-            Ok(())
-        });
-        installed.await?;
-        finish_first(replica, tasks, at);
-    }
-    Ok(None)
-}
-
-fn finish_first(replica: &Replica, tasks: &mut VecDeque<Task<'_>>, at: LogIndex) {
-    let Some(Task { wanted, .. }) = tasks.pop_front() else { return };
-    replica.loading.ended(wanted.table.id);
-    tracing::info!(table = %wanted.table.def.name, %at, "copy loaded");
 }
 
 #[cfg(test)]

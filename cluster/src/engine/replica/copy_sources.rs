@@ -51,9 +51,7 @@ impl Source {
     /// The records of its copy and about the bytes of their keys and values, if the copy is loaded.
     pub(crate) fn size_of(&self, table: TableId) -> Option<(u64, u64)> {
         let held = self.description.as_ref()?.tables.iter().find(|held| held.id == table && !held.loading)?;
-        // A copy in memory reports its heap, whose pages may be half empty.
-        let bytes = if held.mode == CopyMode::DiscOnly { held.bytes } else { held.bytes / 2 };
-        Some((held.records, bytes))
+        Some((held.records, held.payload_bytes()))
     }
 
     /// Whether the schema says that it holds the table on disk.

@@ -17,13 +17,12 @@ use crate::base::runtime;
 use crate::engine::raft::RaftHandle;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call};
+use crate::engine::transfer::outage::OUTAGE_MAX;
 use crate::engine::transfer::room::travelling_bytes;
 
 /// A joiner that holds the log back is asked this often whether it still runs.
 const ASK_AFTER: Duration = Duration::from_secs(2);
 const ANSWER_MS: u64 = 1_000;
-/// Nothing is kept for a joiner that has not answered for this long.
-const SILENCE_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Default)]
 pub(super) struct LogRetention {
@@ -112,7 +111,7 @@ async fn last_seen(replica: &Replica, node: NodeId, seen_at: Instant) -> Option<
         // A joiner has no incarnation while it copies. After a failed join the node runs under its former id.
         Ok(Answer::Details { of, .. }) => of.is_none_or(|of| of.node == node).then(runtime::now),
         Err(PeerError::Connect(error)) if error.says_process_is_gone() => None,
-        _ => (runtime::now() < seen_at + replica.config.patience(SILENCE_MAX)).then_some(seen_at),
+        _ => (runtime::now() < seen_at + replica.config.patience(OUTAGE_MAX)).then_some(seen_at),
     }
 }
 

@@ -17,6 +17,9 @@ pub(crate) struct Loading {
     pub(super) obstacles: Mutex<BTreeMap<TableId, Obstacle>>,
     /// The `hold_only` list with which this node has started, if it has one.
     pub(crate) hold_only: OnceLock<BTreeSet<TableName>>,
+    /// What this node had applied when it first found itself ready.
+    pub(crate) ready_at: OnceLock<LogIndex>,
+    attempts: Mutex<HashMap<TableId, CopyAttempts>>,
     /// One task loads all copies, from one view at a time.
     log_hold: Mutex<Option<LogHold>>,
 }
@@ -51,6 +54,16 @@ pub(super) enum ObstacleCause {
     NoRoom(String),
 }
 
+/// How this node's attempts to copy a table have gone.
+#[derive(Clone, Default)]
+pub(super) struct CopyAttempts {
+    /// The source of the last attempt, and the log index of its view.
+    pub(super) source: Option<(NodeName, LogIndex)>,
+    /// How many have failed although the source answered.
+    pub(super) failures: u64,
+    pub(super) last_failure: Option<String>,
+}
+
 #[derive(Default)]
 struct Entry {
     progress: Option<Progress>,
@@ -75,6 +88,21 @@ impl Loading {
 
     pub(super) fn set_progress(&self, table: TableId, progress: Progress) {
         self.tables.lock().entry(table).or_default().progress = Some(progress);
+    }
+
+    pub(super) fn note_source(&self, table: TableId, source: &NodeName, at: LogIndex) {
+        self.attempts.lock().entry(table).or_default().source = Some((source.clone(), at));
+    }
+
+    pub(super) fn note_failure(&self, table: TableId, why: String) {
+        let mut all = self.attempts.lock();
+        let attempts = all.entry(table).or_default();
+        attempts.failures += 1;
+        attempts.last_failure = Some(why);
+    }
+
+    pub(super) fn attempts(&self, table: TableId) -> CopyAttempts {
+        self.attempts.lock().get(&table).cloned().unwrap_or_default()
     }
 
     pub(super) fn ended(&self, table: TableId) {

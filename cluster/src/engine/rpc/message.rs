@@ -110,6 +110,10 @@ pub(crate) enum Call {
     },
     /// This node's stored indexes that differ from their tables, as [`Answer::Json`]. Since feature level 4.
     CompareIndexes,
+    /// This node's copy of a table and its room for it, as [`Answer::Json`]. Since release 0.1.4, as is the next one.
+    CopyReport { table: TableId },
+    /// As [`Call::Digests`], for these tables. It fails with [`Answer::Obstacle`], since [`Answer::Failed`] means an older release.
+    TableDigests { token: u64, tables: Vec<TableId> },
 }
 
 /// Version of the bytes of a call.
@@ -190,7 +194,7 @@ pub(crate) enum Answer {
         node: NodeId,
         unix_ms: u64,
     },
-    /// Of [`Call::TryChange`]: what is in its way.
+    /// Of [`Call::TryChange`] and [`Call::TableDigests`]: what is in its way.
     Obstacle(Option<String>),
     Remote(Bytes),
     /// A change of the members was proposed, and may still happen. Releases up to 0.1.2 cannot read this answer, so they
@@ -320,6 +324,13 @@ pub(crate) struct DescribedTable {
     pub(crate) bytes: u64,
     /// While it is being loaded.
     pub(crate) progress: Option<Progress>,
+}
+
+impl DescribedTable {
+    /// About the bytes of its keys and values. A copy in memory reports its heap, whose pages may be half empty.
+    pub(crate) fn payload_bytes(&self) -> u64 {
+        if self.mode == CopyMode::DiscOnly { self.bytes } else { self.bytes / 2 }
+    }
 }
 
 /// What a member knows about the incarnation that asks. The greatest of several answers counts.

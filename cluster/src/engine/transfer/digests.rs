@@ -5,6 +5,8 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use tabularaft_store::{StoreError, TableDigest, TableView};
 
+const RECORDS_PER_LOOK: u64 = 1_024;
+
 /// A digest, or `None` until it is computed. The lock is held meanwhile, so that it is computed only once.
 type Shared<T> = Arc<Mutex<Option<T>>>;
 
@@ -20,9 +22,23 @@ impl<C, T> Default for Digests<C, T> {
 }
 
 impl Digests {
-    /// The digest of a copy. Blocks: it reads every record, unless that was done before.
-    pub(crate) fn of(&self, copy: &Arc<TableView>) -> Result<TableDigest, StoreError> {
-        self.once(copy, |copy| copy.digest())
+    /// The digest of a copy. Blocks: it reads every record, unless that was done before, or the receiver has gone.
+    pub(crate) fn of(
+        &self,
+        copy: &Arc<TableView>,
+        is_wanted: impl Fn() -> bool,
+    ) -> Result<TableDigest, StoreError> {
+        self.once(copy, |copy| {
+            let mut digest = TableDigest::default();
+            for record in copy.rows() {
+                let record = record?;
+                digest.add_row(record.key(), record.row());
+                if digest.records.is_multiple_of(RECORDS_PER_LOOK) && !is_wanted() {
+                    return Err(StoreError::Closed);
+                }
+            }
+            Ok(digest)
+        })
     }
 }
 

@@ -6,6 +6,7 @@
 mod digests;
 mod message;
 mod offered_table;
+pub(crate) mod outage;
 mod receiver;
 pub(crate) mod room;
 mod source;
@@ -15,5 +16,5 @@ pub(crate) mod view_leases;
 pub(crate) use digests::Digests;
 pub(crate) use message::{BulkAnswer, BulkCall};
 pub(crate) use offered_table::OfferedTable;
-pub(crate) use receiver::{CopyError, OpenedCopy, blocking, copies_on_disk};
+pub(crate) use receiver::{CopyError, OpenedCopy, blocking, copies_on_disk, is_removal};
 pub(crate) use source::{BUSY, BulkSession};

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt as _};
@@ -14,23 +14,27 @@ use tabularaft_store::{
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
+use super::outage::Outage;
 use super::room::{CopySize, NoRoom, Room};
 use super::stride::Stride;
+use super::view_leases::IDLE;
+use crate::base::executor::OwnedTask;
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{self, GROUP};
-use crate::transport::{Lane, Order};
+use crate::transport::{Lane, Order, Refusal};
 
 const CHUNK_BYTES_MIN: usize = 256 * 1024;
 /// Small tables that are copied at once. Each takes a thread for a moment.
 const TABLES_AT_ONCE: usize = 32;
 /// How long to wait for a chunk while no part of it arrives, before the request is sent again.
 const CHUNK_IDLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a source may be unreachable before the copy fails.
-const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
+/// How long a source may be unreachable before the copy has begun. Another source may do then.
+const OPENING_PATIENCE: Duration = Duration::from_secs(5);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The longest that a source may take to apply the requested index, or to compute the digest of a table.
 const SLOW_CALL: Duration = Duration::from_secs(120);
 
@@ -61,7 +65,10 @@ pub(crate) struct OpenedCopy {
     /// Schema, members and windows as of the view.
     pub(crate) meta: Bytes,
     pub(crate) tables: Vec<OfferedTable>,
-    pub(crate) stride: Mutex<Stride>,
+    stride: Mutex<Stride>,
+    began: Instant,
+    /// Keeps the source's view alive while this node writes a table, and so asks for no chunk.
+    _renewal: OwnedTask,
 }
 
 impl OpenedCopy {
@@ -74,16 +81,32 @@ impl OpenedCopy {
         term: u64,
     ) -> Result<Self, CopyError> {
         let address = address.to_owned();
-        match call(&peers, &address, &BulkCall::Open { group: GROUP, at_least, term }, SLOW_CALL).await? {
+        let call = BulkCall::Open { group: GROUP, at_least, term };
+        let answer = runtime::retry_until(runtime::after(OPENING_PATIENCE), RETRY_PAUSE, may_repeat, || {
+            once(&peers, &address, &call, SLOW_CALL)
+        });
+
+        match answer.await.map_err(|source| CopyError::Source { address: address.clone(), source })? {
             BulkAnswer::Opened { token, at, meta, tables } => {
-                Ok(Self { peers, address, token, at, meta, tables, stride: Self::first_stride() })
+                Ok(Self::new(peers, address, token, at, meta, tables))
             }
             other => Err(unexpected(&address, other)),
         }
     }
 
-    pub(crate) fn first_stride() -> Mutex<Stride> {
-        Mutex::new(Stride::new(CHUNK_BYTES_MIN))
+    /// A view that the source holds already.
+    pub(crate) fn new(
+        peers: Arc<Peers>,
+        address: String,
+        token: u64,
+        at: LogIndex,
+        meta: Bytes,
+        tables: Vec<OfferedTable>,
+    ) -> Self {
+        let renewal =
+            peers.runtimes().own.spawn_owned(keep_renewing(Arc::clone(&peers), address.clone(), token));
+        let stride = Mutex::new(Stride::new(CHUNK_BYTES_MIN));
+        Self { peers, address, token, at, meta, tables, stride, began: runtime::now(), _renewal: renewal }
     }
 
     pub(crate) fn offers(&self, table: TableId) -> Option<&OfferedTable> {
@@ -129,10 +152,24 @@ impl OpenedCopy {
     /// Calls the source, and learns about the link.
     async fn ask(&self, request: &BulkCall, timeout: Duration) -> Result<BulkAnswer, CopyError> {
         let began = runtime::now();
-        let answer = call(&self.peers, &self.address, request, timeout).await?;
+        let answer = self.call(request, timeout).await?;
         let bytes = if let BulkAnswer::Chunk { chunk, .. } = &answer { chunk.len() } else { 0 };
         self.stride.lock().note(bytes, runtime::now() - began);
         Ok(answer)
+    }
+
+    /// Calls the source until it answers, or has been unreachable for too long.
+    async fn call(&self, request: &BulkCall, timeout: Duration) -> Result<BulkAnswer, CopyError> {
+        let mut outage = Outage::of_copy_since(self.began);
+        loop {
+            match once(&self.peers, &self.address, request, timeout).await {
+                Err(error) if may_repeat(&error) && outage.is_bearable() => runtime::sleep(RETRY_PAUSE).await,
+                answer => {
+                    return answer
+                        .map_err(|source| CopyError::Source { address: self.address.clone(), source });
+                }
+            }
+        }
     }
 
     /// Copies one table and checks it against the source's digest.
@@ -293,26 +330,28 @@ pub(crate) fn copies_on_disk(view: &View) -> BTreeSet<TableId> {
     view.tables().filter(|copy| copy.is_ready() && copy.mode().is_on_disk()).map(|copy| copy.id()).collect()
 }
 
-/// Calls the source until it answers, or has been unreachable for too long. A source whose process is gone has
-/// lost the view, so the call is not repeated.
-async fn call(
-    peers: &Peers,
-    address: &str,
-    call: &BulkCall,
-    timeout: Duration,
-) -> Result<BulkAnswer, CopyError> {
-    let give_up = runtime::now() + GIVE_UP_AFTER;
-    let attempt = || once(peers, address, call, timeout);
-    let answer = runtime::retry_until(give_up, runtime::ms(100), may_repeat, attempt).await;
-    answer.map_err(|source| CopyError::Source { address: address.to_owned(), source })
+/// Any use of a view renews it, and asking for a seed is the cheapest use that older releases know.
+async fn keep_renewing(peers: Arc<Peers>, address: String, token: u64) {
+    let call = BulkCall::Seed { token, table: TableId(0) };
+    loop {
+        runtime::sleep(IDLE / 8).await;
+        let _ = once(&peers, &address, &call, CHUNK_IDLE_TIMEOUT).await;
+    }
 }
 
+/// A source whose process is gone has lost the view.
 fn may_repeat(error: &PeerError) -> bool {
     match error {
+        _ if is_removal(error) => false,
         PeerError::Connect(error) => !error.says_process_is_gone(),
         PeerError::Call(error) => !error.is_too_large(),
         PeerError::Message(_) | PeerError::TimedOut(_) => true,
     }
+}
+
+/// Whether the source refuses this node because it was removed, which is how an operator cancels a join.
+pub(crate) fn is_removal(error: &PeerError) -> bool {
+    matches!(error, PeerError::Connect(error) if matches!(error.refusal(), Some(Refusal::Removed { .. })))
 }
 
 async fn once(

@@ -67,7 +67,10 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
         }
         BulkCall::Digest { token, table } => {
             let view = replica.sources.get(token);
-            reading(view, table, move |copy| replica.digests.of(copy).map(BulkAnswer::Digest)).await
+            reading(view, table, move |copy| {
+                replica.digests.of(copy, || replica.sources.has(token)).map(BulkAnswer::Digest)
+            })
+            .await
         }
         BulkCall::Seed { token, table } => {
             BulkAnswer::Seed(replica.sources.get(token).and_then(|view| view.table(table)?.order_seed()))
@@ -95,7 +98,7 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
     if !replica.wait_until(runtime::ms(APPLY_WAIT_MS), |view| view.applied_index() >= at_least).await {
         return BulkAnswer::Failed(format!("this node has not applied index {at_least} yet"));
     }
-    let view = replica.store.view();
+    let view = replica.store.lease();
     let Some(token) = replica.sources.hold(Arc::clone(&view)) else {
         return BulkAnswer::Failed(BUSY.to_owned());
     };

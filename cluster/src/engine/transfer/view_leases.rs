@@ -51,6 +51,11 @@ impl<T: Clone + Send + 'static> ViewLeases<T> {
         self.held.lock().len()
     }
 
+    /// Does not count as a use.
+    pub(crate) fn has(&self, token: u64) -> bool {
+        self.held.lock().contains_key(&token)
+    }
+
     pub(crate) fn get(&self, token: u64) -> Option<T> {
         let mut held = self.held.lock();
         let view = held.get_mut(&token)?;

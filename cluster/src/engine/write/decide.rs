@@ -119,7 +119,7 @@ impl Decider {
         let claims = claimed_values(&pending)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;
         if let Some(change) = pending.unchecked.take() {
-            self.checks.require(view, change)?;
+            pending.effects.splice(..0, self.checks.require(view, change)?);
         }
         // The last check, since it also takes the space.
         self.space.take(view, &pending.effects)?;

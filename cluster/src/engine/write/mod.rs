@@ -26,6 +26,7 @@ pub(crate) mod held_copies;
 pub(crate) mod hot;
 mod in_flight;
 mod index_changes;
+mod kept_indexes;
 mod local;
 pub(crate) mod member_disks;
 mod migrated_index;

@@ -63,10 +63,10 @@ impl OpenChecks {
         Self { space, open: Vec::new() }
     }
 
-    /// Succeeds if no record of the view is in the way. Nothing may be in flight.
+    /// Succeeds if no record of the view is in the way, with the effects to log before the change. Nothing may be in flight.
     ///
     /// Rejects with [`Rejection::IndexBuilding`] as long as the check is under way.
-    pub(super) fn require(&mut self, view: &View, wanted: UncheckedChange) -> Result<(), Rejection> {
+    pub(super) fn require(&mut self, view: &View, wanted: UncheckedChange) -> Result<Vec<Effect>, Rejection> {
         let copy = view.table(wanted.table).ok_or(Rejection::NoSuchTable(wanted.table.0))?;
         let is_outdated = |open: &mut OpenCheck| {
             view.schema().table_by_id(open.of.table).is_none_or(|table| !Arc::ptr_eq(table, &open.table))
@@ -85,8 +85,8 @@ impl OpenChecks {
         // After a later trial, the record that this check has rejected may be gone.
         let is_later = open.of.checked < wanted.checked;
         match self.proceed(copy, open) {
-            Ok(true) => Ok(()),
-            Ok(false) => Err(under_way(copy, &wanted)),
+            Ok(Some(findings)) => Ok(findings),
+            Ok(None) => Err(under_way(copy, &wanted)),
             Err(_) if is_later => self.begin(view, copy, wanted),
             Err(rejection) => Err(rejection),
         }
@@ -123,11 +123,11 @@ impl OpenChecks {
         view: &View,
         copy: &Arc<TableView>,
         wanted: UncheckedChange,
-    ) -> Result<(), Rejection> {
+    ) -> Result<Vec<Effect>, Rejection> {
         let table = view.schema().table_by_id(wanted.table).ok_or(Rejection::NoSuchTable(wanted.table.0))?;
-        let Some(mut check) = self.check_for(view, copy, &wanted)? else { return Ok(()) };
+        let Some(mut check) = self.check_for(view, copy, &wanted)? else { return Ok(Vec::new()) };
         if check.step(copy, &WrittenKeys::default(), cost_at_once())? {
-            return Ok(());
+            return Ok(check.findings());
         }
 
         let rejection = under_way(copy, &wanted);
@@ -161,14 +161,20 @@ impl OpenChecks {
         let Some((_, next)) = next.map_err(|error| Rejection::Schema(error.to_string()))? else {
             return Ok(None);
         };
-        Ok(match ReshapingCheck::new(next, copy, wanted.checked, &self.space)? {
-            Some(check) if wanted.checked < view.last_version() => Some(Box::new(check)),
-            _ => None,
-        })
+        let Some(mut check) = ReshapingCheck::new(next, copy, wanted.checked, &self.space)? else {
+            return Ok(None);
+        };
+
+        let is_needed = check.look_for_kept_indexes(copy) || wanted.checked < view.last_version();
+        Ok(is_needed.then(|| Box::new(check) as _))
     }
 
-    /// Takes the next step if the last one has ended, and returns whether all records fit. Keeps the check only if that is open.
-    fn proceed(&mut self, copy: &Arc<TableView>, mut open: OpenCheck) -> Result<bool, Rejection> {
+    /// Takes the next step if the last one has ended, and returns the findings if all records fit. Keeps the check only if that is open.
+    fn proceed(
+        &mut self,
+        copy: &Arc<TableView>,
+        mut open: OpenCheck,
+    ) -> Result<Option<Vec<Effect>>, Rejection> {
         if open.written.is_incomplete() {
             discard(open);
             return Err(not_applicable(copy.def(), WRITTEN_TOO_FAST));
@@ -176,7 +182,7 @@ impl OpenChecks {
         open.asked_at = runtime::now();
         let Some(stepped) = (&mut open.step).now_or_never() else {
             self.open.push(open);
-            return Ok(false);
+            return Ok(None);
         };
 
         let (mut check, mut outcome) = stepped.map_err(|error| not_applicable(copy.def(), error))?;
@@ -191,10 +197,12 @@ impl OpenChecks {
         if outcome == Ok(false) {
             open.step = in_background(check, copy, written);
             self.open.push(open);
-        } else {
-            discard(check);
+            return Ok(None);
         }
-        outcome
+
+        let findings = outcome.map(|_| Some(check.findings()));
+        discard(check);
+        findings
     }
 }
 

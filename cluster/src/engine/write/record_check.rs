@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_store::TableView;
+use tabularaft_store::{Effect, TableView};
 
 use super::rejection::Rejection;
 
@@ -22,6 +22,11 @@ pub(crate) trait RecordCheck: Send {
         written: &WrittenKeys,
         cost_max: u64,
     ) -> Result<bool, Rejection>;
+
+    /// What the log gets before the change, once all records fit.
+    fn findings(&self) -> Vec<Effect> {
+        Vec::new()
+    }
 }
 
 /// What checking a record or an index entry of this size costs, in units of one small record.

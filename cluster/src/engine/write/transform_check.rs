@@ -7,6 +7,7 @@ use tabularaft_schema::{IndexDef, Layout, Schema, SchemaError, TableDef, TableNa
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, RowRef, SortSpace, StoreError, TableView, key_of_storage_key};
 
+use super::kept_indexes::KeptIndexes;
 use super::migrated_index::{MigratedIndex, Newest, changed_unique};
 use super::record_check::{RecordCheck, WrittenKeys, cost_of};
 use super::rejection::Rejection;
@@ -90,9 +91,10 @@ impl Reshaping {
 /// Checks that all records can be migrated, keep their keys, and have no value of a unique index that another record has.
 pub(super) struct ReshapingCheck {
     next: Reshaping,
-    /// Records with versions up to this one are known to fit, and are migrated only for `indexes`.
+    /// Records with versions up to this one are known to fit, and are migrated only for `indexes` and `kept`.
     checked: u64,
     indexes: Vec<MigratedIndex>,
+    kept: KeptIndexes,
     /// The copy that is scanned, and the last storage key that was read; `None` after its last record.
     scan: Option<(Arc<TableView>, Option<Vec<u8>>)>,
     scanned: u64,
@@ -118,7 +120,23 @@ impl ReshapingCheck {
 
         let checked = if keeps_records { u64::MAX } else { checked };
         let scan = Some((Arc::clone(copy), None));
-        Ok(Some(Self { next, checked, indexes, scan, scanned: 0, is_written: false }))
+        Ok(Some(Self {
+            next,
+            checked,
+            indexes,
+            kept: KeptIndexes::default(),
+            scan,
+            scanned: 0,
+            is_written: false,
+        }))
+    }
+
+    /// Before the first step: also finds the indexes that a migration keeps. Returns whether there can be any.
+    pub(super) fn look_for_kept_indexes(&mut self, copy: &TableView) -> bool {
+        if !self.next.upgrade.is_automatic() && copy.def().shape != self.next.def.shape {
+            self.kept = KeptIndexes::of(copy, &self.next.def, &self.next.layout);
+        }
+        !self.kept.is_empty()
     }
 
     /// Checks the next records of the scan, and returns whether none is left.
@@ -142,11 +160,13 @@ impl ReshapingCheck {
     fn check_row(&mut self, copy: &TableView, storage_key: &[u8], row: RowRef<'_>) -> Result<(), Rejection> {
         note_step();
         let is_checked = row.version() <= self.checked;
-        if is_checked && self.indexes.is_empty() {
+        if is_checked && self.indexes.is_empty() && self.kept.is_empty() {
             return Ok(());
         }
 
-        let record = match self.next.upgrade.record(row.record_version(), row.value()) {
+        let migrated = self.next.upgrade.record(row.record_version(), row.value());
+        self.kept.compare(copy, row, &self.next.def, migrated.as_deref().ok());
+        let record = match migrated {
             Ok(record) => record,
             // The change does not touch this record, and no index has an entry for it.
             Err(_) if is_checked => return Ok(()),
@@ -180,6 +200,10 @@ impl RecordCheck for ReshapingCheck {
         let newest = Newest { copy: newest, upgrade: &self.next.upgrade, is_written: self.is_written };
         self.indexes.iter_mut().try_for_each(|index| index.compare(newest))?;
         Ok(true)
+    }
+
+    fn findings(&self) -> Vec<Effect> {
+        self.kept.confirmations()
     }
 }
 

@@ -12,7 +12,7 @@ use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::{BUSY, CopyError, OpenedCopy};
+use crate::engine::transfer::{BUSY, CopyError, OpenedCopy, is_removal};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
 
@@ -78,12 +78,13 @@ pub(super) async fn fetch(
     }
 }
 
-/// Another source does not help against a failure of this node's disk.
+/// Another source does not help against a failure of this node's disk, or against its removal.
 fn is_own_fault(error: &CopyError) -> bool {
     match error {
         CopyError::Store(error) => {
             !matches!(error, StoreError::CopyDiffers { .. } | StoreError::Chunk { .. })
         }
+        CopyError::Source { source, .. } => is_removal(source),
         error => matches!(error, CopyError::NoRoom(_)),
     }
 }

@@ -1,17 +1,23 @@
 //! Gathers what the health of this node is decided from. It asks no other node, and reads no file.
 
+use tabularaft_store::TableView;
+
 use super::indexes;
 use super::verdict::{Exclusion, Facts, ReplicaFacts, Verdict, judge};
 use crate::engine::raft::Hearing;
 use crate::engine::replica::Replica;
 use crate::node::shared::NodeShared;
 
-/// The health of this node now.
+/// The health of this node now. The replica remembers when it was first found ready.
 pub(crate) fn of(node: &NodeShared) -> Verdict {
     let has_left = node.storage.identity().is_some_and(|identity| identity.left);
     let failed_task = node.runtimes().failed.borrow().first().copied();
     let has_stopped = node.stopped.borrow().is_some();
-    judge(&Facts {
+    let replica = node.readable_replica();
+    // Before the facts, so that they cover every copy that was added up to here.
+    let applied = replica.as_ref().map(|replica| replica.store.view().applied_index());
+
+    let verdict = judge(&Facts {
         failed_task,
         has_stopped,
         is_stopping: node.is_stopping(),
@@ -20,8 +26,21 @@ pub(crate) fn of(node: &NodeShared) -> Verdict {
         has_left_fleet: has_left && node.membership.formation.has_discovery(),
         reopening_failure: node.reopening_failure.lock().clone(),
         is_unformed: node.is_unformed(),
-        replica: node.readable_replica().map(|replica| of_replica(node, &replica)),
-    })
+        replica: replica.as_ref().map(|replica| of_replica(node, replica)),
+    });
+    if let Some((replica, applied)) = replica.zip(applied).filter(|_| verdict.why_not_ready().is_none()) {
+        replica.loading.ready_at.get_or_init(|| applied);
+    }
+    verdict
+}
+
+/// Whether a learner has got the copy after it was ready, so that its clients have done without the table so far.
+fn is_addition(replica: &Replica, copy: &TableView) -> bool {
+    let is_later =
+        copy.added_at().zip(replica.loading.ready_at.get()).is_some_and(|(added, ready)| added > *ready);
+    is_later
+        && replica.loading.hold_only.get().is_none_or(|list| !list.contains(&copy.def().name))
+        && !replica.electorate().has(replica.node())
 }
 
 fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
@@ -29,12 +48,13 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
     let is_leading = replica.is_leading();
     let hearing = replica.hearing();
     let view = replica.store.view();
-    let awaited: Vec<_> = view.tables().flat_map(|copy| indexes::awaited(copy)).collect();
+    let counted: Vec<_> = view.tables().filter(|copy| !is_addition(replica, copy)).collect();
+    let awaited: Vec<_> = counted.iter().flat_map(|copy| indexes::awaited(copy)).collect();
     ReplicaFacts {
         exclusion: exclusion(node, replica),
         disk_failure: replica.disk_failure().map(|failure| failure.why),
         disk_hung_for: replica.disk_hung_for(),
-        unloaded_tables: view.tables().filter(|copy| !copy.is_ready()).count(),
+        unloaded_tables: counted.iter().filter(|copy| !copy.is_ready()).count(),
         unbuilt_indexes: awaited.len(),
         index_percent: awaited.iter().find_map(|index| index.percent),
         index_free_bytes: awaited.iter().find_map(|awaited| awaited.index.awaited_free_bytes()),

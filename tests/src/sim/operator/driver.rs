@@ -19,6 +19,7 @@ use super::exposure::Exposure;
 use super::held_tables::{HeldTablesCheck, with_list};
 use super::index_oracle::IndexOracle;
 use super::kind::{NodeKind, TableKind};
+use super::lease_oracle::LeaseOracle;
 use super::records::{self, Attempt, BULK_BYTES_PER_SECOND, BULK_EVERY_MS, FAMILIES};
 use super::requests::{self, Arguments, JOB};
 use super::session::{Notes, Session};
@@ -65,6 +66,7 @@ pub(in crate::sim) struct Operator {
     bounds: Bounds,
     held_tables: HeldTablesCheck,
     index_oracle: IndexOracle,
+    lease_oracle: LeaseOracle,
     sessions: u64,
     running: Vec<(Lane, JoinHandle<Attempt>)>,
     /// The processes that have the periodic job, by machine and number of the start.
@@ -88,6 +90,7 @@ impl Operator {
             bounds: Bounds::new(swarm.write_timeout_ms()),
             held_tables: HeldTablesCheck::default(),
             index_oracle: IndexOracle::default(),
+            lease_oracle: LeaseOracle::default(),
             swarm,
             sessions: 0,
             running: Vec::new(),
@@ -355,6 +358,8 @@ impl Operator {
         if now_ms.is_multiple_of(INDEXES_EVERY_MS) {
             *notes.counts.entry("checked: entry of a stored index").or_default() +=
                 self.index_oracle.look(stage)?;
+            *notes.counts.entry("checked: record of a lease").or_default() +=
+                self.lease_oracle.look(stage)?;
         }
         notes.violation.take().map_or(Ok(()), Err)
     }

@@ -3,7 +3,7 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use tabularaft::admin::protocol::{
-    AdminRequest, ControlRequest, CoordinationRequest, LayoutRequest, RestoreRequest, TokenRequest,
+    AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TokenRequest,
 };
 
 macro_rules! kinds {
@@ -61,8 +61,8 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         Ask::TableRename { .. } => TableKind::Rename.accepted(),
         Ask::TableSet { .. } => TableKind::SetOption.accepted(),
         Ask::TableCopyMode { .. } => TableKind::SetCopyMode.accepted(),
-        Ask::CopyTable { .. } => TableKind::CopyTable.accepted(),
-        Ask::MoveCopy { .. } => TableKind::MoveCopy.accepted(),
+        Ask::CopyTable { .. } | Ask::MakeCopy(CopyOrder::Copy { .. }) => TableKind::CopyTable.accepted(),
+        Ask::MoveCopy { .. } | Ask::MakeCopy(_) => TableKind::MoveCopy.accepted(),
         Ask::DeleteCopy { .. } => TableKind::DeleteCopy.accepted(),
         Ask::IndexAdd { .. } => TableKind::AddIndex.accepted(),
         Ask::IndexDrop { .. } => TableKind::DropIndex.accepted(),
@@ -92,6 +92,7 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         | Ask::DiscoveryStatus
         | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped)
         | Ask::Events
+        | Ask::PlanCopy(_)
         | Ask::Reports => return Err(READS),
     })
 }

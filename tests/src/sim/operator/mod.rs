@@ -9,6 +9,7 @@
 //! | `model.rs`, `exposure.rs` | which records must be there, and when the promises allow a loss |
 //! | `deployments.rs` | programs of two record versions that come and go, and their expiring records |
 //! | `badges.rs`, `index_oracle.rs` | a table whose stored indexes are switched and rebuilt, and the entries that each index must have |
+//! | `lease_oracle.rs` | leases that outlast writes and checkpoints, and the records that each must read |
 //! | `bounds.rs` | what holds at each node all the time |
 //! | `held_tables.rs` | a learner with a `hold_only` list, which never holds another table |
 //! | `advice.rs` | the commands that the status names |
@@ -23,6 +24,7 @@ mod exposure;
 mod held_tables;
 mod index_oracle;
 mod kind;
+mod lease_oracle;
 mod model;
 mod records;
 mod requests;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use tabularaft::admin::TokenRole;
 use tabularaft::admin::protocol::{
-    AdminRequest as Ask, ControlRequest, CoordinationRequest, LayoutRequest, TokenRequest, TokenScope,
+    AdminRequest as Ask, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, TokenRequest,
+    TokenScope,
 };
 use tabularaft::schema::{FieldDef, FieldType, IndexDef, RecordShape, TableOption};
 use tabularaft::{
@@ -184,13 +185,15 @@ pub(super) async fn about_table(session: Session, kind: TableKind, mut any: Argu
         TableKind::Rename => Ask::TableRename { table, to: other },
         TableKind::SetOption => Ask::TableSet { table, options: vec![any.option()] },
         TableKind::SetCopyMode => Ask::TableCopyMode { table, mode: any.mode() },
-        TableKind::CopyTable => Ask::CopyTable {
+        TableKind::CopyTable => Ask::MakeCopy(CopyOrder::Copy {
             table,
             to: any.destination(),
             from: any.flag().then(|| any.name()),
             mode: any.mode(),
-        },
-        TableKind::MoveCopy => Ask::MoveCopy { table, from: any.name(), to: any.destination() },
+        }),
+        TableKind::MoveCopy => {
+            Ask::MakeCopy(CopyOrder::Move { table, from: any.name(), to: any.destination() })
+        }
         TableKind::DeleteCopy => Ask::DeleteCopy { table, on: any.name() },
         TableKind::AddIndex => {
             Ask::IndexAdd { table, index: IndexDef { unique: any.flag(), ..IndexDef::on_field(any.field()) } }

@@ -21,16 +21,16 @@ use crate::sim::world::World;
 use crate::tables::DiscOnlyWord;
 
 /// The table has 4 MB, so its copy takes ten seconds. The writer writes half as fast.
-const RECORDS: u64 = 400;
+pub(super) const RECORDS: u64 = 400;
 const WORD_BYTES: usize = 10_000;
-const SLOW: Pace = Pace { bytes_per_ms: 400, delay_ms: 1 };
+pub(super) const SLOW: Pace = Pace { bytes_per_ms: 400, delay_ms: 1 };
 const WRITE_PAUSE: Duration = Duration::from_millis(50);
 
-fn table() -> TableName {
+pub(super) fn table() -> TableName {
     DiscOnlyWord::TABLE.parse().unwrap()
 }
 
-fn name(host: Host) -> NodeName {
+pub(super) fn name(host: Host) -> NodeName {
     format!("n{}@localhost", host + 1).parse().unwrap()
 }
 
@@ -38,12 +38,12 @@ fn word(number: u64) -> DiscOnlyWord {
     DiscOnlyWord::new(number * 7 % RECORDS, format!("{number:0>WORD_BYTES$}"))
 }
 
-fn counted(mark: &str) -> u64 {
+pub(super) fn counted(mark: &str) -> u64 {
     marks::counted().get(mark).copied().unwrap_or(0)
 }
 
 /// Voters with the full table, and one more machine. No node keeps any log for followers.
-fn cluster(voters: usize) -> World {
+pub(super) fn cluster(voters: usize) -> World {
     let config = NodeConfig { checkpoint_bytes: 256 * 1024, log_keep_bytes: 0, ..fast() };
     let mut world = form_with(1, voters, voters + 1, config);
     in_time(&mut world, 0, |node| async move {
@@ -54,7 +54,7 @@ fn cluster(voters: usize) -> World {
 }
 
 /// One voter, and a learner on machine 1 without the table.
-fn cluster_with_learner() -> World {
+pub(super) fn cluster_with_learner() -> World {
     let mut world = cluster(1);
     simulation::shrink_load_buffers();
     world.learners.insert(1);
@@ -65,13 +65,13 @@ fn cluster_with_learner() -> World {
 }
 
 /// Overwrites the records in turn on machine 0, until it is stopped.
-struct Writer {
+pub(super) struct Writer {
     is_stopped: Arc<AtomicBool>,
     task: JoinHandle<()>,
 }
 
 impl Writer {
-    fn start(world: &mut World) -> Self {
+    pub(super) fn start(world: &mut World) -> Self {
         let is_stopped = Arc::new(AtomicBool::new(false));
         let stop = Arc::clone(&is_stopped);
         let task = world.machine(0).spawn(|node| async move {
@@ -84,7 +84,7 @@ impl Writer {
         Self { is_stopped, task: task.unwrap() }
     }
 
-    fn stop(self, world: &mut World) {
+    pub(super) fn stop(self, world: &mut World) {
         self.is_stopped.store(true, Ordering::Relaxed);
         assert!(world.wait(10_000, |_| self.task.is_finished()));
         self.task.now_or_never().unwrap().unwrap();
@@ -102,7 +102,7 @@ fn await_purge(world: &mut World, host: Host, index: u64) {
 }
 
 /// Machine 3 begins to join three voters over slow links. It names a follower, so it copies from that follower.
-fn begin_slow_join() -> (World, Writer) {
+pub(super) fn begin_slow_join() -> (World, Writer) {
     let mut world = cluster(3);
     for voter in 0..3 {
         world.network.wires().paces.set(voter, 3, Some(SLOW));

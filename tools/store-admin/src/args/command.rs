@@ -99,8 +99,11 @@ pub(crate) enum Command {
     /// command to give a learner a table that the learner lacks, or to change how one node stores a table,
     /// for example from disc to disc-only to save memory.
     ///
-    /// The table stays readable and writable. The command returns when the copy is complete and its digest
-    /// equals the digests of the other copies.
+    /// The table stays readable and writable, and the target keeps serving. The command returns when the copy
+    /// and its indexes can be used, and the copy's digest equals the digests of the other copies.
+    ///
+    /// Ctrl-C does not stop the copy. To cancel a new copy, use `del-copy`. To cancel a change of the copy mode,
+    /// run `copy-table` with the former mode.
     ///
     /// A learner that runs with --hold-only drops the copy of an unlisted table at its next restart, unless
     /// the copy may be the only copy on a disk. To keep the copy, restart the learner with the table in its
@@ -115,7 +118,7 @@ pub(crate) enum Command {
     /// copy. If the copying fails, the old copy stays. A voter holds every table, so a voter's copy cannot be
     /// moved.
     MoveCopy(MoveCopyArgs),
-    /// Deletes a learner's copy of a table.
+    /// Deletes a learner's copy of a table, or cancels the copying.
     ///
     /// The table and its copies on other nodes stay. A voter holds every table, so a voter's copy cannot be
     /// deleted. To delete the table on all nodes, use `table drop`.

@@ -12,7 +12,7 @@ pub(crate) struct CopyTableArgs {
     /// The node that gets the copy
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) to: NodeName,
-    /// The node to copy from [default: any node that has a copy]
+    /// The preferred source [default: any node that has a copy]
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) from: Option<NodeName>,
     /// The copy mode on that node: ram, disc or disc-only.
@@ -21,6 +21,20 @@ pub(crate) struct CopyTableArgs {
     /// The default is the copy mode in the table's definition.
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: Option<CopyMode>,
+    #[command(flatten)]
+    pub(crate) flags: CopyFlags,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct CopyFlags {
+    /// Print what the copy needs and risks, and change nothing.
+    ///
+    /// The plan has the table's size, the memory and the disk space that the target needs and has, and any
+    /// loss of durability. The exit code is 1 if the copy would be refused.
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    #[command(flatten)]
+    pub(crate) output: JsonFlag,
 }
 
 #[derive(Debug, Args)]
@@ -42,6 +56,8 @@ pub(crate) struct MoveCopyArgs {
     /// The node that gets the copy, in the same copy mode
     #[arg(long, value_name = "NAME@HOST")]
     pub(crate) to: NodeName,
+    #[command(flatten)]
+    pub(crate) flags: CopyFlags,
 }
 
 #[derive(Debug, Args)]

@@ -91,6 +91,7 @@ const EXAMPLES: &[&str] = &[
     "index drop user email",
     "index list user",
     "copy-table user --to n2@localhost --copy disc-only",
+    "copy-table user --to n4@10.0.0.4 --copy ram --dry-run",
     "move-copy user --from n4@10.0.0.4 --to n5@10.0.0.5",
     "del-copy user --on n4@10.0.0.4",
     r#"put user '{"id":7,"name":"Ada"}'"#,

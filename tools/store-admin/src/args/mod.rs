@@ -37,7 +37,7 @@ pub use cluster::{ClusterCommand, RemoveArgs};
 pub(crate) use cluster::{FormArgs, JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
 pub(crate) use command::Command;
 pub(crate) use config::{ConfigCommand, SettingsArgs};
-pub(crate) use copies::{CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
+pub(crate) use copies::{CopyFlags, CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
 pub use discovery::DiscoveryCommand;
 pub use help::wrap_long_help;

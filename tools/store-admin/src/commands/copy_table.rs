@@ -1,68 +1,195 @@
 //! `copy-table`, `move-copy`, `del-copy`
 
-use tabularaft::TableName;
-use tabularaft::admin::AdminClient;
-use tabularaft::admin::gateway::CopyReview;
-use tabularaft::admin::protocol::Outcome as Operation;
+use tabularaft::admin::gateway::{CopyPlan, CopyResult, CopyReview};
+use tabularaft::admin::protocol::CopyOrder;
+use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, TableInfo};
+use tabularaft::{CopyMode, NodeName, TableName};
 
-use crate::args::{CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
+use crate::args::{CopyFlags, CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
+use crate::output::copies::{self, CopyDocument};
 use crate::session::connect;
 
-use super::with_bar;
+use super::{warn_at_interrupt, with_bar, with_progress};
 
-/// Creates a copy of a table on a node, and prints the digest that the new copy and the others share.
 pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let client = connect(global).await?;
-    let table = client.table(&args.table).await?.def;
-    let mode = args.copy.unwrap_or(table.copy);
+    let table = client.table(&args.table).await?;
     let review = CopyReview::new(client.detailed_status().await?);
-    let warnings = review.copy(&table, &args.to, args.copy).map_err(Failure::new)?;
 
-    let title = format!("copy {} to {}", args.table, args.to);
-    let outcome = with_bar(&title, global, async |progress| {
-        client.copy_table(&args.table, &args.to, args.from.as_ref(), mode, progress).await
-    })
-    .await?;
-    let Operation::Copied { records, bytes, digest, from } = outcome else {
-        return Err(Failure::new("the node ended the copy with a reply that belongs to another operation"));
-    };
-    warn_of(&warnings);
-    warn_of_few_disks(&client, Some(&args.table)).await;
-    let from = from.map(|from| format!(" from {from}")).unwrap_or_default();
-    output::print(&format!(
-        "{} holds {} as {}: {}, {}{from}, digest {digest} verified\n",
-        args.to,
-        args.table,
-        mode,
-        output::records(records),
-        output::bytes(bytes),
-    ))
+    let mode = args.copy.unwrap_or(table.def.copy);
+    let order =
+        CopyOrder::Copy { table: args.table.clone(), to: args.to.clone(), from: args.from.clone(), mode };
+    let consequences = review.copy(&table.def, &args.to, args.copy).map_err(Failure::new)?;
+    CopyCommand { global, flags: &args.flags, client, table, review, order, mode, consequences }.run().await
 }
 
-/// Moves a copy, and prints the digest that the new copy and the others share.
 pub(super) async fn move_copy(global: &GlobalArgs, args: &MoveCopyArgs) -> Outcome {
     let client = connect(global).await?;
-    let warnings =
-        CopyReview::new(client.detailed_status().await?).movement(&args.table, &args.from, &args.to);
-    let title = format!("move {} from {} to {}", args.table, args.from, args.to);
-    let outcome = with_bar(&title, global, async |progress| {
-        client.move_copy(&args.table, &args.from, &args.to, progress).await
-    })
-    .await?;
-    warn_of(&warnings);
-    warn_of_few_disks(&client, Some(&args.table)).await;
-    let Operation::Copied { records, digest, .. } = outcome else {
-        return Err(Failure::new("the node ended the move with a reply that belongs to another operation"));
-    };
-    output::print(&format!(
-        "{} holds {} instead of {}: {}, digest {digest} verified\n",
-        args.to,
-        args.table,
-        args.from,
-        output::records(records),
-    ))
+    let table = client.table(&args.table).await?;
+    let review = CopyReview::new(client.detailed_status().await?);
+
+    // The node refuses to move a copy that is not there.
+    let mode = mode_on(&table, &args.from).unwrap_or(table.def.copy);
+    let order = CopyOrder::Move { table: args.table.clone(), from: args.from.clone(), to: args.to.clone() };
+    let consequences = review.movement(&args.table, &args.from, &args.to);
+    CopyCommand { global, flags: &args.flags, client, table, review, order, mode, consequences }.run().await
+}
+
+/// A `copy-table` or a `move-copy`, with the state of the cluster before it.
+struct CopyCommand<'a> {
+    global: &'a GlobalArgs,
+    flags: &'a CopyFlags,
+    client: AdminClient,
+    table: TableInfo,
+    review: CopyReview,
+    order: CopyOrder,
+    mode: CopyMode,
+    /// The warnings that hold once the node has taken the order, however the command ends.
+    consequences: Vec<String>,
+}
+
+impl CopyCommand<'_> {
+    async fn run(self) -> Outcome {
+        let plan = self.client.plan_copy(&self.order).await?;
+        if self.flags.dry_run {
+            return self.show_plan(plan);
+        }
+
+        let former_mode = plan.as_ref().map_or(mode_on(&self.table, self.order.target()), |plan| {
+            plan.former_mode.filter(|_| !plan.is_new)
+        });
+        let mut warnings = Vec::new();
+        if let Some(plan) = plan {
+            plan.refusal.map_or(Ok(()), |why| Err(Failure::new(why)))?;
+            warnings = plan.warnings;
+        }
+        warn_of(&warnings);
+
+        let title = self.title();
+        let way_back = self.way_back(former_mode);
+        let interrupted = format!("interrupted; the node continues `{title}` if it has begun; {way_back}");
+        warn_at_interrupt([&[interrupted][..], &self.consequences].concat().join("; "));
+
+        let made = with_progress(&title, self.global, async |progress| {
+            self.client.make_copy(&self.order, progress).await
+        });
+        match made.await {
+            Ok(result) => self.show_result(result, warnings).await,
+            Err(error) => {
+                Err(Failure::new(format_args!("{error}; {}", self.state_after(&error, &way_back).await)))
+            }
+        }
+    }
+
+    fn moved_from(&self) -> Option<&NodeName> {
+        if let CopyOrder::Move { from, .. } = &self.order { Some(from) } else { None }
+    }
+
+    fn title(&self) -> String {
+        match self.moved_from() {
+            Some(from) => format!("move {} from {from} to {}", self.order.table(), self.order.target()),
+            None => format!("copy {} to {}", self.order.table(), self.order.target()),
+        }
+    }
+
+    /// It never advises `del-copy` for a node that has held the table before.
+    fn way_back(&self, former_mode: Option<CopyMode>) -> String {
+        let table = self.order.table();
+        let to = self.order.target();
+        match former_mode {
+            None => format!("to cancel the copy, run `store-admin del-copy {table} --on {to}`"),
+            Some(former) if former == self.mode => format!("{to} had that copy mode before this command"),
+            Some(former) => format!(
+                "to cancel the change, run `store-admin copy-table {table} --to {to} --copy {former}`"
+            ),
+        }
+    }
+
+    /// Asks the node whether the copy is ordered, since an error can come before or after that.
+    async fn state_after(&self, error: &AdminError, way_back: &str) -> String {
+        let table = self.order.table();
+        let to = self.order.target();
+        let now = self.ordered_mode().await;
+        let is_ordered = now == Ok(Some(self.mode));
+        let is_unknown = error.kind == AdminErrorKind::Unknown;
+        let has_answered = now.as_ref().err().is_none_or(|error| error.kind == AdminErrorKind::NotFound);
+        if has_answered && !is_ordered && !is_unknown {
+            return "the copy does not continue".to_owned();
+        }
+
+        warn_of(&self.consequences);
+        if !is_ordered {
+            return format!("the copy may continue, see `store-admin table info {table}`; {way_back}");
+        }
+
+        let old_copy = self
+            .moved_from()
+            .filter(|_| !is_unknown)
+            .map(|from| format!(", and {from} keeps its copy"))
+            .unwrap_or_default();
+        format!(
+            "the copy stays ordered: {to} continues it when it can{old_copy}; repeat the command to finish; {way_back}"
+        )
+    }
+
+    /// A plan has the mode of the schema. The table's info has the target's own word, which may lag.
+    async fn ordered_mode(&self) -> Result<Option<CopyMode>, AdminError> {
+        let table = self.order.table();
+        let to = self.order.target();
+        let order = CopyOrder::Copy { table: table.clone(), to: to.clone(), from: None, mode: self.mode };
+        match self.client.plan_copy(&order).await {
+            Ok(Some(plan)) => Ok(plan.former_mode),
+            Err(error) if error.kind == AdminErrorKind::Unreachable => Err(error),
+            _ => Ok(mode_on(&self.client.table(table).await?, to)),
+        }
+    }
+
+    fn show_plan(&self, plan: Option<CopyPlan>) -> Outcome {
+        let mut plan = plan.ok_or_else(|| {
+            Failure::new("--dry-run needs a node of release 0.1.4 or later; name such a node with --node")
+        })?;
+        plan.warnings.extend(self.review.forecast(&self.order, &self.table.def));
+
+        output::show(self.flags.output.json, &plan, |plan| copies::plan_text(plan, self.moved_from()))?;
+        plan.refusal.map_or(Ok(()), |why| Err(Failure::new(why)))
+    }
+
+    /// `warnings` are printed already.
+    async fn show_result(&self, result: CopyResult, mut warnings: Vec<String>) -> Outcome {
+        let mut further = self.consequences.clone();
+        further.extend(few_disks(&self.client, Some(self.order.table())).await);
+        warn_of(&further);
+        warnings.extend(further);
+
+        let document = CopyDocument {
+            table: self.order.table(),
+            to: self.order.target(),
+            mode: self.mode,
+            moved_from: self.moved_from(),
+            result,
+            warnings,
+        };
+        output::show(self.flags.output.json, &document, CopyDocument::text)
+    }
+}
+
+fn mode_on(table: &TableInfo, node: &NodeName) -> Option<CopyMode> {
+    table.copies.iter().find(|copy| copy.node == *node).map(|copy| copy.mode)
+}
+
+/// Before `table set --copy`: warns of the holders that come close to their memory limit. The node makes the refusals.
+pub(super) async fn warn_of_memory(client: &AdminClient, table: &TableName, mode: CopyMode) {
+    let Ok(info) = client.table(table).await else { return };
+    let changing =
+        info.copies.into_iter().filter(|copy| copy.mode == CopyMode::DiscOnly && copy.mode != mode);
+    for copy in changing {
+        let order = CopyOrder::Copy { table: table.clone(), to: copy.node, from: None, mode };
+        if let Ok(Some(plan)) = client.plan_copy(&order).await {
+            warn_of(&plan.warnings);
+        }
+    }
 }
 
 /// Deletes a node's copy.
@@ -79,13 +206,15 @@ pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
 
 /// After a change of copies or voters: says what this table, or any, no longer survives.
 pub(super) async fn warn_of_few_disks(client: &AdminClient, table: Option<&TableName>) {
+    warn_of(&few_disks(client, table).await);
+}
+
+async fn few_disks(client: &AdminClient, table: Option<&TableName>) -> Vec<String> {
     // The change has succeeded, so a status that cannot be had does not fail the command.
-    let Ok((_, details)) = client.detailed_status().await else { return };
-    for (name, warning) in &details.on_few_disks {
-        if table.is_none_or(|table| table == name) {
-            output::warn(warning);
-        }
-    }
+    let Ok((_, details)) = client.detailed_status().await else { return Vec::new() };
+    let concerned =
+        details.on_few_disks.into_iter().filter(|(name, _)| table.is_none_or(|table| table == name));
+    concerned.map(|(_, warning)| warning).collect()
 }
 
 /// Prints what a [`CopyReview`] has found.

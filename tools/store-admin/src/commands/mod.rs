@@ -145,8 +145,7 @@ async fn with_progress<T, E>(
 ) -> Result<T, E> {
     let mut bar = Bar::new(title, global.progress);
     let result = operation(&mut |status: &OperationStatus| {
-        bar.phase(&format!("{title}: {}", status.phase));
-        bar.show(status.progress);
+        bar.follow(&format!("{title}: {}", status.phase), status.progress);
     })
     .await;
     bar.finish();

@@ -12,6 +12,7 @@ use tabularaft::schema::{Layout, RecordShape, TableDef};
 
 use super::changed_table::{ChangedTable, Part, shards_text};
 use super::copy_table::warn_of_few_disks;
+use super::copy_table::warn_of_memory;
 use super::stored_indexes::notes_on_settings;
 use crate::args::{ContractArgs, GlobalArgs, OrNone, SetArgs};
 use crate::failure::{Failure, Outcome};
@@ -67,6 +68,9 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
     let mut plans = Vec::new();
     for part in &table.parts {
         plans.push(plan_settings(part, args).await.map_err(|error| part.refusal(error))?);
+        if let Some(mode) = args.to.copy {
+            warn_of_memory(&part.client, &part.table, mode).await;
+        }
     }
 
     if let Some(OrNone(Some(ttl_ms))) = args.to.ttl

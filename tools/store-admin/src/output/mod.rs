@@ -4,6 +4,7 @@ mod access;
 mod backup;
 mod columns;
 mod coordination;
+pub(crate) mod copies;
 mod escape;
 mod lossy;
 mod members;

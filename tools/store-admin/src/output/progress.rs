@@ -17,6 +17,8 @@ pub(crate) struct Bar {
     started: Instant,
     phase: String,
     amount: Progress,
+    /// What was done when this command began to follow the work. It does not count for the rate.
+    before: Progress,
 }
 
 enum View {
@@ -33,7 +35,23 @@ impl Bar {
             (false, true) => View::Lines { last: None },
             (false, false) => View::Nothing,
         };
-        Self { view, started: Instant::now(), phase: title.into(), amount: Progress::default() }
+        Self {
+            view,
+            started: Instant::now(),
+            phase: title.into(),
+            amount: Progress::default(),
+            before: Progress::default(),
+        }
+    }
+
+    /// Shows the state of an operation that a node runs. Its phase may have begun long ago, or may begin again.
+    pub(crate) fn follow(&mut self, phase: &str, amount: Progress) {
+        if self.phase != phase || amount.records < self.amount.records {
+            self.phase(phase);
+            self.started = Instant::now();
+            self.before = amount;
+        }
+        self.show(amount);
     }
 
     /// Begins the phase with this name; rates are measured from here.
@@ -46,7 +64,7 @@ impl Bar {
     /// Shows how much is done.
     pub(crate) fn show(&mut self, amount: Progress) {
         self.amount = amount;
-        let line = describe(&self.phase, &amount, self.started.elapsed());
+        let line = describe(&self.phase, &amount, &self.before, self.started.elapsed());
         match &mut self.view {
             View::Terminal(bar) => {
                 let (done, total) = fraction(&amount).unwrap_or((0, 1));
@@ -66,7 +84,9 @@ impl Bar {
     pub(crate) fn finish(self) {
         match &self.view {
             View::Terminal(bar) => bar.abandon(),
-            View::Lines { .. } => write_line(&describe(&self.phase, &self.amount, self.started.elapsed())),
+            View::Lines { .. } => {
+                write_line(&describe(&self.phase, &self.amount, &self.before, self.started.elapsed()))
+            }
             View::Nothing => {}
         }
     }
@@ -87,27 +107,42 @@ fn write_line(line: &str) {
 }
 
 /// `copy route: 1,200 of 4,000 records, 30 %, 1.2 MiB, 3.4 MiB/s, 2.1 s left`
-fn describe(phase: &str, amount: &Progress, elapsed: Duration) -> String {
+fn describe(phase: &str, amount: &Progress, before: &Progress, elapsed: Duration) -> String {
     let mut parts = Vec::new();
     match amount.records_total {
         0 if amount.records == 0 => {}
         0 => parts.push(format!("{} records", count(amount.records))),
         total => parts.push(format!("{} of {} records", count(amount.records), count(total))),
     }
-    let fraction = fraction(amount);
-    if let Some((done, total)) = fraction {
+    if let Some((done, total)) = fraction(amount) {
         parts.push(format!("{} %", done.saturating_mul(100) / total.max(1)));
     }
     if amount.bytes > 0 {
         parts.push(bytes(amount.bytes));
-        if elapsed >= Duration::from_millis(100) {
-            parts.push(format!("{}/s", bytes((amount.bytes as f64 / elapsed.as_secs_f64()) as u64)));
-        }
     }
-    if let Some(left) = fraction.and_then(|(done, total)| time_left(done, total, elapsed)) {
+
+    let followed = Progress {
+        records: amount.records.saturating_sub(before.records),
+        records_total: amount.records_total.saturating_sub(before.records),
+        bytes: amount.bytes.saturating_sub(before.bytes),
+        bytes_total: amount.bytes_total.saturating_sub(before.bytes),
+    };
+    parts.extend(rate_text(&followed, elapsed));
+    if let Some(left) = fraction(&followed).and_then(|(done, total)| time_left(done, total, elapsed)) {
         parts.push(format!("{} left", duration(left)));
     }
     if parts.is_empty() { phase.into() } else { format!("{phase}: {}", parts.join(", ")) }
+}
+
+fn rate_text(amount: &Progress, elapsed: Duration) -> Option<String> {
+    let seconds = Some(elapsed.as_secs_f64()).filter(|seconds| *seconds >= 0.1)?;
+    match *amount {
+        Progress { bytes: 0, records: 0, .. } => None,
+        Progress { bytes: 0, records, .. } => {
+            Some(format!("{} records/s", count((records as f64 / seconds) as u64)))
+        }
+        Progress { bytes: done, .. } => Some(format!("{}/s", bytes((done as f64 / seconds) as u64))),
+    }
 }
 
 /// By bytes when their total is known, else by records; never more than the whole.
@@ -132,20 +167,34 @@ mod tests {
 
     #[test]
     fn progress_says_records_bytes_rate_and_time_left() {
-        let line = describe("copy route", &AMOUNT, Duration::from_secs(2));
+        let line = describe("copy route", &AMOUNT, &Progress::default(), Duration::from_secs(2));
         assert_eq!(line, "copy route: 1,200 of 4,000 records, 25 %, 3.0 MiB, 1.5 MiB/s, 6.0 s left");
     }
 
     #[test]
     fn progress_without_totals_says_what_it_knows() {
-        assert_eq!(describe("wait", &Progress::default(), Duration::from_secs(2)), "wait");
+        assert_eq!(
+            describe("wait", &Progress::default(), &Progress::default(), Duration::from_secs(2)),
+            "wait"
+        );
         let amount = Progress { records: 7, ..Progress::default() };
-        assert_eq!(describe("load", &amount, Duration::ZERO), "load: 7 records");
+        assert_eq!(describe("load", &amount, &Progress::default(), Duration::ZERO), "load: 7 records");
+    }
+
+    #[test]
+    fn the_rate_leaves_out_what_was_done_before_the_command() {
+        let before = Progress { records: 800, bytes: 2 << 20, ..AMOUNT };
+        assert!(
+            describe("copy", &AMOUNT, &before, Duration::from_secs(1)).ends_with("1.0 MiB/s, 9.0 s left")
+        );
     }
 
     #[test]
     fn progress_never_exceeds_the_whole() {
         let amount = Progress { records: 9, records_total: 4, ..Progress::default() };
-        assert_eq!(describe("load", &amount, Duration::from_secs(1)), "load: 9 of 4 records, 100 %");
+        assert_eq!(
+            describe("load", &amount, &Progress::default(), Duration::from_secs(1)),
+            "load: 9 of 4 records, 100 %, 9 records/s"
+        );
     }
 }

@@ -4,6 +4,7 @@
 
 mod backup_commands;
 mod command_messages;
+mod copy_commands;
 mod embedded;
 mod forming;
 mod loading;

@@ -1,0 +1,48 @@
+//! Reads the tables into memory during whose load the last process died, once the operator could set their mode back.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::Replica;
+use super::reconcile::{Next, Reconcile};
+use crate::base::runtime;
+
+/// A node that is alone, or whose peers have died in the same way, takes the operator's command only while it runs.
+const GRACE: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub(crate) enum PostponedLoads {
+    #[default]
+    CatchingUp,
+    DueAt(Instant),
+    Done,
+}
+
+impl Reconcile for PostponedLoads {
+    const PAUSE_MS: u64 = 1_000;
+
+    async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        let store = Arc::clone(&replica.store);
+        match *self {
+            Self::CatchingUp if replica.own_member(&store.view()).is_some() => {
+                *self = Self::Done;
+                if runtime::blocking(move || store.has_postponed_loads()).await.unwrap_or(false) {
+                    tracing::warn!(
+                        resumes_in_s = GRACE.as_secs(),
+                        "the last process died while it read a table into memory, so the table is read from disk for now; if \
+                         the table does not fit, run `store-admin copy-table TABLE --to NODE --copy disc-only`"
+                    );
+                    *self = Self::DueAt(runtime::after(GRACE));
+                }
+            }
+            Self::DueAt(due) if due <= runtime::now() => {
+                // The task that watches the disk reports a failure.
+                let _ = runtime::blocking(move || store.resume_loads()).await;
+                *self = Self::Done;
+            }
+            _ => {}
+        }
+
+        if let Self::DueAt(due) = *self { Next::At(due) } else { Next::OnChange }
+    }
+}
