@@ -2,6 +2,7 @@
 
 mod clients;
 mod copy;
+mod copy_table;
 mod distance;
 mod expiry;
 mod failover;
@@ -42,6 +43,8 @@ pub struct Scale {
 pub enum Figure {
     /// A table is copied to a fourth node while the others write
     Copy(Scale),
+    /// What `copy-table` takes, and what it costs the nodes
+    CopyTable(Programs),
     /// How long nobody can write when a node is killed, paused or cut off
     Failover(Scale),
     /// 10,000 waiting writers, and a paused follower
@@ -84,6 +87,7 @@ impl Figure {
     pub async fn take(self) -> Result<(), Failure> {
         match self {
             Self::Copy(scale) => copy::take(&scale).await,
+            Self::CopyTable(programs) => copy_table::take(&programs).await,
             Self::Failover(scale) => failover::take(&scale).await,
             Self::Overload(scale) => overload::take(&scale).await,
             Self::Idle(scale) => idle::take(&scale).await,
