@@ -30,6 +30,7 @@ mod replicated;
 mod snapshot;
 mod sort;
 mod store;
+mod store_leases;
 mod store_shared;
 mod table;
 mod view;

@@ -214,16 +214,18 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::CheckIncarnation { incarnation, last } => {
             Answer::Incarnation(incarnation_check::check(&replica, incarnation, last).await)
         }
-        Call::IsGone { node } => Answer::IsGone {
-            gone: crate::engine::replica::failover::is_gone(&replica, node).await,
-            last: replica.last_position(),
-        },
+        Call::IsGone { node } => is_gone(&replica, node).await,
         Call::Write { group, .. }
         | Call::ReadIndex { group }
         | Call::Lock { group, .. }
         | Call::Unlock { group, .. } => Answer::Failed(format!("no raft group {group} here")),
         Call::Admin(_) | Call::Remote(_) => Answer::Failed("a request was nested inside another".to_owned()),
     }
+}
+
+async fn is_gone(replica: &Arc<Replica>, node: NodeId) -> Answer {
+    let gone = crate::engine::replica::failover::is_gone(replica, node).await;
+    Answer::IsGone { gone, last: replica.last_position() }
 }
 
 fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {

@@ -4,8 +4,6 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use tabularaft_schema::CopyMode;
-
 use super::database::TablesFile;
 use super::schedule::Signal;
 use super::space::Volume;
@@ -181,7 +179,7 @@ fn keeps_replaced_pages(shared: &Shared) -> bool {
     let bytes_max = shared.options.checkpoint_bytes.max(BACKGROUND_BYTES_MIN) as u64;
 
     written_bytes >= bytes_max.min(shared.volume.get().step_bytes())
-        && shared.view.load().tables().any(|table| table.mode() == CopyMode::DiscOnly)
+        && shared.view.load().tables().any(|table| table.is_read_from_disk())
 }
 
 /// The temporary file only saves memory, so the checkpoint does not depend on it.

@@ -46,7 +46,9 @@ impl UndoWriter {
 
             for (key, change) in changes().take_while(|_| !lease.file.has_failed()) {
                 undo.record(tree, key, change)?;
-                if undo.taken_bytes() > self.room_bytes {
+                // Half, so that one tree does not end the leases of all others.
+                if undo.taken_bytes() > self.room_bytes / 2 {
+                    lease.set_undo_bytes(undo.bytes);
                     lease.end_for_lack_of_room();
                     break;
                 }

@@ -7,6 +7,7 @@ use tabularaft_schema::{CopyMode, TableDef, TableId, TableKind, TableName};
 use super::chunk::WireChunk;
 use super::disk_writer::{DiskWriter, write_table};
 use super::error::ChunkError;
+use super::loaded_table::{LoadedRecords, LoadedTable};
 use crate::checkpoint::{Generation, TablesFile};
 use crate::error::StoreError;
 use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
@@ -52,32 +53,10 @@ enum Target {
     Disk(Box<DiskWriter>),
 }
 
-/// A complete copy, ready to be installed.
-pub struct LoadedTable {
-    pub(crate) id: TableId,
-    pub(crate) records: LoadedRecords,
-    /// Of the records as they have arrived.
-    pub(crate) digest: TableDigest,
-    /// Keys and values together, as they have arrived.
-    pub(crate) bytes: u64,
-    /// Where they are on disk, in the modes that keep them there.
-    pub(crate) generation: Option<Generation>,
-    /// How many changes from a catch-up the generation lacks, and their size.
-    pub(crate) unsaved_keys: u64,
-    pub(crate) unsaved_bytes: usize,
-}
-
 /// A complete copy that has not been compared with its source yet.
 pub struct UncheckedTable {
     name: TableName,
     table: LoadedTable,
-}
-
-/// The records, and what their generation lacks.
-#[expect(clippy::large_enum_variant, reason = "it is moved once")]
-pub(crate) enum LoadedRecords {
-    Memory { records: MemoryTable, changed: DirtyKeys },
-    Disk(DiskRecords),
 }
 
 impl TableBuilder {
@@ -240,12 +219,5 @@ impl UncheckedTable {
         } else {
             Err(StoreError::CopyDiffers { table: self.name, expected, found })
         }
-    }
-}
-
-impl LoadedTable {
-    /// The table this is a copy of.
-    pub fn table(&self) -> TableId {
-        self.id
     }
 }

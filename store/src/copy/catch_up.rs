@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use tabularaft_schema::{Schema, SchemaError, TableId};
 
-use super::builder::{LoadedRecords, LoadedTable};
+use super::loaded_table::{LoadedRecords, LoadedTable};
 use crate::apply::applier::Applier;
 use crate::checkpoint::GenerationWriter;
 use crate::entry::batch::Batch;

@@ -5,12 +5,14 @@ mod catch_up;
 mod chunk;
 mod disk_writer;
 mod error;
+mod loaded_table;
 mod row_sorter;
 
-pub(crate) use builder::LoadedRecords;
-pub use builder::{LoadedTable, Received, TableBuilder, UncheckedTable};
+pub use builder::{Received, TableBuilder, UncheckedTable};
 pub use catch_up::CatchUp;
 pub use chunk::CopyChunk;
 #[cfg(feature = "test-hooks")]
 pub(crate) use chunk::WireChunk;
 pub use error::ChunkError;
+pub(crate) use loaded_table::LoadedRecords;
+pub use loaded_table::LoadedTable;

@@ -8,7 +8,7 @@
 //! history        the recent changes for subscribers, from a clean stop until the next start
 //! *.suspect      beside a database in which a page has failed its verification
 //! *.changes      beside the checkpoint, while many changed records are written to it
-//! loading-<id>   while the table of this id is read from the checkpoint into memory
+//! loading-<id>   while the table of this id is read from the checkpoint into memory, or is indexed there
 //! sort-<n>.tmp   the runs of a sort; the name is removed as soon as the file is open
 //! local/         the tables whose content is this node's own, a file for each cluster
 //! exports/       what was exported before a join, and backups without a path of their own

@@ -16,6 +16,7 @@ use crate::os::drop_thread::Garbage;
 use crate::sort::SortBuffer;
 use crate::store_shared::Shared;
 use crate::table::bounds::ALL_KEYS;
+use crate::table::load_marker::LoadMarker;
 use crate::table::row::RowRef;
 use crate::table::view::Records;
 
@@ -61,6 +62,14 @@ impl MemoryBuild {
 
     /// Builds the index beside the writer, unless the store is closed meanwhile.
     pub(super) fn run(&self, shared: &Shared) -> Result<(), StoreError> {
+        // The indexes of a table in memory are the peak of its load.
+        let _marker = match &self.records {
+            Records::Memory(records) => {
+                LoadMarker::set(&shared.options, self.table, records.payload_bytes() as u64)
+            }
+            Records::Disk(_) => None,
+        };
+
         self.log_progress(0);
         let Some(entries) = self.read(|| self.is_given_up(shared))? else { return Ok(()) };
 

@@ -54,8 +54,6 @@ struct Refill {
 
 impl Worker for Refill {
     fn step(&mut self, _waits: bool) -> Step {
-        let _marker = LoadMarker::set(&self.shared.options, self.request.table, self.records.bytes);
-
         let refilled = self.read().and_then(|memory| memory.map_or(Ok(()), |memory| self.hand_over(memory)));
         if let Err(error) = refilled {
             tracing::error!(%error, table = %self.def.name, "a disc-only table could not be read into memory");
@@ -68,6 +66,9 @@ impl Worker for Refill {
 impl Refill {
     /// `None` if the refill was cancelled, or the store is being closed.
     fn read(&self) -> Result<Option<MemoryTable>, StoreError> {
+        // It ends before the builds of the indexes set their own marker.
+        let _marker = LoadMarker::set(&self.shared.options, self.request.table, self.records.bytes);
+
         let mut hashed = HashedBuilder::new();
         let mut ordered = OrderedBuilder::new();
         let mut unreported_bytes = BYTES_PER_LOOK;

@@ -1,4 +1,4 @@
-//! The empty file `loading-<table id>`, which exists while a large table is read from disk into memory.
+//! The empty file `loading-<table id>`, which exists while a large table is read from disk into memory, or is indexed there.
 //!
 //! A marker that a start finds was left by a process that died during the load, perhaps for lack of memory:
 //!

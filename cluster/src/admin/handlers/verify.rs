@@ -87,8 +87,6 @@ async fn copies(node: &NodeShared, of: DigestOf) -> Result<VerifyReport, AdminEr
 
 #[cfg(test)]
 mod tests {
-    use tabularaft_store::TableDigest;
-
     use super::*;
 
     fn member(name: &str, wrong: Option<Vec<WrongIndex>>) -> MemberIndexes {

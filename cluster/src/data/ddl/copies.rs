@@ -188,7 +188,7 @@ async fn check_move(
     }
     may_be_without(replica, &member(replica, from)?, name)?;
     let mode = replica.store.view().schema().mode_on(name.as_str(), from);
-    let mode = mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {name} to move")))?;
+    let mode = mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {name} to move; `store-admin table info {name}` shows whether an earlier move has ended")))?;
     refuse_waiting(replica, name)?;
 
     let command = CopyCommand::Move { from: member(replica, from)?.id, to: member(replica, to)?.id };

@@ -37,15 +37,17 @@ impl CopyTarget<'_> {
 
         let name = &self.table.def.name;
         let target = &self.member.name;
-        let digest = digest.map_err(|why| {
-            StepFailure::Passing(format!("{target} gave no digest of its copy of {name}: {why}"))
-        })?;
+        let digest =
+            digest.and_then(|digest| digest.ok_or_else(|| "it loads the table again".to_owned())).map_err(
+                |why| StepFailure::Passing(format!("{target} gave no digest of its copy of {name}: {why}")),
+            )?;
 
         let mut comparison = Comparison { digest, equal: Vec::new(), skipped: Vec::new() };
         let mut reasons = Vec::new();
         for (KnownMember { name: holder, .. }, theirs) in holders.into_iter().zip(of_holders) {
             match theirs {
-                Ok(theirs) if theirs == digest => comparison.equal.push(holder),
+                Ok(None) => comparison.skipped.push(holder),
+                Ok(Some(theirs)) if theirs == digest => comparison.equal.push(holder),
                 Ok(_) => {
                     return Err(StepFailure::Lasting(TableError::Copy(format!(
                         "the copies of {name} on {target} and {holder} differ at log index {at}; `store-admin verify` shows all copies"
@@ -91,12 +93,13 @@ impl CopyTarget<'_> {
         }
     }
 
+    /// `None` if the holder has not loaded the table.
     async fn digest_at(
         &self,
         holder: &KnownMember,
         token: u64,
         within_ms: u64,
-    ) -> Result<TableDigest, String> {
+    ) -> Result<Option<TableDigest>, String> {
         let id = self.table.id;
         let mut answer =
             self.long_call(holder, &Call::TableDigests { token, tables: vec![id] }, within_ms).await?;
@@ -108,8 +111,7 @@ impl CopyTarget<'_> {
 
         match answer {
             Answer::Digests(digests) => {
-                let digest = digests.into_iter().find_map(|(table, digest)| digest.filter(|_| table == id));
-                digest.ok_or_else(|| "it has not loaded the table".to_owned())
+                Ok(digests.into_iter().find_map(|(table, digest)| digest.filter(|_| table == id)))
             }
             Answer::Failed(why) | Answer::Obstacle(Some(why)) => Err(why),
             other => Err(format!("it answered {other:?}")),

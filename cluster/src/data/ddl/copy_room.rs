@@ -55,7 +55,7 @@ impl CopyPlan {
     pub(super) fn check(&self) -> Result<(), TableError> {
         self.refusal.clone().map_or(Ok(()), |why| Err(TableError::Copy(why)))?;
         for warning in &self.warnings {
-            tracing::warn!(warning, "a copy may not fit on its node");
+            tracing::warn!(warning, "a copy is ordered with a warning");
         }
         Ok(())
     }
@@ -124,10 +124,10 @@ impl<'a> CopyPlanner<'a> {
     /// A member that does not answer is not refused: a mode must be changeable while its node is down.
     pub(super) async fn plan(&self, member: &KnownMember) -> CopyPlan {
         let answer = CopyReport::ask(self.replica, member, self.table.id).await;
-        let silence = answer
-            .as_ref()
-            .err()
-            .map(|why| format!("the memory and the volume of {} were not checked: {why}", member.name));
+        let has_answered = answer.is_ok();
+        let silence = (!has_answered).then(|| {
+            format!("{} does not answer, so its memory and its volume were not checked", member.name)
+        });
         let report = answer.unwrap_or_default();
         let model = self.model.as_ref().or(report.copy.as_ref().filter(|copy| copy.is_loaded));
 
@@ -149,7 +149,10 @@ impl<'a> CopyPlanner<'a> {
             refusal: None,
             warnings: Vec::from_iter(silence),
         };
-        if let Some(model) = model {
+        if report.is_diskless && plan.mode.is_on_disk() {
+            plan.warnings.push(format!("{} has no disk, so it keeps its copy only in memory", member.name));
+        }
+        if let Some(model) = model.filter(|_| has_answered) {
             self.judge(&mut plan, model, &report);
         }
         plan

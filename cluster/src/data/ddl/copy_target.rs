@@ -134,8 +134,8 @@ impl<'a> CopyTarget<'a> {
         }
         Err(TableError::Copy(format!(
             "another command has changed the copy on {} meanwhile, or that node has just started and applied its \
-             hold-only list; see `store-admin table info`",
-            self.member.name
+             hold-only list; see `store-admin table info {}`",
+            self.member.name, self.table.def.name
         )))
     }
 
@@ -162,9 +162,12 @@ impl<'a> CopyTarget<'a> {
     }
 
     async fn report(&self) -> Result<ReportedCopy, StepFailure> {
-        let report = CopyReport::ask(self.replica, &self.member, self.table.id)
-            .await
-            .map_err(|why| self.passing(&why))?;
+        let report = CopyReport::ask(self.replica, &self.member, self.table.id).await;
+        let report = report.map_err(|why| {
+            (self.on_phase)("no answer from the target of", Progress::default());
+            self.passing(&why)
+        })?;
+
         let copy =
             report.copy.filter(|copy| report.applied >= self.ordered_by && copy.mode == Some(self.mode));
         copy.ok_or_else(|| self.passing("it lags behind the log, and has not begun the copy"))

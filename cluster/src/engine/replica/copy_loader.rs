@@ -141,8 +141,15 @@ impl CopyLoader {
                 .count();
             let mut run: VecDeque<_> = tasks.drain(..count).collect();
             let needed = run.iter().map(|task| task.needed).max().unwrap_or(LogIndex(0));
-            let opened =
-                OpenedCopy::open(Arc::clone(&replica.peers), &member.address, needed, replica.term()).await;
+            let tables = run.iter().map(|task| task.wanted.table.id).collect();
+            let opened = OpenedCopy::open_tables(
+                Arc::clone(&replica.peers),
+                &member.address,
+                needed,
+                replica.term(),
+                tables,
+            )
+            .await;
             let is_open = opened.is_ok();
             let copied = async { copy(replica, &mut run, opened?).await }.await;
             let Err(error) = copied else {

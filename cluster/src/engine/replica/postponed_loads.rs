@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tabularaft_schema::CopyMode;
+use tabularaft_store::View;
+
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
 use crate::base::runtime;
@@ -27,11 +30,7 @@ impl Reconcile for PostponedLoads {
             Self::CatchingUp if replica.own_member(&store.view()).is_some() => {
                 *self = Self::Done;
                 if runtime::blocking(move || store.has_postponed_loads()).await.unwrap_or(false) {
-                    tracing::warn!(
-                        resumes_in_s = GRACE.as_secs(),
-                        "the last process died while it read a table into memory, so the table is read from disk for now; if \
-                         the table does not fit, run `store-admin copy-table TABLE --to NODE --copy disc-only`"
-                    );
+                    warn_of_postponed(&replica.store.view());
                     *self = Self::DueAt(runtime::after(GRACE));
                 }
             }
@@ -44,5 +43,17 @@ impl Reconcile for PostponedLoads {
         }
 
         if let Self::DueAt(due) = *self { Next::At(due) } else { Next::OnChange }
+    }
+}
+
+fn warn_of_postponed(view: &View) {
+    let on_disk = view.tables().filter(|copy| copy.is_read_from_disk() && copy.mode() != CopyMode::DiscOnly);
+    for copy in on_disk.filter(|copy| copy.refill_progress().is_none()) {
+        tracing::warn!(
+            table = %copy.def().name,
+            resumes_in_s = GRACE.as_secs(),
+            "the last process died while it read this table into memory, so the table is read from disk for now; if the \
+             table does not fit, run `store-admin copy-table TABLE --to NODE --copy disc-only`"
+        );
     }
 }

@@ -1,5 +1,7 @@
 //! Messages of the bulk lane. Wire format: add, never change or reuse a variant.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::TableId;
@@ -26,6 +28,8 @@ pub(crate) enum BulkCall {
     Snapshot { group: u32, offer: Box<SnapshotOffer> },
     /// The seed of a set's hashes, which gives the order of its records. Older releases answer [`BulkAnswer::Failed`].
     Seed { token: u64, table: TableId },
+    /// As [`BulkCall::Open`], for a view of only these tables. Releases up to 0.1.3 answer [`BulkAnswer::Failed`].
+    OpenTables { group: u32, at_least: LogIndex, term: u64, tables: BTreeSet<TableId> },
 }
 
 /// The answer to a [`BulkCall`].

@@ -80,8 +80,32 @@ impl OpenedCopy {
         at_least: LogIndex,
         term: u64,
     ) -> Result<Self, CopyError> {
+        Self::open_by(peers, address, BulkCall::Open { group: GROUP, at_least, term }).await
+    }
+
+    /// As [`open`](Self::open), so that the source keeps no former records of other tables.
+    pub(crate) async fn open_tables(
+        peers: Arc<Peers>,
+        address: &str,
+        at_least: LogIndex,
+        term: u64,
+        tables: BTreeSet<TableId>,
+    ) -> Result<Self, CopyError> {
+        match Self::open_by(
+            Arc::clone(&peers),
+            address,
+            BulkCall::OpenTables { group: GROUP, at_least, term, tables },
+        )
+        .await
+        {
+            // It may be an older release.
+            Err(CopyError::Failed { .. }) => Self::open(peers, address, at_least, term).await,
+            opened => opened,
+        }
+    }
+
+    async fn open_by(peers: Arc<Peers>, address: &str, call: BulkCall) -> Result<Self, CopyError> {
         let address = address.to_owned();
-        let call = BulkCall::Open { group: GROUP, at_least, term };
         let answer = runtime::retry_until(runtime::after(OPENING_PATIENCE), RETRY_PAUSE, may_repeat, || {
             once(&peers, &address, &call, SLOW_CALL)
         });

@@ -1,5 +1,6 @@
 //! Serves one connection of the bulk lane.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -52,10 +53,17 @@ impl Session for BulkSession {
 
 async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
     match call {
-        BulkCall::Open { group, .. } | BulkCall::Snapshot { group, .. } if group != GROUP => {
+        BulkCall::Open { group, .. }
+        | BulkCall::OpenTables { group, .. }
+        | BulkCall::Snapshot { group, .. }
+            if group != GROUP =>
+        {
             BulkAnswer::Failed(format!("this node has no raft group {group}"))
         }
-        BulkCall::Open { at_least, term, .. } => open(&replica, at_least, term).await,
+        BulkCall::Open { at_least, term, .. } => open(&replica, at_least, term, None).await,
+        BulkCall::OpenTables { at_least, term, tables, .. } => {
+            open(&replica, at_least, term, Some(tables)).await
+        }
         BulkCall::Chunk { token, table, cursor, bytes_max } => {
             let (view, node) = (replica.sources.get(token), replica.node());
             let chunk = move |copy: &Arc<TableView>| {
@@ -88,7 +96,12 @@ async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
     }
 }
 
-async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnswer {
+async fn open(
+    replica: &Arc<Replica>,
+    at_least: LogIndex,
+    term: u64,
+    only: Option<BTreeSet<TableId>>,
+) -> BulkAnswer {
     if !replica.matches_quorum(term) {
         return BulkAnswer::Failed(
             "this node does not vote, and has had no recent contact with the leader: its data may differ from that of the voters"
@@ -98,7 +111,7 @@ async fn open(replica: &Arc<Replica>, at_least: LogIndex, term: u64) -> BulkAnsw
     if !replica.wait_until(runtime::ms(APPLY_WAIT_MS), |view| view.applied_index() >= at_least).await {
         return BulkAnswer::Failed(format!("this node has not applied index {at_least} yet"));
     }
-    let view = replica.store.lease();
+    let view = replica.store.lease_of(|copy| only.as_ref().is_none_or(|tables| tables.contains(&copy.id())));
     let Some(token) = replica.sources.hold(Arc::clone(&view)) else {
         return BulkAnswer::Failed(BUSY.to_owned());
     };

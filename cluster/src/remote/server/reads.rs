@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{CopyMode, Filter, TableKind};
+use tabularaft_schema::{Filter, TableKind};
 use tabularaft_store::{IndexBounds, View};
 
 use super::digest::digest;
@@ -40,7 +40,7 @@ pub(super) async fn read(
     read: &Read,
     origin: Origin,
 ) -> Result<Outcome, Failure> {
-    let is_in_memory = view.table(read.table.id).is_none_or(|copy| copy.mode() != CopyMode::DiscOnly);
+    let is_in_memory = view.table(read.table.id).is_none_or(|copy| !copy.is_read_from_disk());
     if is_in_memory && matches!(&read.what, What::Keys(keys) if keys.len() <= FEW_KEYS) {
         return read_in(node, &view, read, origin);
     }

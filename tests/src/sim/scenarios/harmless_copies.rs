@@ -161,3 +161,15 @@ fn only_records_that_come_into_memory_are_refused_for_the_memory_limit() {
         ended_within(&mut world, copying, 10_000).unwrap();
     }
 }
+
+#[test]
+fn a_holder_that_is_still_loading_does_not_fail_the_change_of_another_copy() {
+    let (mut world, _loading) = begin_slow_copy(CopyMode::Ram);
+    world.wait(500, |_| false);
+
+    let changing = begin_copy(&mut world, 0, None, CopyMode::Disc);
+    assert_eq!(
+        ended_within(&mut world, changing, 5_000).unwrap()["not_compared"],
+        serde_json::json!(["n2@localhost"])
+    );
+}

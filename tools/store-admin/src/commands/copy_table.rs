@@ -98,18 +98,29 @@ impl CopyCommand<'_> {
     fn way_back(&self, former_mode: Option<CopyMode>) -> String {
         let table = self.order.table();
         let to = self.order.target();
-        match former_mode {
-            None => format!("to cancel the copy, run `store-admin del-copy {table} --on {to}`"),
-            Some(former) if former == self.mode => format!("{to} had that copy mode before this command"),
-            Some(former) => format!(
-                "to cancel the change, run `store-admin copy-table {table} --to {to} --copy {former}`"
+        let command = match former_mode {
+            None => format!("store-admin del-copy {table} --on {to}"),
+            Some(former) if former != self.mode => {
+                format!("store-admin copy-table {table} --to {to} --copy {former}")
+            }
+            Some(_) => {
+                return format!(
+                    "{to} had that copy mode before this command; `store-admin copy-table --help` says how to cancel an earlier command"
+                );
+            }
+        };
+
+        match self.moved_from() {
+            // After the end of the move, the command would delete the only copy of the two.
+            Some(from) => format!(
+                "to cancel the move, run `{command}`, but only while `store-admin table info {table}` lists {from}; after that, move the copy back"
             ),
+            None => format!("to cancel the copy, run `{command}`"),
         }
     }
 
     /// Asks the node whether the copy is ordered, since an error can come before or after that.
     async fn state_after(&self, error: &AdminError, way_back: &str) -> String {
-        let table = self.order.table();
         let to = self.order.target();
         let now = self.ordered_mode().await;
         let is_ordered = now == Ok(Some(self.mode));
@@ -121,16 +132,19 @@ impl CopyCommand<'_> {
 
         warn_of(&self.consequences);
         if !is_ordered {
-            return format!("the copy may continue, see `store-admin table info {table}`; {way_back}");
+            return format!(
+                "the copy may continue; to finish, repeat the command at a node that answers; {way_back}"
+            );
         }
 
+        let mode = self.mode;
         let old_copy = self
             .moved_from()
             .filter(|_| !is_unknown)
             .map(|from| format!(", and {from} keeps its copy"))
             .unwrap_or_default();
         format!(
-            "the copy stays ordered: {to} continues it when it can{old_copy}; repeat the command to finish; {way_back}"
+            "the copy stays ordered as {mode}, and {to} continues what is left when it can{old_copy}; to follow that, repeat the command; {way_back}"
         )
     }
 

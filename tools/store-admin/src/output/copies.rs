@@ -41,6 +41,9 @@ impl CopyDocument<'_> {
 pub(crate) fn plan_text(plan: &CopyPlan, moved_from: Option<&NodeName>) -> String {
     let CopyPlan { table, to, mode, .. } = plan;
     let change = match plan.former_mode.filter(|_| !plan.is_new) {
+        None if plan.former_mode == Some(*mode) => {
+            format!("{to} is already getting a copy of {table} as {mode}")
+        }
         None => format!("{to} would get a copy of {table} as {mode}"),
         Some(former) if former == *mode => format!("{to} would keep its copy of {table} as {mode}"),
         Some(former) => format!("{to} would change its copy of {table} from {former} to {mode}"),

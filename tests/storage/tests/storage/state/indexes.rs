@@ -197,7 +197,8 @@ impl Pair {
     fn settle(&self) {
         wait_until("all indexes are in their places", || {
             let copy = table(&self.store, self.id);
-            copy.indexes().iter().all(|index| index.is_ready() && index.rebuild_progress().is_none())
+            copy.refill_progress().is_none()
+                && copy.indexes().iter().all(|index| index.is_ready() && index.rebuild_progress().is_none())
         });
 
         let copy = table(&self.store, self.id);

@@ -32,13 +32,13 @@ fn the_start_after_a_death_in_a_load_follows_only_the_newest_mode() {
             let (position, payload) = log.entries.last().unwrap();
             let mut writer = store.writer();
             writer.apply(*position, payload).unwrap();
-            wait_until("the load has its marker", || marker.exists());
+            wait_until("the load has its marker", || marker.try_exists().unwrap());
             drop(writer);
             if is_mode_saved {
                 store.close().unwrap();
             }
             drop(store);
-            assert!(!marker.exists());
+            assert!(!marker.try_exists().unwrap());
             std::fs::write(&marker, "").unwrap();
 
             let store = open(dir.path());
@@ -52,7 +52,7 @@ fn the_start_after_a_death_in_a_load_follows_only_the_newest_mode() {
             store.resume_loads().unwrap();
             let stays_on_disk = newest_mode == CopyMode::DiscOnly;
             wait_until("the table follows its mode", || {
-                table(&store, TABLE).is_read_from_disk() == stays_on_disk && !marker.exists()
+                table(&store, TABLE).is_read_from_disk() == stays_on_disk && !marker.try_exists().unwrap()
             });
             let model = diskless();
             log.feed(&model);
