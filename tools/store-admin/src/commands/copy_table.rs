@@ -52,19 +52,25 @@ struct CopyCommand<'a> {
 
 impl CopyCommand<'_> {
     async fn run(self) -> Outcome {
-        let plan = self.client.plan_copy(&self.order).await?;
+        let planned = self.client.plan_copy(&self.order).await;
         if self.flags.dry_run {
-            return self.show_plan(plan);
+            return self.show_plan(planned?);
         }
+
+        // An order whose plan is refused is still sent, so that the node's audit log records the attempt.
+        let refusal = match &planned {
+            Ok(plan) => plan.as_ref().and_then(|plan| plan.refusal.clone()),
+            Err(error) => Some(error.to_string()),
+        };
+        let plan = match planned {
+            Err(error) if error.kind == AdminErrorKind::Unreachable => return Err(error.into()),
+            planned => planned.ok().flatten(),
+        };
 
         let former_mode = plan.as_ref().map_or(mode_on(&self.table, self.order.target()), |plan| {
             plan.former_mode.filter(|_| !plan.is_new)
         });
-        let mut warnings = Vec::new();
-        if let Some(plan) = plan {
-            plan.refusal.map_or(Ok(()), |why| Err(Failure::new(why)))?;
-            warnings = plan.warnings;
-        }
+        let warnings = plan.map(|plan| plan.warnings).unwrap_or_default();
         warn_of(&warnings);
 
         let title = self.title();
@@ -77,6 +83,7 @@ impl CopyCommand<'_> {
         });
         match made.await {
             Ok(result) => self.show_result(result, warnings).await,
+            Err(error) if refusal == Some(error.to_string()) => Err(error.into()),
             Err(error) => {
                 Err(Failure::new(format_args!("{error}; {}", self.state_after(&error, &way_back).await)))
             }
