@@ -245,10 +245,16 @@ async fn records_of_different_late_steps_are_compared_with_each_other() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_table_that_was_not_written_since_its_trial_needs_no_step() {
+async fn a_table_that_was_not_written_since_its_trial_is_read_only_for_the_indexes_that_it_may_keep() {
+    let mut leader = Leader::new(TableKind::Set);
+    assert_eq!(leader.decide(transformation(leader.store.view().last_version())), Ok(()));
+    drop(leader);
+
     let mut leader = Leader::with_active_index(TableKind::Set).await;
     assert_eq!(leader.decide(activation()), Ok(()), "the index is active already");
-    assert_eq!(leader.decide(transformation(leader.store.view().last_version())), Ok(()));
+    let tried = transformation(leader.store.view().last_version());
+    assert!(matches!(leader.decide(tried.clone()), Err(Rejection::IndexBuilding { .. })));
+    assert_eq!(leader.finish(tried).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
