@@ -8,7 +8,7 @@ use tabularaft_processes::{NodeProcess, OwnedChild, await_one_cluster, leader_of
 use tabularaft_tests::releases::program;
 
 use crate::client_program;
-use crate::mixed::{cluster_of, make_leader, released, start_as, todays};
+use crate::mixed::{cluster_of, make_leader, released, start_as, todays, version_of};
 
 /// The two builds of `client_program.rs`.
 #[derive(Debug, Clone, Copy)]
@@ -139,6 +139,12 @@ async fn a_client_with_a_token_names_a_release_that_is_too_old_for_it() {
     let url = line.rsplit_once("http=").unwrap().1;
     let token = node.done("token create shop --role write");
 
-    let refusal = tabularaft_http::connect(url, Some(token.trim())).await.unwrap_err();
+    let connected = tabularaft_http::connect(url, Some(token.trim())).await;
+    if version_of(&node) != "0.1.2" {
+        connected.expect("releases from 0.1.3 on serve a client with a token");
+        return;
+    }
+
+    let refusal = connected.unwrap_err();
     assert!(matches!(&refusal, RemoteError::OlderRelease(named) if named.starts_with(url)), "{refusal}");
 }
