@@ -22,6 +22,7 @@ pub(crate) struct Counters {
     pub(crate) sync_times: Timings,
     pub(crate) apply_times: Timings,
     pub(crate) leader_changes: Count,
+    pub(crate) snapshots_installed: Count,
     pub(crate) connections_refused: Count,
     pub(crate) verify_mismatches: Count,
     pub(crate) last_backup_unix_ms: Count,

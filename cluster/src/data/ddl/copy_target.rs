@@ -28,6 +28,8 @@ const CHECKPOINT_MS: u64 = 30_000;
 const CHECKPOINT_BYTES_PER_MS: u64 = 5_000;
 /// The member tries a transfer again and again. The command fails after this many failures.
 const TRANSFER_FAILURES_MAX: u64 = 3;
+/// A member that needs snapshots more often than it can build its indexes would keep the command waiting for ever.
+const SNAPSHOTS_MAX: u64 = 3;
 
 /// Receives a phase, in words that the table's name follows, and the progress of that phase.
 pub(crate) type OnPhase<'a> = dyn Fn(&str, Progress) + Send + Sync + 'a;
@@ -91,11 +93,15 @@ impl<'a> CopyTarget<'a> {
 
     pub(super) async fn loaded(&self, awaited: Awaited) -> Result<ReportedCopy, TableError> {
         let mut failures_before = u64::MAX;
+        let mut snapshots_before = u64::MAX;
         loop {
             let copy = self.through_outage(|| self.report()).await?;
             let Some((phase, progress)) = phase_of(&copy, awaited) else { return Ok(copy) };
             failures_before = failures_before.min(copy.failures);
             self.check_obstacles(&copy, copy.failures - failures_before)?;
+
+            snapshots_before = snapshots_before.min(copy.snapshots);
+            self.check_snapshots(copy.snapshots - snapshots_before)?;
 
             (self.on_phase)(phase, progress);
             runtime::sleep(runtime::ms(POLL_MS)).await;
@@ -183,6 +189,18 @@ impl<'a> CopyTarget<'a> {
 
     fn passing(&self, why: &str) -> StepFailure {
         StepFailure::Passing(format!("{}: {why}", self.member.name))
+    }
+
+    fn check_snapshots(&self, snapshots: u64) -> Result<(), TableError> {
+        if snapshots < SNAPSHOTS_MAX {
+            return Ok(());
+        }
+
+        Err(TableError::Copy(format!(
+            "{} does not keep up with the writes: {snapshots} snapshots have replaced its copy of {} before the copy \
+             could be used; check that node's disk, or raise log_keep_bytes on the voters",
+            self.member.name, self.table.def.name
+        )))
     }
 
     /// Fails for what only an operator can change.

@@ -221,6 +221,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             return Ok(());
         };
         simulation::mark!("snapshot taken on");
+        self.counters.snapshots_installed.add(1);
         let store = Arc::clone(&self.store);
         let activity = Arc::clone(&self.activity);
         runtime::blocking(move || activity.during(|| store.install(*staging)))

@@ -56,6 +56,8 @@ pub(crate) struct ReportedCopy {
     pub(crate) source: Option<NodeName>,
     pub(crate) failures: u64,
     pub(crate) last_failure: Option<String>,
+    /// How many snapshots the node has installed. Each snapshot replaces the copy, and begins its indexes again.
+    pub(crate) snapshots: u64,
 }
 
 impl CopyReport {
@@ -138,6 +140,7 @@ impl ReportedCopy {
             source: source.map(|(name, _)| name),
             failures: attempts.failures,
             last_failure: attempts.last_failure,
+            snapshots: replica.peers.counters().snapshots_installed.get(),
         }
     }
 
