@@ -93,8 +93,17 @@ pub(crate) fn wanted(candidates: &[Candidate], voters_max: usize) -> BTreeSet<No
         }
     }
 
+    if !is_mixed_pair(&chosen) {
+        return ids(&chosen);
+    }
+
+    // A disk that is about to stop can still agree to a change, so the pair is refused also without a running disk.
     let running_disks = ids(choice.pool.iter().filter(|it| it.has_disk == Some(true) && it.is_able).take(2));
-    if is_mixed_pair(&chosen) && !running_disks.is_empty() { running_disks } else { ids(&chosen) }
+    if running_disks.is_empty() {
+        ids(chosen.iter().filter(|it| it.has_disk == Some(true)))
+    } else {
+        running_disks
+    }
 }
 
 impl VoterChoice {
@@ -332,6 +341,13 @@ mod tests {
         assert_eq!(wanted(&[diskless(voter(1)), learner(2)], 5), set(&[2]), "also if the other leads");
         assert_eq!(wanted(&[diskless(voter(1)), dead(learner(2))], 5), set(&[1]));
         assert_eq!(wanted(&[diskless(voter(1)), diskless(learner(2))], 5), set(&[1, 2]));
+
+        let demoted = Candidate { may_vote: false, ..voter(3) };
+        assert_eq!(
+            wanted(&[diskless(voter(1)), dead(voter(2)), demoted], 5),
+            set(&[2]),
+            "also if the disk stops"
+        );
 
         let three = [voter(1), diskless(learner(2)), learner(3)];
         assert_eq!(wanted(&three, 5), set(&[1, 2, 3]));

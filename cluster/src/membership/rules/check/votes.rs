@@ -103,6 +103,12 @@ impl Seating {
         });
         let old = self.ids(|seat| seat.votes);
         let new = wanted(&candidates.collect::<Vec<_>>(), self.voters_max);
+        // Also if `steps` refuses the change here: a voter that is about to stop would agree to it.
+        let disks = self.ids(has_known_disk);
+        let diskless = self.ids(|seat| !seat.has_disk && !seat.is_disk_unknown);
+        if new.len() == 2 && !new.is_disjoint(&disks) && !new.is_disjoint(&diskless) {
+            return Err("a disk would depend on a diskless voter");
+        }
         if new == old || steps(&old, &new, &self.ids(|seat| seat.runs)).is_err() {
             return Ok(self.clone());
         }
