@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+const POLL_PAUSE_MIN: Duration = Duration::from_millis(15);
+const POLL_PAUSE_MAX: Duration = Duration::from_millis(100);
+
 /// A pause that doubles each time it is taken, up to a limit.
 #[derive(Debug, Default)]
 pub struct Backoff {
@@ -26,6 +29,11 @@ impl Backoff {
     pub(crate) const fn reset(&mut self) {
         self.next = self.first;
     }
+}
+
+/// The pause between two polls for the end of some work. It grows with the time so far, so short work is not prolonged.
+pub(crate) fn poll_pause(waited: Duration) -> Duration {
+    (waited / 100).clamp(POLL_PAUSE_MIN, POLL_PAUSE_MAX)
 }
 
 #[cfg(test)]

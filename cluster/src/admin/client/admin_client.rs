@@ -13,16 +13,11 @@ use crate::admin::protocol::{
     TableRef,
 };
 use crate::admin::{ClusterStatus, VerifyReport};
+use crate::base::backoff::poll_pause;
 use crate::base::runtime;
 use crate::engine::rpc::member_outcome::RemoveOptions;
 use crate::membership::changes::LocalData;
 use crate::transport::Secret;
-
-/// How often the progress of an operation is polled.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// The first poll comes earlier, because most operations are short.
-const FIRST_POLL: Duration = Duration::from_millis(15);
 
 /// What a write reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -249,10 +244,9 @@ impl AdminClient {
             AdminReply::Started(operation) => operation,
             other => return Err(self.unexpected(&other)),
         };
-        let mut wait = FIRST_POLL;
+        let began = runtime::now();
         loop {
-            runtime::sleep(wait).await;
-            wait = POLL_INTERVAL;
+            runtime::sleep(poll_pause(runtime::now() - began)).await;
             let now = self.progress_of(operation).await?;
             progress(&now);
             if let Some(outcome) = now.finished {

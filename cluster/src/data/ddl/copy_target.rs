@@ -6,7 +6,7 @@ use std::time::Instant;
 use tabularaft_schema::{CopyMode, Table};
 use tabularaft_store::LogIndex;
 
-use crate::base::backoff::Backoff;
+use crate::base::backoff::{Backoff, poll_pause};
 use crate::base::progress::Progress;
 use crate::base::runtime;
 use crate::engine::error::{TableError, WriteError};
@@ -17,7 +17,6 @@ use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::transfer::outage::Outage;
 use crate::node::health::indexes::awaiting_space_text;
 
-const POLL_MS: u64 = 50;
 const RETRY_MS_MIN: u64 = 10;
 const RETRY_MS_MAX: u64 = 1_000;
 /// During a long call, a member is asked this often whether it runs, and has this long for the answer.
@@ -104,7 +103,7 @@ impl<'a> CopyTarget<'a> {
             self.check_snapshots(copy.snapshots - snapshots_before)?;
 
             (self.on_phase)(phase, progress);
-            runtime::sleep(runtime::ms(POLL_MS)).await;
+            runtime::sleep(poll_pause(runtime::now() - self.began)).await;
         }
     }
 
