@@ -63,7 +63,7 @@ impl Shared {
             barriers: Barriers::default(),
             leases: parking_lot::Mutex::default(),
             history,
-            control: CheckpointControl::default(),
+            control: CheckpointControl::new(file.as_ref().map(|file| file.pace.clone()).unwrap_or_default()),
             checkpoints: parking_lot::Mutex::default(),
             checkpointing: Arc::default(),
             volume: MeasuredVolume::default(),

@@ -4,6 +4,9 @@ use crate::apply::writer_state::State;
 use crate::checkpoint::Volume;
 use crate::store_shared::Shared;
 
+/// A checkpoint hurries once a quarter of the changes for the next checkpoint have come.
+const HURRY_FACTOR: usize = 4;
+
 impl State {
     /// Makes the present state visible to readers, at once and as a whole.
     pub(crate) fn publish(&mut self, shared: &Shared) {
@@ -31,13 +34,20 @@ impl State {
         // One measurement for both, so that the writer never waits for a checkpoint that is not due.
         let volume = shared.volume.get();
         shared.control.set_overloaded(self.is_overloaded(shared, volume));
-        let limit = shared.options.checkpoint_bytes;
-        let due = self.unsaved.changed_bytes >= limit
-            || self.unsaved.log_bytes >= limit
-            || self.pressing_bytes(volume) >= volume.step_bytes();
-        if due || std::mem::take(&mut self.wake_checkpoint_after_publish) {
+        if self.is_checkpoint_due(shared, volume, HURRY_FACTOR) {
+            shared.control.pace.hurry();
+        }
+        if self.is_checkpoint_due(shared, volume, 1)
+            || std::mem::take(&mut self.wake_checkpoint_after_publish)
+        {
             shared.control.signal();
         }
+    }
+
+    /// Whether a checkpoint would be due with `factor` times the changes.
+    fn is_checkpoint_due(&self, shared: &Shared, volume: Volume, factor: usize) -> bool {
+        self.unsaved.changed_bytes.max(self.unsaved.log_bytes) >= shared.options.checkpoint_bytes / factor
+            || self.pressing_bytes(volume) >= volume.step_bytes() / factor as u64
     }
 
     /// Whether more changes would be too many for the memory, or for the volume.

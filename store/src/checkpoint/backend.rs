@@ -11,14 +11,11 @@ use redb::{BackendError, StorageBackend};
 
 use super::failure::StoreFailure;
 use super::suspect_marker::SuspectMarker;
+use super::sync_pace::SyncPace;
 use super::verifier::Verifier;
 use crate::error::StoreError;
 use crate::os::activity::note_step;
 use crate::os::files::DiskFile;
-
-/// A sync of the log queues behind a sync of this file on the same disk, and every write waits for the log. So a large
-/// transaction is synced in parts of this size.
-const UNSYNCED_BYTES_MAX: u64 = 16 << 20;
 
 /// One open file as redb sees it.
 #[derive(Debug)]
@@ -31,6 +28,7 @@ pub(super) struct Backend {
     /// `None`: pages are trusted, because the whole file is checked when it is opened.
     verification: Option<(Verifier, SuspectMarker)>,
     unsynced_bytes: AtomicU64,
+    pace: SyncPace,
 }
 
 /// What has happened to the file while it was opened.
@@ -52,6 +50,7 @@ impl Backend {
         failure: &Arc<StoreFailure>,
         watch: &Arc<Watch>,
         verification: Option<(Verifier, SuspectMarker)>,
+        pace: SyncPace,
     ) -> Self {
         Self {
             file,
@@ -60,6 +59,7 @@ impl Backend {
             watch: Arc::downgrade(watch),
             verification,
             unsynced_bytes: AtomicU64::new(0),
+            pace,
         }
     }
 
@@ -148,7 +148,7 @@ impl StorageBackend for Backend {
         self.noted(self.file.write_all_at(data, offset))?;
 
         let bytes = data.len() as u64;
-        if self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= UNSYNCED_BYTES_MAX {
+        if self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= self.pace.part_bytes() {
             self.sync_data()?;
         }
         Ok(())

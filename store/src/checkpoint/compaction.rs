@@ -12,6 +12,7 @@ use super::load;
 use super::repack::{loose_tables, repack};
 use super::space::{NEARLY_FULL_BYTES, PAGE_BYTES, SPARE_BYTES, free_bytes, step_bytes};
 use super::suspect_marker::SuspectMarker;
+use super::sync_pace::SyncPace;
 use crate::error::StoreError;
 use crate::os::files::{DiskFile, FileSystem, Opening};
 
@@ -114,7 +115,13 @@ fn compact(
     repacks: bool,
 ) -> Result<(), CompactionError> {
     let file = files.open(path, Opening::Existing)?;
-    let unopened = Unopened { path, file: Arc::clone(&file), cache_bytes, failure: &Arc::default() };
+    let unopened = Unopened {
+        path,
+        file: Arc::clone(&file),
+        cache_bytes,
+        failure: &Arc::default(),
+        pace: SyncPace::default(),
+    };
     let database = unopened.open(&SuspectMarker::of(path, files))?;
     let mut compaction = Compaction { database, file, path, files: files.as_ref() };
     // The file is cut even if the repacking has run out of space.

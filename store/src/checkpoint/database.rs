@@ -15,6 +15,7 @@ use super::integrity::Unopened;
 use super::orphans::Orphans;
 use super::space::{NEARLY_FULL_BYTES, free_bytes};
 use super::suspect_marker::SuspectMarker;
+use super::sync_pace::SyncPace;
 use super::{layout, spill};
 use crate::error::StoreError;
 use crate::os::atomic_file::{rename_durably, unfinished};
@@ -39,6 +40,7 @@ pub(crate) struct TablesFile {
     next_generation: AtomicU64,
     pub(super) holds: Mutex<GenerationHolds>,
     pub(super) orphans: Orphans,
+    pub(crate) pace: SyncPace,
     pub(super) background_writes: BackgroundWrites,
     /// How many bytes had been written to the file when the last write transaction began.
     written_before_transaction: AtomicU64,
@@ -58,8 +60,15 @@ impl TablesFile {
         let opened = files.open(&path, Opening::Existing).and_then(|file| Ok((file.len()?, file)));
         let (opened_bytes, file) = opened.map_err(|error| StoreError::io("opening", &path, error))?;
         let file = Arc::new(DetachableFile::new(&path, file, failure));
-        let unopened = Unopened { path: &path, file: Arc::clone(&file) as _, cache_bytes, failure };
+        let unopened = Unopened {
+            path: &path,
+            file: Arc::clone(&file) as _,
+            cache_bytes,
+            failure,
+            pace: SyncPace::default(),
+        };
         let database = unopened.open(&SuspectMarker::of(&path, files))?;
+        let pace = unopened.pace;
         // The database has locked its file, so no other process is writing a checkpoint.
         spill::remove_leftover(&path, files.as_ref())?;
 
@@ -75,6 +84,7 @@ impl TablesFile {
             next_generation: AtomicU64::new(1),
             holds: Mutex::default(),
             orphans: Orphans::default(),
+            pace,
             background_writes: BackgroundWrites::default(),
             written_before_transaction: AtomicU64::new(0),
         };
@@ -100,6 +110,7 @@ impl TablesFile {
     /// The caller must not take the writer's lock of the store before the transaction has ended: the holder of that
     /// lock may be waiting here.
     pub(crate) fn write(&self) -> Result<WriteTransaction, StoreError> {
+        self.pace.hurry();
         let turn = self.writer_queue.lock();
         let mut transaction =
             self.database()?.begin_write().map_err(|error| self.failed("writing", error))?;
@@ -215,7 +226,10 @@ fn create(
     SuspectMarker::of(path, files).remove()?;
     let file = files.open(&unfinished, Opening::Emptied).map_err(failed)?;
     // redb syncs what it has written when it closes the file.
-    drop(Unopened { path: &unfinished, file, cache_bytes, failure }.fully_checked()?);
+    drop(
+        Unopened { path: &unfinished, file, cache_bytes, failure, pace: SyncPace::default() }
+            .fully_checked()?,
+    );
     rename_durably(&unfinished, path, files.as_ref()).map_err(failed)
 }
 

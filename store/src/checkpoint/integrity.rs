@@ -17,6 +17,7 @@ use super::backend::{Backend, Watch};
 use super::failure::StoreFailure;
 use super::header::{FLAGS_AT, Header, SECOND_COUNTS};
 use super::suspect_marker::SuspectMarker;
+use super::sync_pace::SyncPace;
 use super::trial::Trial;
 use super::verifier::Verifier;
 use crate::error::StoreError;
@@ -29,6 +30,7 @@ pub(super) struct Unopened<'a> {
     pub(super) file: Arc<dyn DiskFile>,
     pub(super) cache_bytes: usize,
     pub(super) failure: &'a Arc<StoreFailure>,
+    pub(super) pace: SyncPace,
 }
 
 impl Unopened<'_> {
@@ -94,7 +96,14 @@ impl Unopened<'_> {
     fn with(&self, verification: Option<(Verifier, SuspectMarker)>) -> Result<Database, StoreError> {
         let makes_full_check = verification.is_none();
         let watch = Arc::new(Watch::default());
-        let backend = Backend::new(self.path, Arc::clone(&self.file), self.failure, &watch, verification);
+        let backend = Backend::new(
+            self.path,
+            Arc::clone(&self.file),
+            self.failure,
+            &watch,
+            verification,
+            self.pace.clone(),
+        );
         let opened = open_backend(self.path, backend, self.cache_bytes, makes_full_check);
         opened.map_err(|error| self.explain(error, &watch))
     }
@@ -218,7 +227,7 @@ mod tests {
 
     fn open(path: &Path, file: Arc<dyn DiskFile>) -> Result<Database, StoreError> {
         let files: Arc<dyn FileSystem> = Arc::new(OsFiles);
-        Unopened { path, file, cache_bytes: CACHE_BYTES, failure: &Arc::default() }
+        Unopened { path, file, cache_bytes: CACHE_BYTES, failure: &Arc::default(), pace: SyncPace::default() }
             .open(&SuspectMarker::of(path, &files))
     }
 
@@ -262,9 +271,15 @@ mod tests {
         let path = dir.path().join("a.redb");
         let file = OsFiles.open(&path, Opening::Kept).unwrap();
         drop(
-            Unopened { path: &path, file, cache_bytes: CACHE_BYTES, failure: &Arc::default() }
-                .fully_checked()
-                .unwrap(),
+            Unopened {
+                path: &path,
+                file,
+                cache_bytes: CACHE_BYTES,
+                failure: &Arc::default(),
+                pace: SyncPace::default(),
+            }
+            .fully_checked()
+            .unwrap(),
         );
         reopen(&path).unwrap();
         closed_file(&path, 5);

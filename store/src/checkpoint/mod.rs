@@ -31,6 +31,7 @@ mod space;
 mod spill;
 mod suspect_marker;
 mod sweep;
+mod sync_pace;
 mod thread;
 mod trial;
 mod undo_writer;

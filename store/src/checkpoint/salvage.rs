@@ -13,6 +13,7 @@ use super::integrity::{self, Unopened};
 use super::layout::{self, META, SavedTrees, TABLES};
 use super::space::{SPARE_BYTES, free_bytes};
 use super::suspect_marker::SuspectMarker;
+use super::sync_pace::SyncPace;
 use super::trial::Trial;
 use super::verifier::Verifier;
 use crate::error::StoreError;
@@ -63,8 +64,14 @@ fn replace(path: &Path, new_path: &Path, files: &Arc<dyn FileSystem>) -> Salvage
     }
 
     let file = files.open(new_path, Opening::Emptied)?;
-    let target = Unopened { path: new_path, file, cache_bytes: CACHE_BYTES, failure: &Arc::default() }
-        .fully_checked()?;
+    let target = Unopened {
+        path: new_path,
+        file,
+        cache_bytes: CACHE_BYTES,
+        failure: &Arc::default(),
+        pace: SyncPace::default(),
+    }
+    .fully_checked()?;
     copy(&source, &trees, &target)?;
     drop((target, saved, source, damaged));
 

@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
+use super::sync_pace::SyncPace;
 use crate::entry::position::Position;
 
 /// What the checkpoint thread does next.
@@ -33,6 +34,7 @@ pub(crate) struct CheckpointControl {
     state: Mutex<ControlState>,
     changed: Condvar,
     overloaded: AtomicBool,
+    pub(crate) pace: SyncPace,
 }
 
 #[derive(Default)]
@@ -48,6 +50,18 @@ struct ControlState {
 }
 
 impl CheckpointControl {
+    pub(crate) fn new(pace: SyncPace) -> Self {
+        Self { pace, ..Self::default() }
+    }
+
+    /// Under the lock, so that a request which comes meanwhile still hurries the checkpoint.
+    pub(super) fn be_gentle_unless_awaited(&self) {
+        let state = self.lock();
+        if state.requested == state.completed && !state.stopped {
+            self.pace.be_gentle();
+        }
+    }
+
     /// Wakes the checkpoint thread.
     pub(crate) fn signal(&self) {
         self.lock().signalled = true;
@@ -57,6 +71,7 @@ impl CheckpointControl {
     /// Asks for a checkpoint that includes everything published so far.
     pub(crate) fn request(&self) -> u64 {
         let mut state = self.lock();
+        self.pace.hurry();
         state.requested += 1;
         state.signalled = true;
         self.changed.notify_all();
@@ -115,6 +130,7 @@ impl CheckpointControl {
 
     pub(crate) fn stop(&self) {
         self.lock().stopped = true;
+        self.pace.hurry();
         self.changed.notify_all();
     }
 
@@ -156,6 +172,18 @@ mod tests {
 
     const EARLIER: Option<Position> = Some(Position::new(1, 4));
     const LATER: Option<Position> = Some(Position::new(1, 5));
+
+    #[test]
+    fn a_checkpoint_takes_small_parts_only_while_nobody_waits_for_it() {
+        let control = CheckpointControl::default();
+        let hurried = control.pace.part_bytes();
+        control.be_gentle_unless_awaited();
+        assert!(control.pace.part_bytes() < hurried);
+
+        control.request();
+        control.be_gentle_unless_awaited();
+        assert_eq!(control.pace.part_bytes(), hurried);
+    }
 
     #[test]
     #[should_panic(expected = "the checkpoint moves from None")]

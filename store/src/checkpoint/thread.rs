@@ -149,7 +149,15 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     shared.options.purge_limit.sync_log();
     let position = job.cluster.applied;
     let is_current = || shared.epoch() == epoch;
-    let written = shared.checkpointing.during(|| job.write(file, is_current))?;
+    let written = shared.checkpointing.during(|| {
+        job.write(file, || {
+            // Only now, since the beginning of any transaction hurries the file.
+            if !shared.control.is_overloaded() {
+                shared.control.be_gentle_unless_awaited();
+            }
+            is_current()
+        })
+    })?;
     // Before the writer continues, which has only the space that is left now.
     shared.measure_volume();
 
