@@ -66,6 +66,7 @@ chapter!(locks, "locks.md", "Take a lock in the cluster, and use its fencing tok
 chapter!(singletons, "singletons.md", "Run a task or a scheduled job on one node at a time.");
 chapter!(operations, "operations.md", "Operate a cluster with `store-admin`.");
 chapter!(copy_table, "copy-table.md", "Change a copy mode, give a learner a table, or move a copy.");
+chapter!(zones_and_regions, "zones-and-regions.md", "What distance costs, and where to put the nodes.");
 chapter!(
     production_checklist,
     "production-checklist.md",

@@ -2,6 +2,7 @@
 
 pub(crate) mod backoff;
 pub(crate) mod budget;
+pub(crate) mod bulk_window;
 pub(crate) mod counters;
 pub(crate) mod debug;
 pub(crate) mod encoding;
@@ -11,9 +12,11 @@ pub(crate) mod handover;
 pub(crate) mod host;
 pub(crate) mod memory_limit;
 pub(crate) mod progress;
+pub(crate) mod quickest;
 mod relief;
 pub(crate) mod runtime;
 pub(crate) mod runtimes;
+pub(crate) mod send_window;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub mod simulation;

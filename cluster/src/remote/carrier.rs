@@ -23,6 +23,8 @@ use crate::transport::{ConnectError, Lane, Pool};
 
 /// How long a node may take to accept a connection, or at first to answer a read or a greeting.
 pub(super) const ATTEMPT: Duration = Duration::from_secs(2);
+/// The first greeting may have to dial, and any other may meet a busy moment.
+const GREETINGS_PER_MEASUREMENT: usize = 3;
 
 /// The route `POST /api/v1/admin` at one URL, behind which there may be several nodes.
 pub trait Tunnel: Send + Sync + 'static {
@@ -32,6 +34,11 @@ pub trait Tunnel: Send + Sync + 'static {
     /// `Unknown`. `NotReady` and `Unreachable` say that a later attempt may succeed.
     fn post(&self, body: Bytes, changes: bool, timeout: Duration)
     -> BoxFuture<'_, Result<Bytes, AdminError>>;
+
+    /// As [`post`](Self::post), for the poll of a subscription. The timeout ends when the answer begins to arrive.
+    fn poll(&self, body: Bytes, timeout: Duration) -> BoxFuture<'_, Result<Bytes, AdminError>> {
+        self.post(body, false, timeout)
+    }
 
     /// Closes the idle connections, so that a load balancer may choose another node.
     fn disconnect(&self);
@@ -69,7 +76,7 @@ impl Carrier<'_> {
         let changes = ask.changes();
         let request = Bytes::from(encode_message(&(head, ask)).map_err(Failure::invalid)?);
         let answer = if let Self::Tunnel(route) = self {
-            let body = post(route, tunnel::encode_request(request), changes, until).await?;
+            let body = post(route, tunnel::encode_request(request), Some(ask), until).await?;
             match tunnel::answer_in(&body) {
                 Some(answer) => body.slice_ref(answer),
                 None if body.first() == Some(&ADMIN_VERSION) => return Err(older_release(address)),
@@ -90,6 +97,19 @@ impl Carrier<'_> {
         })
     }
 
+    /// The time of the quickest of a few greetings. `None` if the node does not serve.
+    pub(super) async fn round_trip(self, address: &str) -> Option<Duration> {
+        let mut quickest = Duration::MAX;
+        for _ in 0..GREETINGS_PER_MEASUREMENT {
+            let sent_at = runtime::now();
+            let until = sent_at + ATTEMPT;
+            let reply = self.exchange(address, Head::new(None, false, until), &Ask::Greet, until).await;
+            reply.ok().filter(|reply| reply.is_fit)?;
+            quickest = quickest.min(runtime::now() - sent_at);
+        }
+        Some(quickest)
+    }
+
     /// Lets the next request open a new connection.
     pub(super) fn disconnect(self, address: &str) {
         match self {
@@ -103,7 +123,7 @@ impl Carrier<'_> {
     pub(super) async fn status(self, address: &str, until: Instant) -> Result<ClusterStatus, Failure> {
         let request = AdminRequest::Status.encode();
         let reply = if let Self::Tunnel(route) = self {
-            post(route, request, false, until).await?
+            post(route, request, None, until).await?
         } else {
             match postcard::from_bytes(&self.call(address, Call::Admin(request), None, until).await?) {
                 Ok(Answer::Admin(reply)) => reply,
@@ -142,22 +162,29 @@ impl Carrier<'_> {
         let connected = runtime::until(until.min(runtime::after(ATTEMPT)), connecting).await;
         let connection = connected.ok_or_else(|| silent(address))??;
 
-        let answer = if ask.is_some_and(Ask::is_poll) {
-            connection.poll(call, until).await
-        } else {
-            connection.call(call, until).await
+        let answer = match ask {
+            Some(ask) if ask.is_poll() => connection.poll(call, until).await,
+            // On a slow link a greeting waits behind the page of a subscription, and the node is not hung.
+            Some(Ask::Greet) => connection.call_while_active(call, until).await,
+            _ => connection.call(call, until).await,
         };
         let changes = ask.is_some_and(Ask::changes);
         answer.map_err(|error| lost(changes && error.may_have_arrived(), error.to_string()))
     }
 }
 
-async fn post(route: &dyn Tunnel, body: Bytes, changes: bool, until: Instant) -> Result<Bytes, Failure> {
+async fn post(route: &dyn Tunnel, body: Bytes, ask: Option<&Ask>, until: Instant) -> Result<Bytes, Failure> {
     check_size(&body)?;
 
     // The caller's executor may have neither timers nor sockets.
     let host = Host::for_timers();
-    let mut posting = route.post(body, changes, until.saturating_duration_since(runtime::now()));
+    let changes = ask.is_some_and(Ask::changes);
+    let timeout = until.saturating_duration_since(runtime::now());
+    let mut posting = if ask.is_some_and(Ask::is_poll) {
+        route.poll(body, timeout)
+    } else {
+        route.post(body, changes, timeout)
+    };
     let answer = poll_fn(|context| host.enter(|| posting.as_mut().poll(context))).await;
     answer.map_err(|error| failure_of(error, changes))
 }

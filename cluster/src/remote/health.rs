@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::carrier::{ATTEMPT, silent};
+use super::distances::VoterDistances;
 use super::failure::Failure;
 use super::message::Reply;
 use crate::base::backoff::Backoff;
@@ -27,7 +28,8 @@ pub(super) struct NodeHealth {
     voters_told_at: Option<Instant>,
     /// Exactly the seeds and the voters.
     nodes: BTreeMap<Arc<str>, WatchedNode>,
-    /// Which of the voters serves the reads.
+    pub(super) distances: VoterDistances,
+    /// Which of the near voters serves the reads.
     home: usize,
     /// The pause between the greetings of an idle client, and the longest between those of a failed node.
     idle_pause: Duration,
@@ -75,6 +77,7 @@ impl NodeHealth {
             voters: Vec::new(),
             voters_told_at: None,
             nodes,
+            distances: VoterDistances::default(),
             home,
             idle_pause,
             asked_at: None,
@@ -84,10 +87,12 @@ impl NodeHealth {
 
     /// The nodes that answer, the best first. Writes prefer the leader, and reads the client's home.
     pub(super) fn answering(&self, reads: bool) -> Vec<Arc<str>> {
-        let mut addresses = self.voters.clone();
+        let (mut far, mut addresses): (Vec<_>, Vec<_>) =
+            self.voters.iter().cloned().partition(|voter| reads && self.distances.is_far(voter));
         if reads && let Some(home) = self.home.checked_rem(addresses.len()) {
             addresses.rotate_left(home);
         }
+        addresses.append(&mut far);
         for seed in &self.seeds {
             if !addresses.contains(seed) {
                 addresses.push(Arc::clone(seed));
@@ -130,7 +135,10 @@ impl NodeHealth {
     /// The nodes to which the client needs no connection. A client without a home keeps all, since it greets them often.
     pub(super) fn unused(&self, now: Instant) -> Vec<Arc<str>> {
         let Some(home) = self.home() else { return Vec::new() };
-        let others = self.nodes.iter().filter(|(address, _)| **address != home);
+        let others = self
+            .nodes
+            .iter()
+            .filter(|(address, _)| **address != home && !self.distances.is_being_measured(address));
         let unused = others.filter(|(_, node)| !node.is_being_greeted && node.kept_until <= now);
         unused.map(|(address, _)| Arc::clone(address)).collect()
     }
@@ -264,6 +272,12 @@ impl NodeHealth {
         (due, self.next_look)
     }
 
+    /// The voters whose distance is to be measured now.
+    pub(super) fn begin_measuring(&mut self, now: Instant) -> Vec<Arc<str>> {
+        let fit = self.voters.iter().filter(|voter| self.is_fit(voter)).cloned().collect();
+        self.distances.begin_measuring(fit, now)
+    }
+
     /// Before the greeting's end is noted, since a fit answer resets the pause.
     pub(super) fn end_greeting(&mut self, address: &str) {
         if let Some(node) = self.nodes.get_mut(address) {
@@ -275,6 +289,7 @@ impl NodeHealth {
 
     /// For a new watcher task: the greetings of the former task have ended with it.
     pub(super) fn forget_greetings(&mut self) {
+        self.distances = VoterDistances::default();
         self.nodes.values_mut().for_each(|node| node.is_being_greeted = false);
     }
 }

@@ -254,7 +254,7 @@ impl Link {
         None
     }
 
-    fn token_changes(&self) -> u64 {
+    pub(super) fn token_changes(&self) -> u64 {
         if let Route::Url { token_changes, .. } = &self.route {
             token_changes.load(Ordering::SeqCst)
         } else {

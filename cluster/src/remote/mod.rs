@@ -8,6 +8,7 @@ mod attempt;
 mod carrier;
 mod client;
 mod content;
+mod distances;
 mod failure;
 mod health;
 mod link;

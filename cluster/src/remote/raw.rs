@@ -24,6 +24,7 @@ pub use super::untyped::{Row, Rows, UntypedTable, Writes};
 pub use super::untyped::UntypedTable as Merged;
 use super::{Client, RemoteIndex, RemoteQuery, RemoteSubscription, RemoteTable, RemoteTx};
 use crate::admin::protocol::{WatchCursor, WatchedKind};
+pub use crate::base::bulk_window::BulkWindow;
 use crate::base::debug::impl_debug;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};

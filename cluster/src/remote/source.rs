@@ -13,7 +13,7 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::attempt::Attempt;
 use super::failure::Failure;
-use super::link::Link;
+use super::link::{Link, Route};
 use super::message::{Ask, Fence, Found, Opened, Outcome, Read, Seen, What};
 use super::selection::Selection;
 use super::shape::Shape;
@@ -30,6 +30,9 @@ use crate::engine::write::{Committed, Durability, Guard, Op, Rejection, Request,
 
 /// The leader may know a new shape before the node that was asked does.
 const STALE_PAUSE: Duration = Duration::from_millis(10);
+/// A request with a read token may have 64 KiB.
+const TOKEN_KEYS_BYTES_MAX: usize = 62 * 1024;
+const KEY_LENGTH_BYTES: usize = 2;
 
 #[derive(Clone)]
 pub(super) struct Source {
@@ -46,6 +49,7 @@ pub(super) struct Source {
     opened: Arc<Mutex<Arc<Opened>>>,
     pub(super) timeout: Duration,
     pub(super) durability: Durability,
+    pub(super) step_records: Option<usize>,
     /// What each write requires.
     pub(super) guards: Vec<Guard>,
     /// The transaction that it is part of, and the shape that it keeps for that.
@@ -83,6 +87,7 @@ impl Source {
                 is_shard,
                 fence: None,
                 within: None,
+                step_records: None,
                 opened: Arc::new(Mutex::new(opened)),
                 timeout,
                 durability: Durability::default(),
@@ -232,12 +237,27 @@ impl Source {
     /// The records of the first keys, at least of one.
     pub(super) async fn rows(&self, keys: &[Bytes]) -> Result<Fetched<Vec<Row>>, Failure> {
         keys.iter().try_for_each(|key| self.check_within(key)).map_err(Failure::Rejected)?;
-        match self.read(What::Keys(keys.iter().take(PAGE_RECORDS_MAX as usize).cloned().collect())).await? {
+        match self.read(What::Keys(self.first_keys(keys))).await? {
             Fetched { found: Found::Keys(found), table, at } if !found.is_empty() => {
                 Ok(Fetched { found, table, at })
             }
             _ => Err(Failure::unexpected()),
         }
+    }
+
+    /// The keys of one request: at least one key.
+    fn first_keys(&self, keys: &[Bytes]) -> Vec<Bytes> {
+        let has_token = matches!(self.link.route, Route::Url { .. });
+        let mut first = Vec::new();
+        let mut bytes = 0;
+        for key in keys.iter().take(PAGE_RECORDS_MAX as usize) {
+            bytes += key.len() + KEY_LENGTH_BYTES;
+            if has_token && bytes > TOKEN_KEYS_BYTES_MAX && !first.is_empty() {
+                break;
+            }
+            first.push(key.clone());
+        }
+        first
     }
 
     /// Sends a request whose records are encoded as the record type encodes them.

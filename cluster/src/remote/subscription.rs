@@ -177,6 +177,8 @@ pub struct RemoteSubscription<R> {
     has_ended: bool,
     /// The stream has returned an error that would repeat.
     has_failed: bool,
+    /// How often the token had changed when the last poll began.
+    token_changes: u64,
     record: PhantomData<fn() -> R>,
 }
 impl_debug!(RemoteSubscription<R>, position);
@@ -195,6 +197,7 @@ impl<R: Record> RemoteSubscription<R> {
             idle_wait: Duration::ZERO,
             has_ended: false,
             has_failed: false,
+            token_changes: 0,
             record: PhantomData,
         }
     }
@@ -327,6 +330,10 @@ impl<R: Record> RemoteSubscription<R> {
             if let Some(stored) = self.waiting.pop_front() {
                 return Poll::Ready(Ok(Some(self.give(stored)?)));
             }
+            if self.fetching.get_mut().is_none() {
+                self.token_changes = self.source.link.token_changes();
+                self.has_failed = false;
+            }
             let fetched =
                 ready!(self.fetching.lock().get_or_insert_with(|| self.fetch(true)).poll_unpin(context));
             *self.fetching.get_mut() = None;
@@ -343,12 +350,13 @@ impl<R: Record> RemoteSubscription<R> {
     }
 }
 
-/// The changes of [`RemoteSubscription::next`]. The stream ends after an error that would repeat, until the subscription is moved.
+/// The changes of [`RemoteSubscription::next`]. The stream ends after an error that would repeat, until the subscription is moved
+/// or the client has a new token.
 impl<R: Record> Stream for RemoteSubscription<R> {
     type Item = Result<Change<R>, SubscribeError>;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if self.has_failed {
+        if self.has_failed && self.token_changes == self.source.link.token_changes() {
             return Poll::Ready(None);
         }
         self.get_mut().poll_change(context).map(Result::transpose)

@@ -19,7 +19,7 @@ use super::tx_table::RemoteTxTable;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::data::events::ClusterPosition;
-use crate::data::table::bulk::next_step;
+use crate::data::table::bulk::{STEP_RECORDS_MAX, next_step};
 use crate::data::table::changes::{call, checker, failed_change, returned, typed};
 use crate::data::table::requests::{self, Encoded, ForTable};
 use crate::data::table::sum::sum;
@@ -68,6 +68,13 @@ impl<R: Record> RemoteTable<R> {
     #[must_use]
     pub fn with_timeout(&self, timeout: Duration) -> Self {
         self.with(|source| source.timeout = timeout)
+    }
+
+    /// The same table, whose [`insert_many`](Self::insert_many) takes up to this many records in one step. See
+    /// [`Table::with_step`](crate::Table::with_step).
+    #[must_use]
+    pub fn with_step(&self, records: usize) -> Self {
+        self.with(|source| source.step_records = Some(records.clamp(1, STEP_RECORDS_MAX)))
     }
 
     /// The same table, whose writes wait for this durability. See
@@ -173,7 +180,7 @@ impl<R: Record> RemoteTable<R> {
         let mut done = 0;
         loop {
             let failed = |error: WriteError| BulkError { done, cause: error.into() };
-            let step = next_step(&mut records).map_err(failed)?;
+            let step = next_step(&mut records, self.source.step_records).map_err(failed)?;
             if step.is_empty() {
                 return Ok(done);
             }

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-use super::carrier::Carrier;
+use super::carrier::{ATTEMPT, Carrier};
 use super::failure::Failure;
 use super::health::{DueGreeting, NodeHealth};
 use super::message::{Ask, Head, Reply};
@@ -115,6 +115,8 @@ impl Watched {
         loop {
             let (due, next_look) = self.health.lock().begin_greetings(runtime::now());
             greetings.extend(due.into_iter().map(|due| Arc::clone(&self).greet(due)));
+            let unmeasured = self.health.lock().begin_measuring(runtime::now());
+            greetings.extend(unmeasured.into_iter().map(|voter| Arc::clone(&self).measure(voter)));
 
             // Each connection takes one of its node's seats. A request in flight keeps its connection until it ends.
             let unused = self.health.lock().unused(runtime::now());
@@ -144,6 +146,13 @@ impl Watched {
             if self.health.lock().is_unfit_seed(&address) {
                 self.pool.forget_connections(&address);
             }
+        })
+    }
+
+    fn measure(self: Arc<Self>, voter: Arc<str>) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let round_trip = Carrier::Pool(&self.pool).round_trip(&voter).await;
+            self.health.lock().distances.note(&voter, round_trip.unwrap_or(ATTEMPT));
         })
     }
 

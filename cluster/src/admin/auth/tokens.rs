@@ -50,12 +50,21 @@ fn hash(token: &str) -> String {
 
 /// The token with this text, as far as this node has applied the log. A removed node accepts none.
 pub(crate) fn find(node: &NodeShared, token: &str) -> Result<Option<ScopedToken>, AdminError> {
+    let found = record_of(node, token)?.and_then(TokenRecord::info);
+    Ok(found.filter(|found| !has_ended(&found.scope)))
+}
+
+/// Whether the text could be a token of which this node has not heard.
+pub(crate) fn is_unknown(node: &NodeShared, token: &str) -> Result<bool, AdminError> {
+    Ok(token.starts_with(PREFIX) && record_of(node, token)?.is_none())
+}
+
+fn record_of(node: &NodeShared, token: &str) -> Result<Option<TokenRecord>, AdminError> {
     let Some((name, _)) = token.strip_prefix(PREFIX).and_then(|rest| rest.split_once('.')) else {
         return Ok(None);
     };
     let record = read::get::<TokenRecord>(&*store_view(node)?, name)?;
-    let found = record.filter(|record| record.hash == hash(token)).and_then(TokenRecord::info);
-    Ok(found.filter(|found| !has_ended(&found.scope)))
+    Ok(record.filter(|record| record.hash == hash(token)))
 }
 
 fn has_ended(scope: &TokenScope) -> bool {

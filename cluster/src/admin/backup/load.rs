@@ -3,9 +3,6 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use futures::StreamExt;
-use futures::future::BoxFuture;
-use futures::stream::FuturesUnordered;
 use tabularaft_schema::TableName;
 use tabularaft_store::BackupRecord;
 
@@ -13,10 +10,9 @@ use super::endpoint::Endpoint;
 use crate::admin::protocol::error::reshaped;
 use crate::admin::protocol::{AdminRequest, LayoutRequest, TableRef};
 use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
+use crate::base::bulk_window::BulkWindow;
 use crate::base::runtime;
 
-/// Batches that are under way at once: enough to keep the log busy, few enough that others' writes fit between.
-const UNDER_WAY_MAX: usize = 4;
 const BATCH_RECORDS: usize = 1_000;
 const BATCH_BYTES: usize = 256 * 1024;
 /// How long a batch is retried, for example while the cluster has no leader.
@@ -45,13 +41,13 @@ type Answered = (TableName, u64, Result<(), AdminError>);
 /// Writes records, in no particular order.
 pub(super) struct Loader<'a> {
     endpoint: Endpoint<'a>,
-    under_way: FuturesUnordered<BoxFuture<'a, Answered>>,
+    under_way: BulkWindow<'a, Answered>,
     received: BTreeMap<TableName, Received>,
 }
 
 impl<'a> Loader<'a> {
     pub(super) fn new(endpoint: Endpoint<'a>) -> Self {
-        Self { endpoint, under_way: FuturesUnordered::new(), received: BTreeMap::new() }
+        Self { endpoint, under_way: BulkWindow::for_operator(), received: BTreeMap::new() }
     }
 
     /// Takes records to write; waits while too many are under way.
@@ -76,9 +72,7 @@ impl<'a> Loader<'a> {
 
     /// Waits until everything is written.
     pub(super) async fn finish(&mut self) -> Result<(), AdminError> {
-        while !self.under_way.is_empty() {
-            self.await_batch().await?;
-        }
+        while self.await_batch().await? {}
         Ok(())
     }
 
@@ -89,26 +83,29 @@ impl<'a> Loader<'a> {
     }
 
     async fn begin(&mut self, target: &LoadTarget, records: Vec<Bytes>) -> Result<(), AdminError> {
-        while self.under_way.len() >= UNDER_WAY_MAX {
+        while self.under_way.is_full() {
             self.await_batch().await?;
         }
         let endpoint = self.endpoint;
         let target = target.clone();
-        self.under_way.push(Box::pin(async move {
+        let bytes = records.iter().map(Bytes::len).sum();
+        let writing = Box::pin(async move {
             let written = write(endpoint, &target, &records).await;
             (target.table.name, records.len() as u64, written)
-        }));
+        });
+        self.under_way.start(bytes, writing).await;
         Ok(())
     }
 
-    async fn await_batch(&mut self) -> Result<(), AdminError> {
-        let Some((table, records, written)) = self.under_way.next().await else { return Ok(()) };
+    /// False if no batch is under way.
+    async fn await_batch(&mut self) -> Result<bool, AdminError> {
+        let Some((table, records, written)) = self.under_way.next_outcome().await else { return Ok(false) };
         let received = self.received.entry(table).or_default();
         match &written {
             Ok(()) => received.records += records,
             Err(error) => received.is_uncertain |= may_repeat(error),
         }
-        written
+        written.map(|()| true)
     }
 }
 

@@ -46,9 +46,19 @@ impl Session {
     /// The holder of this token; `None` if it is not valid.
     ///
     /// # Errors
-    /// While the node cannot read its tokens.
+    /// While the node cannot read its tokens, or may lack this token although its cluster has it.
     pub fn of_token(node: &Node, token: &str, from: String) -> Result<Option<Self>, AdminError> {
-        Ok(tokens::find(&node.inner, token)?.map(|ScopedToken { info, scope }| Self {
+        let found = tokens::find(&node.inner, token)?;
+        if found.is_none()
+            && (node.inner.has_left() || !node.is_ready())
+            && tokens::is_unknown(&node.inner, token)?
+        {
+            return Err(AdminError::not_ready(
+                "this node does not know the token, but it is not ready or has left its cluster; ask another node",
+            ));
+        }
+
+        Ok(found.map(|ScopedToken { info, scope }| Self {
             node: Arc::clone(&node.inner),
             caller: Caller {
                 who: format!("token {}", info.name),

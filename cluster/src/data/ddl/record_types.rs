@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Record, Schema, TableDef, TableName};
-use tabularaft_store::{TableView, View};
+use tabularaft_store::{Store, TableView, View};
 
 use super::sharded::declared_for;
 use super::wanted::{Attempt, Wanted, unmigrated_version};
@@ -18,6 +18,8 @@ use crate::engine::replica::readable::ready;
 
 /// The status shows this many of a node; its log has all.
 const WARNINGS_MAX: usize = 20;
+/// A dropped table may be restored, so its types are remembered until there are this many such names.
+const DROPPED_NAMES_MAX: usize = 256;
 
 /// A record type counts as in use for as long as a handle or a subscription holds this.
 pub(crate) type InUse = Arc<&'static Declaration>;
@@ -47,6 +49,13 @@ struct OfTable {
 }
 
 impl OfTable {
+    /// Whether the program may still want a table of this name, although there is no such table.
+    fn is_wanted(&self, name: &TableName) -> bool {
+        let is_being_created = self.declared.is_some() && self.attempt.is_none();
+        let is_name_of_type = self.declared.or(self.opened).is_some_and(|own| own.def.name == *name);
+        is_being_created || is_name_of_type || self.held.iter().any(|held| held.strong_count() > 0)
+    }
+
     /// The warning that does not follow from a declaration.
     fn warning(&self, schema: &Schema, name: &TableName) -> Option<String> {
         let table = schema.table(name.as_str())?;
@@ -87,6 +96,16 @@ impl RecordTypes {
     pub(crate) fn note_left_expanded(&self, table: &TableName, version: u32) {
         self.by_table.lock().entry(table.clone()).or_default().left_expanded = Some(version);
         self.warnings.lock().0 = Weak::new();
+    }
+
+    /// Bounds the memory of a program that creates and drops tables under ever new names.
+    pub(crate) fn forget_dropped(&self, store: &Store) {
+        let mut all = self.by_table.lock();
+        // Under the lock, so that the view has each table that was noted.
+        let view = store.view();
+        if all.len() > view.schema().tables().count() + DROPPED_NAMES_MAX {
+            all.retain(|name, of| view.schema().table(name.as_str()).is_some() || of.is_wanted(name));
+        }
     }
 
     /// How often [`note`](Self::note) has been called.

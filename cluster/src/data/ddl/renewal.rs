@@ -39,6 +39,7 @@ impl Reconcile for Renewal {
         if self.seen == Some(now) {
             return Next::OnChange;
         }
+        node.record_types.forget_dropped(&replica.store);
         if renew(&node).await {
             self.seen = Some(now);
         }

@@ -21,7 +21,7 @@ use crate::engine::replica::readable::decode;
 use crate::engine::write::{check_writable, not_applicable};
 use crate::node::handle::Node;
 
-/// The most records of one step, unless an update finds more under one key of a bag. A step that is too large for a
+/// By default the most records of one step, unless an update finds more under one key of a bag. A step that is too large for a
 /// transaction, or loses to other writers, is halved.
 const STEP_RECORDS: usize = 256;
 
@@ -32,7 +32,7 @@ impl<R: Record> Query<'_, R> {
     /// Deletes the records, and returns how many they were.
     ///
     /// The query sees every write that was acknowledged before the call, and keeps the keys that it finds within its
-    /// order, offset and limit. Each step is then a transaction over at most 256 of them, which leaves a record alone if it
+    /// order, offset and limit. Each [step](crate::Table::with_step) is then a transaction over at most 256 of them, which leaves a record alone if it
     /// no longer meets the conditions. Other writers come between the steps. If they have taken all records first, the query
     /// runs again, so 0 means that no record matches.
     ///
@@ -132,7 +132,8 @@ impl<R: Record> Query<'_, R> {
 
         let total = targets.storage_keys.len();
         let mut left = targets.storage_keys.as_slice();
-        let mut step = STEP_RECORDS;
+        let step_max = self.table.step_records.unwrap_or(STEP_RECORDS);
+        let mut step = step_max;
         let mut done = 0;
         while !left.is_empty() {
             let (now, later) = left.split_at(targets.step_length(left, step));
@@ -142,7 +143,7 @@ impl<R: Record> Query<'_, R> {
                 self.step(table, now, change)
             });
             match stepped.await {
-                Ok(stepped) => (left, step, done) = (later, (step * 2).min(STEP_RECORDS), done + stepped),
+                Ok(stepped) => (left, step, done) = (later, (step * 2).min(step_max), done + stepped),
                 Err(TransactionError::Closure(TxError::TooLarge(_)) | TransactionError::Conflict { .. })
                     if can_halve =>
                 {

@@ -12,9 +12,10 @@ use crate::data::transaction::TransactionError;
 use crate::engine::error::WriteError;
 use crate::engine::error::fate::{Classified, Fate};
 
-/// The limits of one step.
+/// The default limits of one step. A larger step may have as many bytes for each record.
 const STEP_RECORDS: usize = 1_000;
 const STEP_BYTES: usize = 256 * 1024;
+pub(crate) const STEP_RECORDS_MAX: usize = 10_000;
 
 /// Why a change of many records has stopped. The steps before the failed one have happened.
 #[derive(Debug, thiserror::Error)]
@@ -35,7 +36,25 @@ impl Classified for BulkError {
 
 /// # Writing many records
 impl<R: Record> Table<R> {
-    /// Inserts records in their order, and returns their number. Each step of up to 1,000 records is atomic;
+    /// The same table, whose [`insert_many`](Self::insert_many), [`Query::update`](crate::Query::update) and
+    /// [`Query::delete`](crate::Query::delete) take up to this many records in one step, from 1 to 10,000. A number outside
+    /// of that range counts as the nearest limit.
+    ///
+    /// Each step waits for its commit, so large steps are faster between distant nodes. Other writes wait longer behind a
+    /// large step. A step of `insert_many` also ends at 256 KiB for each 1,000 records that it may take.
+    ///
+    #[doc = example!(
+        r#"let many = (2..5_000).map(|id| User { id, name: format!("user {id}"), visits: 0 });"#
+        "users.with_step(5_000).insert_many(many).await?;"
+    )]
+    #[must_use]
+    pub fn with_step(&self, records: usize) -> Self {
+        let mut table = self.clone();
+        table.step_records = Some(records.clamp(1, STEP_RECORDS_MAX));
+        table
+    }
+
+    /// Inserts records in their order, and returns their number. Each [step](Self::with_step) of up to 1,000 records is atomic;
     /// other writes may happen between the steps. If the call does not compile in a spawned task, use
     /// [`insert_all`](Self::insert_all).
     ///
@@ -53,7 +72,7 @@ impl<R: Record> Table<R> {
         let (mut records, mut done) = (records.into_iter().peekable(), 0);
         while records.peek().is_some() {
             let failed = |error: WriteError| BulkError { done, cause: error.into() };
-            let step = next_step(&mut records).map_err(failed)?;
+            let step = next_step(&mut records, self.step_records).map_err(failed)?;
             let count = step.len() as u64;
             self.write(requests::insert_step(step)).await.map_err(failed)?;
             done += count;
@@ -92,11 +111,15 @@ impl<R: Record> Table<R> {
 /// The keys and the bytes of the records of the next step.
 pub(crate) fn next_step<R: Record>(
     records: &mut impl Iterator<Item = impl Borrow<R>>,
+    step_records: Option<usize>,
 ) -> Result<Vec<(Bytes, Bytes)>, WriteError> {
+    let records_max = step_records.unwrap_or(STEP_RECORDS);
+    let bytes_max = STEP_BYTES * records_max.div_ceil(STEP_RECORDS);
+
     let mut step = Vec::new();
     let mut bytes = 0;
-    while step.len() < STEP_RECORDS
-        && bytes < STEP_BYTES
+    while step.len() < records_max
+        && bytes < bytes_max
         && let Some(record) = records.next()
     {
         let (key, value) = parts(record.borrow())?;

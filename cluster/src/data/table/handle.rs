@@ -68,6 +68,8 @@ pub struct Table<R> {
     /// What each write requires.
     pub(crate) guards: Vec<Guard>,
     pub(crate) durability: Durability,
+    /// `None`: each bulk operation has its default.
+    pub(crate) step_records: Option<usize>,
     record: PhantomData<fn() -> R>,
 }
 
@@ -83,6 +85,7 @@ impl<R> Clone for Table<R> {
             timeout: self.timeout,
             guards: self.guards.clone(),
             durability: self.durability,
+            step_records: self.step_records,
             record: PhantomData,
         }
     }
@@ -97,7 +100,17 @@ impl<R: Record> Table<R> {
         let (own, timeout) = (node.record_types.open(name, R::declaration()), node.config.write_timeout());
         let known = Arc::new(TableIdCache::new(&view, table.id));
         let (guards, durability) = (Vec::new(), Durability::default());
-        Ok(Self { node, name: name.clone(), own, known, timeout, guards, durability, record: PhantomData })
+        Ok(Self {
+            node,
+            name: name.clone(),
+            own,
+            known,
+            timeout,
+            guards,
+            durability,
+            step_records: None,
+            record: PhantomData,
+        })
     }
 
     /// The name under which the table was opened. The handle stays with its table when that is renamed.

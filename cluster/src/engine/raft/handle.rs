@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::impls::ProgressResponder;
-use openraft::raft::{ClientWriteResult, ReadPolicy, TransferLeaderRequest};
+use openraft::raft::{ClientWriteResult, TransferLeaderRequest};
 use openraft::{Instant, Raft};
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
@@ -20,10 +20,11 @@ use super::hearing::{HeardLeaders, Hearing, MajorityWatch};
 use super::log_filter::LogFilter;
 use super::network::Network;
 use super::pacing::Pacing;
+use super::read_confirmation::ReadConfirmations;
 use super::restored_log::RestoredLogCheck;
 use super::stall::StallWatch;
 use super::state_machine::StateMachine;
-use super::types::{Applied, Metrics, MetricsReceiver, Payload, TypeConfig, Vote, position};
+use super::types::{Applied, Metrics, MetricsReceiver, Payload, TypeConfig, Vote};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::error::ReadError;
@@ -70,6 +71,7 @@ pub(crate) struct RaftHandle {
     pub(super) majority: MajorityWatch,
     pub(super) busy_core: Arc<BusyCore>,
     pub(super) network: Arc<Network>,
+    pub(super) confirmations: Arc<ReadConfirmations>,
     pub(crate) stalls: Arc<StallWatch>,
     pub(super) lag: Arc<Mutex<CommitLag>>,
     pub(crate) times: Arc<DiskTimes>,
@@ -147,13 +149,7 @@ impl RaftHandle {
     /// Confirms with a majority that this node still leads, and returns the read index: what a linearizable read
     /// must have applied. It is at least an entry of the leader's own term.
     pub(crate) async fn read_index(&self) -> Result<Position, ReadError> {
-        let linearizer =
-            self.log.around(self.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await.map_err(|error| {
-                tracing::debug!(%error, "no read index");
-                ReadError::NoLeader
-            })?;
-
-        Ok(position(linearizer.read_log_id().log_id()))
+        self.log.around(self.confirmations.read_index()).await.ok_or(ReadError::NoLeader)
     }
 
     /// The address in the Raft membership, for a node that is no longer a member of the cluster.

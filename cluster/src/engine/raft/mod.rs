@@ -23,6 +23,7 @@ mod network;
 mod offline_apply;
 mod pacing;
 mod pipeline;
+mod read_confirmation;
 mod restored_log;
 mod role_watch;
 mod runtime;

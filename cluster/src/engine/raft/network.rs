@@ -159,6 +159,20 @@ impl Link {
         Some(matches!(answer, RaftAnswer::CanWork(true)))
     }
 
+    /// Whether the peer accepts a heartbeat. It names no entry, like openraft's first heartbeat to a follower.
+    pub(super) async fn follows(&self, vote: Vote, leader_commit: Option<LogId>) -> bool {
+        let heartbeat = AppendEntriesRequest::<TypeConfig> {
+            vote,
+            prev_log_id: None,
+            entries: Vec::new(),
+            leader_commit,
+        };
+        let report = self.network.majority.report_for(self.target);
+        let answer =
+            self.call(&RaftMessage::Append { request: heartbeat.into(), report }, APPEND_IDLE_TIMEOUT).await;
+        matches!(answer.and_then(|answer| append_response(answer, None, None)), Ok(Ok(_)))
+    }
+
     /// Makes the peer start an election now, although it lacks entries of this leader.
     pub(super) async fn ask_to_stand(&self, leader: Vote, limit: Duration) {
         let request = TransferLeaderRequest::<TypeConfig>::new(leader, self.target, None);

@@ -12,17 +12,20 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt};
+use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::Sleep;
 
 use super::types::TypeConfig;
 use crate::base::runtime;
+use crate::base::send_window::{SendLimits, SendWindow, WindowPlace};
 
 type Request = AppendEntriesRequest<TypeConfig>;
 /// Resolves once the request has left, to the future of its answer.
 type Sending<A> = BoxFuture<'static, BoxFuture<'static, A>>;
 
-const IN_FLIGHT_MAX: usize = 8;
+/// Each entry in flight may take two appends: for itself, and for its commit.
+const APPENDS_IN_FLIGHT: SendLimits = SendLimits { messages_min: 8, messages_max: 128, bytes_max: 8 << 20 };
 /// How long a commit index is held back. tokio's timers add up to a millisecond.
 const HOLD: Duration = Duration::from_millis(1);
 /// Commits are held back after this many in a row were followed by an entry within that time.
@@ -41,6 +44,7 @@ pub(super) fn answers<T, E, F>(
         send,
         sending: None,
         in_flight: VecDeque::new(),
+        window: SendWindow::new(APPENDS_IN_FLIGHT),
         held: None,
         timer: None,
         pace: Pace::default(),
@@ -57,8 +61,9 @@ struct Pipeline<R, S, A> {
     /// `None` after the last one.
     requests: Option<R>,
     send: S,
-    sending: Option<Sending<A>>,
-    in_flight: VecDeque<BoxFuture<'static, A>>,
+    sending: Option<(Sending<A>, WindowPlace)>,
+    in_flight: VecDeque<(BoxFuture<'static, A>, WindowPlace)>,
+    window: SendWindow,
     /// A request without entries, and when it has to leave.
     held: Option<(Request, Instant)>,
     /// It is left running from one held request to the next, because a new timer may have to wake a thread.
@@ -83,8 +88,9 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
 
     /// Pending, too, while nothing is in flight.
     fn poll_oldest(&mut self, context: &mut Context<'_>) -> Poll<A> {
-        let Some(oldest) = self.in_flight.front_mut() else { return Poll::Pending };
+        let Some((oldest, place)) = self.in_flight.front_mut() else { return Poll::Pending };
         let answer = ready!(oldest.poll_unpin(context));
+        self.window.give_back(*place, true);
         self.in_flight.pop_front();
         Poll::Ready(answer)
     }
@@ -92,16 +98,17 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
     /// Sends what may be sent. Ready after the last request.
     fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<()> {
         loop {
-            if let Some(sending) = &mut self.sending {
-                self.in_flight.push_back(ready!(sending.poll_unpin(context)));
+            if let Some((sending, place)) = &mut self.sending {
+                self.in_flight.push_back((ready!(sending.poll_unpin(context)), *place));
                 self.sending = None;
             }
-            if self.in_flight.len() >= IN_FLIGHT_MAX {
+            if !self.window.has_place() {
                 // The oldest answer wakes the task.
                 return Poll::Pending;
             }
             let Some(request) = ready!(self.poll_request(context)) else { return Poll::Ready(()) };
-            self.sending = Some((self.send)(request));
+            let place = self.window.take_place(payload_bytes(&request));
+            self.sending = Some(((self.send)(request), place));
         }
     }
 
@@ -133,6 +140,14 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
         }
         Poll::Ready(self.held.take().map(|(request, _)| request))
     }
+}
+
+fn payload_bytes(request: &Request) -> usize {
+    let sizes = request.entries.iter().map(|entry| match &entry.payload {
+        EntryPayload::Normal(batch) => batch.0.len(),
+        _ => 0,
+    });
+    sizes.sum()
 }
 
 /// How closely entries follow commits.

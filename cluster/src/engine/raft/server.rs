@@ -21,7 +21,7 @@ use crate::transport::{Lane, Reply, Session};
 /// Messages of one peer that may wait for openraft.
 const WAITING_MAX: usize = 1_024;
 
-/// Messages of one peer that openraft has not answered yet; a leader sends fewer at once.
+/// Messages of one peer that openraft has not answered yet.
 const ANSWERING_MAX: usize = 64;
 
 /// Serves one connection of the Raft lane.

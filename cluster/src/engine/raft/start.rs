@@ -20,6 +20,7 @@ use super::log_filter::LogFilter;
 use super::log_store::{LogStore, saved_vote};
 use super::network::Network;
 use super::pacing::Pacing;
+use super::read_confirmation::ReadConfirmations;
 use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
 use super::stall::{Decisions, StallWatch};
@@ -97,6 +98,7 @@ pub(crate) async fn start(
     let watch = leadership::watch(raft.clone(), parts.peers, parts.leadership, applied);
     let lag_window = runtime::ms(parts.config.write_timeout_ms.max(parts.config.election_ms));
     let handle = RaftHandle {
+        confirmations: ReadConfirmations::new(raft.clone(), network.clone()),
         busy_core: Arc::new(BusyCore::new(parts.log, parts.config.hung_after())),
         raft,
         log,

@@ -12,6 +12,7 @@ use tabularaft_store::{StoreError, StoredRecord, TableView, View, bag_storage_ke
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
+use super::task_writes::BulkWriter;
 use crate::base::{runtime, simulation};
 use crate::engine::write::{Op, Request, Rewritten};
 
@@ -68,6 +69,7 @@ async fn rewrite(
     let (name, record_version) = (copy.def().name.clone(), copy.def().shape.version);
     let (mut cursor, mut found) = (None, false);
     let (records_max, pause_ms) = pace();
+    let mut writer = BulkWriter::new(replica);
     loop {
         let (held, after) = (Arc::clone(&view), cursor.take());
         let batch = runtime::blocking(move || batch(&held, id, after.as_deref(), records_max));
@@ -75,7 +77,7 @@ async fn rewrite(
         if !records.is_empty() {
             found = true;
             let count = records.len() as u64;
-            replica.write_patiently(Request::one(Op::Rewrite { table: id, record_version, records })).await?;
+            writer.send(Request::one(Op::Rewrite { table: id, record_version, records })).await?;
             replica.rewriting.add(id, count);
             runtime::sleep(runtime::ms(pause_ms)).await;
         }
@@ -92,11 +94,11 @@ async fn rewrite(
         }
     }
     if found {
-        return Ok(());
+        return Ok(writer.flush().await?);
     }
     replica.rewriting.forget(id);
     let forget = Op::Schema(SchemaChange::ForgetFormerShapes { table: name });
-    replica.write_patiently(Request::one(forget).with_record_version(id, record_version)).await?;
+    replica.write_for_task(Request::one(forget).with_record_version(id, record_version)).await?;
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! This incarnation as a member in the log: its announcement and its status.
 
+use super::task_writes::TASK_WRITE_TIMEOUT;
 use crate::base::runtime;
 use crate::engine::error::{MembershipError, WriteError};
 use crate::engine::replica::Replica;
@@ -65,7 +66,8 @@ impl Replica {
     ) -> BoxFuture<'_, Result<(), MembershipError>> {
         let request = Request::transaction(Vec::new(), changes.into_iter().map(Op::Member).collect(), None);
         Box::pin(async move {
-            self.write_for_task(request).await.map(drop).map_err(|error| match error {
+            let deadline = runtime::after(self.config.patience(TASK_WRITE_TIMEOUT));
+            self.write(request, deadline).await.map(drop).map_err(|error| match error {
                 WriteError::Rejected(why) => MembershipError::Refused(why.to_string()),
                 other => MembershipError::NotDone(other.to_string()),
             })
@@ -89,7 +91,7 @@ async fn announce(replica: Weak<Replica>) {
             }
             let request =
                 Request::transaction(Vec::new(), changes.into_iter().map(Op::Member).collect(), None);
-            if let Err(error) = replica.write_patiently(request).await {
+            if let Err(error) = replica.write_for_task(request).await {
                 tracing::debug!(%error, "this incarnation is not announced yet");
             }
         }

@@ -13,6 +13,7 @@ use super::Replica;
 use super::liveness::Liveness;
 use super::reconcile::{Next, Reconcile};
 use super::sliced_scan::{RecordOrder, SlicedScan};
+use super::task_writes::BulkWriter;
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::raft::Leadership;
@@ -22,6 +23,8 @@ use crate::transport::fault_log::{FaultLog, Report};
 
 /// A member that has stopped in order may be silent for this long without a warning.
 const RESTART_MS: u64 = 60_000;
+/// An entry with a `Purged` holds up all other writes for a round trip, so it takes this many operations.
+const DELETIONS_PER_PURGE: usize = 10;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -165,6 +168,7 @@ async fn delete_orphans(
     unreachable: &BTreeSet<NodeId>,
     last_version: u64,
 ) -> Result<bool, Failure> {
+    let mut writer = BulkWriter::new(replica);
     let mut under_way: Option<SlicedScan> = None;
     let mut is_clean = true;
     loop {
@@ -180,9 +184,10 @@ async fn delete_orphans(
 
         is_clean &= deletions.is_empty();
         for request in deletions {
-            replica.write_patiently(replica.in_this_term(request)?).await?;
+            writer.send(replica.in_this_term(request)?).await?;
         }
         if scan.is_complete() {
+            writer.flush().await?;
             return Ok(is_clean);
         }
         under_way = Some(scan);
@@ -210,16 +215,20 @@ fn next_orphans(
 
     let mut requests = Vec::new();
     for (unreachable, records) in found {
-        let deletions = conditional_deletions(copy.id(), records);
-        requests.extend(deletions.into_iter().map(|op| deletion(unreachable, op)));
+        requests.extend(requests_for(unreachable, conditional_deletions(copy.id(), records)));
     }
     Ok(requests)
 }
 
-fn deletion(unreachable: Option<Incarnation>, op: Op) -> Request {
-    let named =
-        unreachable.map(|Incarnation { node, start }| Op::Member(MemberChange::Purged { node, start }));
-    Request::transaction(Vec::new(), named.into_iter().chain([op]).collect(), None)
+/// An owner that may still run learns of the deletions from the `Purged` in the same entry.
+fn requests_for(unreachable: Option<Incarnation>, deletions: Vec<Op>) -> Vec<Request> {
+    let Some(Incarnation { node, start }) = unreachable else {
+        return deletions.into_iter().map(Request::one).collect();
+    };
+
+    let purged = [Op::Member(MemberChange::Purged { node, start })];
+    let ops = deletions.chunks(DELETIONS_PER_PURGE).map(|some| [&purged, some].concat());
+    ops.map(|ops| Request::transaction(Vec::new(), ops, None)).collect()
 }
 
 /// An incarnation has ended when its node was removed, or has started a newer one.

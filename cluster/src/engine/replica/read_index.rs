@@ -1,24 +1,29 @@
 //! Linearizable reads: one round to the leader serves every read that waits for it.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tabularaft_store::LogIndex;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::base::runtime::{self, Boxed};
+use crate::base::send_window::{NextSend, SendLimits, SendWindow, WindowPlace};
 use crate::engine::error::ReadError;
 use crate::engine::raft::RaftHandle;
 use crate::engine::rpc::leader::LeaderClient;
 use crate::engine::rpc::message::{Answer, Call, GROUP};
 
 const WAITING_MAX: usize = 16_384;
+const ROUNDS_IN_FLIGHT: SendLimits = SendLimits { messages_min: 1, messages_max: 56, bytes_max: usize::MAX };
 /// The pause before the next attempt when there is no leader, or the node that was asked does not lead.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
+
+type Question = oneshot::Sender<Result<LogIndex, ReadError>>;
 
 /// Asks for the index up to which a read that starts now must have applied.
 #[derive(Clone)]
 pub(crate) struct ReadIndex {
-    questions: mpsc::Sender<oneshot::Sender<Result<LogIndex, ReadError>>>,
+    questions: mpsc::Sender<Question>,
     applied: watch::Receiver<u64>,
 }
 
@@ -31,7 +36,7 @@ impl ReadIndex {
         election_ms: u64,
     ) -> (Self, impl Future<Output = ()> + Send) {
         let (questions, waiting) = mpsc::channel(WAITING_MAX);
-        (Self { questions, applied }, answer(waiting, raft, leader, election_ms))
+        (Self { questions, applied }, Arc::new(ReadRounds { raft, leader, election_ms }).run(waiting))
     }
 
     /// The index; every write acknowledged before the call is at or below it.
@@ -69,23 +74,46 @@ impl ReadIndex {
     }
 }
 
-async fn answer(
-    mut waiting: mpsc::Receiver<oneshot::Sender<Result<LogIndex, ReadError>>>,
+struct ReadRounds {
     raft: RaftHandle,
     leader: LeaderClient,
     election_ms: u64,
-) {
-    let mut round = Vec::new();
-    while waiting.recv_many(&mut round, WAITING_MAX).await > 0 {
-        let answer = leader.ask(&Call::ReadIndex { group: GROUP }, read_index(&raft)).await;
-        let index = match answer {
+}
+
+impl ReadRounds {
+    async fn run(self: Arc<Self>, mut waiting: mpsc::Receiver<Question>) {
+        let mut window = SendWindow::new(ROUNDS_IN_FLIGHT);
+        let mut rounds = Vec::new();
+        loop {
+            let next_send = window.next_send();
+            let mut questions = Vec::new();
+            tokio::select! {
+                // All arms are cancel-safe: futures polled in place, a timer and a channel receive.
+                biased;
+                (place, has_index) = runtime::next_ready(&mut rounds) => window.give_back(place, has_index),
+                () = runtime::sleep_until(next_send.instant()) => {}
+                received = waiting.recv_many(&mut questions, WAITING_MAX), if next_send == NextSend::Now => {
+                    if received == 0 { return; }
+                    rounds.push(Box::pin(Arc::clone(&self).answer(questions, window.take_place(0))));
+                }
+            }
+        }
+    }
+
+    /// Returns the place, and whether the leader has given an index.
+    async fn answer(self: Arc<Self>, questions: Vec<Question>, place: WindowPlace) -> (WindowPlace, bool) {
+        let index = match self.leader.ask(&Call::ReadIndex { group: GROUP }, read_index(&self.raft)).await {
             // A learner may have applied other entries up to this index, which all voters have lost.
-            Some(Answer::ReadIndex(at)) if raft.matches_quorum(at.term, election_ms) => Ok(at.log_index()),
+            Some(Answer::ReadIndex(at)) if self.raft.matches_quorum(at.term, self.election_ms) => {
+                Ok(at.log_index())
+            }
             _ => Err(ReadError::NoLeader),
         };
-        for reply in round.drain(..) {
-            let _ = reply.send(index.clone());
+
+        for question in questions {
+            let _ = question.send(index.clone());
         }
+        (place, index.is_ok())
     }
 }
 

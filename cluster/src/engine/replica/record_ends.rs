@@ -18,6 +18,7 @@ use tabularaft_store::{IndexBounds, IndexScan, IndexView, RESTORING_PREFIX, Stor
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
+use super::task_writes::BulkWriter;
 use crate::base::runtime;
 use crate::engine::raft::voters_of;
 use crate::engine::rpc::message::{Answer, Call};
@@ -26,7 +27,7 @@ use crate::engine::write::{Request, conditional_deletions};
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// How many records of a table are read at once.
-const BATCH_RECORDS: usize = 5_000;
+const BATCH_RECORDS: usize = 16_000;
 const ANSWER_MS: u64 = 1_000;
 /// How long the other voters get once a majority has answered. They matter if a clock of that majority is behind.
 const STRAGGLERS_MS: u64 = 150;
@@ -50,8 +51,9 @@ impl Reconcile for RecordEnds {
         if let Some(look_at) = look_at.filter(|at| *at > runtime::now()) {
             return Next::At(look_at);
         }
+        let mut writer = BulkWriter::new(replica);
         loop {
-            match self.delete_some(replica).await {
+            match self.delete_some(replica, &mut writer).await {
                 Ok(true) => {}
                 Ok(false) => return Next::Soon,
                 Err(why) => {
@@ -65,21 +67,22 @@ impl Reconcile for RecordEnds {
 
 impl RecordEnds {
     /// Deletes one batch of each table, and returns whether more may be due.
-    async fn delete_some(&mut self, replica: &Replica) -> Result<bool, Failure> {
+    async fn delete_some(&mut self, replica: &Replica, writer: &mut BulkWriter<'_>) -> Result<bool, Failure> {
         let now_ms = majority_time_ms(replica).await.ok_or("no majority of the voters tells its time")?;
         self.agreed = Some((now_ms, runtime::now()));
         let view = replica.store.view();
         let read =
             move || tables(&view).map(|copy| ended(&view, copy, now_ms)).collect::<Result<Vec<_>, _>>();
         let mut has_more = false;
-        let mut writes = Vec::new();
         for Ended { table, digest, records } in runtime::blocking(read).await?? {
             has_more |= records.len() == BATCH_RECORDS;
-            let deletions = conditional_deletions(table, records).into_iter();
-            let requests = deletions.map(|deletion| Request::one(deletion).if_defined_as(table, digest));
-            writes.extend(requests.map(|request| replica.write_for_task(request)));
+            for deletion in conditional_deletions(table, records) {
+                writer.send(Request::one(deletion).if_defined_as(table, digest)).await?;
+            }
         }
-        futures::future::join_all(writes).await.into_iter().try_for_each(|written| written.map(drop))?;
+
+        // The next batch is read from the beginning of the index.
+        writer.flush().await?;
         Ok(has_more)
     }
 }

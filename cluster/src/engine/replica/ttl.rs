@@ -26,6 +26,7 @@ use super::Replica;
 use super::cluster_time::ClusterTime;
 use super::reconcile::{Next, Reconcile};
 use super::sliced_scan::SlicedScan;
+use super::task_writes::BulkWriter;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::write::{Op, Request, conditional_deletions};
@@ -56,7 +57,7 @@ pub(crate) struct Expiry {
     passes: BTreeMap<TableId, Pass>,
 }
 
-/// A pass over a table, up to the last slice whose expired records are deleted.
+/// A pass over a table, up to the last slice whose deletions are sent.
 #[derive(Clone)]
 struct Pass {
     scan: SlicedScan,
@@ -68,22 +69,29 @@ impl Reconcile for Expiry {
     const PAUSE_MS: u64 = 50;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        loop {
-            match self.take_turns(replica).await {
-                Ok(Some(next)) => return next,
-                Ok(None) => {}
-                Err(why) => {
-                    tracing::debug!(%why, "records whose time has passed are not deleted yet");
-                    return Next::Soon;
-                }
+        let mut writer = BulkWriter::new(replica);
+        let outcome = loop {
+            if let Some(outcome) = self.take_turns(replica, &mut writer).await.transpose() {
+                break outcome;
             }
-        }
+        };
+
+        writer.flush().await.map_err(Failure::from).and(outcome).unwrap_or_else(|why| {
+            tracing::debug!(%why, "records whose time has passed are not deleted yet");
+            // The passes count deletions that may not have happened.
+            self.passes.clear();
+            Next::Soon
+        })
     }
 }
 
 impl Expiry {
     /// Logs the time, and deletes the expired records of one slice of each table. `None` while a pass is under way.
-    async fn take_turns(&mut self, replica: &Replica) -> Result<Option<Next>, Failure> {
+    async fn take_turns(
+        &mut self,
+        replica: &Replica,
+        writer: &mut BulkWriter<'_>,
+    ) -> Result<Option<Next>, Failure> {
         // The view is taken first, so that all of it was written before the clock is read.
         let view = replica.store.view();
         let now = runtime::now();
@@ -117,7 +125,7 @@ impl Expiry {
             };
             // The clock has not yet counted a whole time to live, so no record is certain to have expired.
             let Some(written_by_ms) = now_ms.checked_sub(ttl_ms) else { continue };
-            has_more |= delete_expired(replica, view, *table, written_by_ms, &mut self.passes).await?;
+            has_more |= delete_expired(writer, view, *table, written_by_ms, &mut self.passes).await?;
         }
         Ok((!has_more).then(|| next_look(&replica.store.view(), &tables, time, runtime::now())))
     }
@@ -168,7 +176,7 @@ async fn log_time(
         return Ok(());
     }
     let op = Op::Clock { at_ms, upto: view.last_version(), after_ms: time.logged_ms() };
-    if replica.write_patiently(Request::one(op)).await?.had_effect()
+    if replica.write_for_task(Request::one(op)).await?.had_effect()
         && replica.store.view().logged_ms() == Some(at_ms)
     {
         time.logged(at_ms, now);
@@ -179,7 +187,7 @@ async fn log_time(
 /// Deletes in the table's next slice what was certainly written at or before a time, and not written again since. Returns
 /// whether another slice follows.
 async fn delete_expired(
-    replica: &Replica,
+    writer: &mut BulkWriter<'_>,
     view: Arc<View>,
     table: TableId,
     written_by_ms: u64,
@@ -200,10 +208,9 @@ async fn delete_expired(
     let read = move || pass.next_expired(&copy, version).map(|expired| (pass, expired));
     let (pass, expired) = runtime::blocking(read).await??;
     for deletion in conditional_deletions(table, expired) {
-        replica.write_for_task(Request::one(deletion).if_defined_as(table, digest)).await?;
+        writer.send(Request::one(deletion).if_defined_as(table, digest)).await?;
     }
 
-    // Only now does the slice count: after a failure it is read again.
     let has_more = !pass.scan.is_complete();
     passes.insert(table, pass);
     Ok(has_more)

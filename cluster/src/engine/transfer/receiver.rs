@@ -308,6 +308,10 @@ impl OpenedCopy {
         table: TableId,
         cursor: Option<Bytes>,
     ) -> Result<(Bytes, Option<Bytes>), CopyError> {
+        if self.stride.lock().begin_remeasuring() {
+            self.ask(&BulkCall::Seed { token: self.token, table }, CHUNK_IDLE_TIMEOUT).await?;
+        }
+
         let call = BulkCall::Chunk {
             token: self.token,
             table,

@@ -7,17 +7,20 @@ pub(crate) const STRIDE_BYTES_MAX: usize = 8 << 20;
 const BUSY_MAX: Duration = Duration::from_millis(120);
 /// One step changes the size by at most this factor.
 const STEP_MAX: f64 = 4.0;
+/// After this many smallest strides in a row, the route may have become longer.
+const SMALLEST_STRIDES_MAX: u32 = 32;
 
 /// It grows until waiting for the link is a quarter of the time. So it stays small nearby, and on a slow link.
 pub(crate) struct Stride {
     bytes: usize,
     bytes_min: usize,
     round_trip: Duration,
+    smallest_strides: u32,
 }
 
 impl Stride {
     pub(crate) fn new(bytes_min: usize) -> Self {
-        Self { bytes: bytes_min, bytes_min, round_trip: Duration::MAX }
+        Self { bytes: bytes_min, bytes_min, round_trip: Duration::MAX, smallest_strides: 0 }
     }
 
     pub(crate) fn bytes(&self) -> usize {
@@ -34,6 +37,17 @@ impl Stride {
         let busy = took.saturating_sub(self.round_trip).max(Duration::from_micros(1));
         let factor = wanted.div_duration_f64(busy).clamp(1.0 / STEP_MAX, STEP_MAX);
         self.bytes = ((bytes as f64 * factor) as usize).clamp(self.bytes_min, STRIDE_BYTES_MAX);
+        self.smallest_strides =
+            if self.bytes == self.bytes_min { self.smallest_strides.saturating_add(1) } else { 0 };
+    }
+
+    /// Forgets a doubtful round trip. If it returns true, a small exchange should come next.
+    pub(crate) fn begin_remeasuring(&mut self) -> bool {
+        let is_due = self.smallest_strides >= SMALLEST_STRIDES_MAX;
+        if is_due {
+            *self = Self::new(self.bytes_min);
+        }
+        is_due
     }
 }
 

@@ -34,10 +34,6 @@ impl<E> Default for InFlight<E> {
 }
 
 impl<E> InFlight<E> {
-    pub(super) fn len(&self) -> usize {
-        self.entries.len()
-    }
-
     pub(super) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
@@ -114,7 +110,7 @@ mod tests {
         let mut queue = queue(7..=9);
         resolve(&mut queue, 8, LOST);
         assert_eq!(queue.next(), Some(Next::Lost), "7 may be in the log");
-        assert_eq!((queue.pop_resolved(), queue.len()), (None, 3));
+        assert_eq!((queue.pop_resolved(), queue.entries.len()), (None, 3));
         resolve(&mut queue, 7, APPLIED);
         assert_eq!(queue.pop_resolved(), Some((7, APPLIED)), "its callers hear that it is committed");
         assert_eq!(queue.pop_resolved(), Some((8, LOST)));

@@ -1,6 +1,6 @@
 //! The proposer: batches the requests of this node's callers, and retries each until it has an outcome.
 //!
-//! While one batch is in flight the next one fills, so batching needs no timer. A request keeps its id over every
+//! While one batch is in flight the next one fills. A request keeps its id over every
 //! retry; the exactly-once window at the leader makes retries idempotent.
 
 use std::collections::VecDeque;
@@ -19,14 +19,16 @@ use super::request::{Op, Request};
 use super::submission::{Caller, Proposer, Submissions, unknown};
 use super::work::Work;
 use crate::base::runtime;
+use crate::base::send_window::{NextSend, SendLimits, SendWindow, WindowPlace};
 use crate::engine::error::WriteError;
 use crate::engine::raft::Leadership;
 use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::leader::while_unchanged;
 use crate::engine::rpc::message::{Answer, Call, GROUP, RequestOutcome, Sending, WriteBatch};
 
-/// Batches that may be in flight at once.
-const BATCHES_IN_FLIGHT: usize = 4;
+/// A leader of any release queues 64 batches of one peer.
+const BATCHES_IN_FLIGHT: SendLimits =
+    SendLimits { messages_min: 4, messages_max: 56, bytes_max: 4 * BATCH_BYTES_MAX };
 const BATCH_REQUESTS_MAX: usize = 4_096;
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// After this time without writes the proposer lets the leader drop the outcomes that have reached their callers,
@@ -56,6 +58,7 @@ impl Proposer {
             queue: VecDeque::new(),
             next_sequence: 1,
             in_flight: Vec::new(),
+            window: SendWindow::new(BATCHES_IN_FLIGHT),
             first_in_flight: Vec::new(),
             hold_until: None,
             announced: 0,
@@ -73,6 +76,7 @@ struct Task {
     queue: VecDeque<(Sending, Caller)>,
     next_sequence: u64,
     in_flight: Vec<BoxFuture<'static, SentBatch>>,
+    window: SendWindow,
     /// The lowest sequence number of each batch in flight.
     first_in_flight: Vec<u64>,
     /// Nothing is sent before this instant: there was no leader, or the last batch got no answer.
@@ -87,6 +91,7 @@ struct Task {
 
 /// A batch, its callers, and the outcomes of its first requests. The other requests are sent again.
 struct SentBatch {
+    place: WindowPlace,
     batch: Arc<WriteBatch>,
     callers: Vec<Caller>,
     outcomes: Vec<RequestOutcome>,
@@ -96,12 +101,12 @@ impl Task {
     async fn run(mut self) {
         let mut gathered = Vec::new();
         loop {
-            self.send_batches();
+            let next_send = self.send_batches();
             let held = self.hold_until.filter(|_| !self.queue.is_empty());
             let is_idle = self.queue.is_empty() && self.in_flight.is_empty();
             let keeps_outcomes = is_idle && self.next_sequence > self.announced + OUTCOMES_KEPT;
             // While no batch could leave, a caller need not wake this task.
-            let may_send = self.in_flight.len() < BATCHES_IN_FLIGHT;
+            let may_send = next_send == NextSend::Now;
             tokio::select! {
                 // All arms are cancel-safe: futures polled in place, a channel receive, a watch change and a timer.
                 // Rare events are polled first, so that many callers do not starve them.
@@ -112,6 +117,7 @@ impl Task {
                 }
                 batch = runtime::next_ready(&mut self.in_flight) => self.complete(batch),
                 () = runtime::sleep_until(held), if held.is_some() => self.hold_until = None,
+                () = runtime::sleep_until(next_send.instant()), if next_send.instant().is_some() => {}
                 () = &mut self.idle_timer, if keeps_outcomes => self.announce_if_idle(),
                 received = self.submissions.incoming.recv_many(&mut gathered, BATCH_REQUESTS_MAX), if may_send => {
                     if received == 0 { return; }
@@ -139,29 +145,41 @@ impl Task {
         self.next_sequence += 1;
     }
 
-    fn send_batches(&mut self) {
-        while self.in_flight.len() < BATCHES_IN_FLIGHT && self.hold_until.is_none() && !self.queue.is_empty()
-        {
+    /// Returns when the window has a place again.
+    fn send_batches(&mut self) -> NextSend {
+        loop {
+            let next_send = self.window.next_send();
+            if next_send != NextSend::Now || self.hold_until.is_some() || self.queue.is_empty() {
+                return next_send;
+            }
+
             let leadership = self.parts.leadership.borrow_and_update().clone();
             let term = match leadership {
                 Leadership::Leading { term } | Leadership::Following { leader: Some(_), term } => term,
                 Leadership::Following { leader: None, .. } => {
                     self.hold_until = Some(runtime::now() + RETRY_AFTER);
-                    return;
+                    return next_send;
                 }
             };
-            let (requests, callers) = self.next_batch();
-            let Some(first) = requests.first() else { return };
+            let (requests, callers, bytes) = self.next_batch();
+            let Some(first) = requests.first() else { return next_send };
 
             // The queue is in order, so none of its requests is below this batch's.
             self.first_in_flight.push(first.sequence);
             let completed_below = self.first_in_flight.iter().copied().min().unwrap_or(first.sequence);
             let batch = WriteBatch { incarnation: self.parts.incarnation, completed_below, term, requests };
-            self.send(Arc::new(batch), callers, leadership);
+            let place = self.window.take_place(bytes);
+            self.send(Arc::new(batch), callers, leadership, place);
         }
     }
 
-    fn send(&mut self, batch: Arc<WriteBatch>, callers: Vec<Caller>, leadership: Leadership) {
+    fn send(
+        &mut self,
+        batch: Arc<WriteBatch>,
+        callers: Vec<Caller>,
+        leadership: Leadership,
+        place: WindowPlace,
+    ) {
         let deciding = match &leadership {
             Leadership::Following { leader: Some((_, address)), .. } => {
                 send_remote(Arc::clone(&self.parts.peers), address.clone(), Arc::clone(&batch))
@@ -178,12 +196,12 @@ impl Task {
             // When leadership changes, the batch is sent to the new leader.
             let outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
             wait_applied(applied, &store, batch.term, &outcomes).await;
-            SentBatch { batch, callers, outcomes }
+            SentBatch { place, batch, callers, outcomes }
         }));
     }
 
     /// Takes requests off the queue, and drops those that were given up or too late before they were sent.
-    fn next_batch(&mut self) -> (Vec<Sending>, Vec<Caller>) {
+    fn next_batch(&mut self) -> (Vec<Sending>, Vec<Caller>, usize) {
         let count = self.queue.len().min(BATCH_REQUESTS_MAX);
         let mut requests = Vec::with_capacity(count);
         let mut callers = Vec::with_capacity(count);
@@ -203,10 +221,11 @@ impl Task {
             requests.push(sending);
             callers.push(caller);
         }
-        (requests, callers)
+        (requests, callers, bytes)
     }
 
-    fn complete(&mut self, SentBatch { batch, callers, mut outcomes }: SentBatch) {
+    fn complete(&mut self, SentBatch { place, batch, callers, mut outcomes }: SentBatch) {
+        self.window.give_back(place, !outcomes.is_empty());
         self.active_at = runtime::now();
         // The batch is copied only if a sequencer that has not answered still holds it.
         let WriteBatch { completed_below, requests, .. } = Arc::unwrap_or_clone(batch);

@@ -23,12 +23,10 @@ use super::size::ENTRY_BYTES;
 use super::work::Work;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
+use crate::base::send_window::NextSend;
 use crate::base::simulation::{self, Mutation, NodeFault};
 use crate::engine::raft::{Leadership, ProposalOutcome, RaftHandle};
 use crate::engine::rpc::message::{RequestOutcome, Sending, WriteBatch};
-
-/// Entries proposed and not yet applied. More of them make batches smaller, not writes faster.
-const ENTRIES_IN_FLIGHT: usize = 8;
 
 pub(crate) struct Sequencer {
     pub(crate) raft: RaftHandle,
@@ -103,7 +101,8 @@ impl Sequencer {
     }
 
     async fn step(&mut self, state: &mut Session<'_>) -> Result<(), SessionOver> {
-        let room = state.in_flight.len() < ENTRIES_IN_FLIGHT;
+        let next_send = state.window.next_send();
+        let room = next_send == NextSend::Now;
         tokio::select! {
             // All arms are cancel-safe: a watch change, a oneshot polled in place, timers, a channel receive.
             biased;
@@ -125,6 +124,7 @@ impl Sequencer {
                 let open = Open { needs_sync: true, ..state.open(self.store.view()) };
                 self.propose(state, open).await
             }
+            () = runtime::sleep_until(next_send.instant()), if !room => Ok(()),
             () = async {}, if room && !state.locks.released.is_empty() => self.sequence(state, None).await,
             work = self.work.recv(), if room => {
                 let first = state.locks.admit(work.ok_or(SessionOver)?);
@@ -177,11 +177,11 @@ impl Sequencer {
         open.batch.effects.reserve(requests.len());
         for &Sending { sequence, ref request, .. } in requests {
             let id = RequestId { incarnation, sequence };
-            let exclusive = request.is_exclusive();
             if state.deciding.contains(&id) {
                 // An earlier attempt is in flight: the caller gets no reply, and asks again.
                 return Ok(());
             }
+            let exclusive = state.must_decide_alone(id, request);
             // Before the view for the decision is taken, so that it shows a change of voters that held the lock.
             let _placement = copy_rules::lock_placement(&self.raft, &self.store, request).await;
             if state.decider.space.end_step() {
@@ -193,7 +193,7 @@ impl Sequencer {
             } else if exclusive {
                 self.apply_all(state, open).await?;
             } else if open.bytes >= ENTRY_BYTES {
-                self.open_next(state, open, ENTRIES_IN_FLIGHT).await?;
+                self.open_next(state, open, |state| state.window.has_place()).await?;
             }
 
             outcomes.push(self.activity.during(|| self.decide(state, open, id, completed_below, request)));
@@ -280,21 +280,21 @@ impl Sequencer {
 
     /// Proposes the open entry and waits until all in flight is applied, so that the next decision sees it.
     async fn apply_all(&mut self, state: &mut Session<'_>, open: &mut Open) -> Result<(), SessionOver> {
-        self.open_next(state, open, 1).await?;
+        self.open_next(state, open, |state| state.in_flight.is_empty()).await?;
         state.decider.overlay.forget_counts();
         Ok(())
     }
 
-    /// Proposes the open entry, and opens the next one once fewer than `in_flight_max` are in flight.
+    /// Proposes the open entry, and opens the next one once enough entries in flight are applied.
     async fn open_next(
         &mut self,
         state: &mut Session<'_>,
         open: &mut Open,
-        in_flight_max: usize,
+        may_open: fn(&Session<'_>) -> bool,
     ) -> Result<(), SessionOver> {
         let entry = std::mem::replace(open, state.open(self.store.view()));
         self.propose(state, entry).await?;
-        while state.in_flight.len() >= in_flight_max {
+        while !may_open(state) {
             let next = next_outcome(&mut state.in_flight, InFlight::next).await;
             Self::finish(state, next)?;
         }
@@ -323,9 +323,18 @@ impl Sequencer {
             return Err(SessionOver);
         }
         let proposal = self.raft.propose(bytes).await.map_err(|_| SessionOver)?;
+        let place = state.window.take_place(open.bytes);
         let Open { entry, index, replies, .. } = open;
         state.follows = number;
-        state.in_flight.push(Proposed { entry, index, proposal, requests, replies, followers: Vec::new() });
+        state.in_flight.push(Proposed {
+            entry,
+            index,
+            proposal,
+            place,
+            requests,
+            replies,
+            followers: Vec::new(),
+        });
         Ok(())
     }
 
@@ -344,6 +353,7 @@ impl Sequencer {
 
     fn finish(state: &mut Session<'_>, next: Next<Proposed>) -> Result<(), SessionOver> {
         let Next::Resolved(entry, outcome) = next else { return Err(SessionOver) };
+        state.window.give_back(entry.place, outcome != ProposalOutcome::Lost);
         state.decider.overlay.retire(entry.entry);
         for request in &entry.requests {
             state.deciding.remove(request);

@@ -13,8 +13,15 @@ use super::in_flight::InFlight;
 use super::open_checks::OpenChecks;
 use super::pending_effects::Rules;
 use super::replies::{EntryIndex, PendingReply};
+use super::request::{Op, Request};
 use super::send_attempts::Attempts;
+use super::size::ENTRY_BYTES;
+use crate::base::send_window::{SendLimits, SendWindow, WindowPlace};
 use crate::engine::raft::Proposal;
+
+/// Entries proposed and not yet applied.
+const ENTRIES_IN_FLIGHT: SendLimits =
+    SendLimits { messages_min: 8, messages_max: 64, bytes_max: 8 * ENTRY_BYTES };
 
 /// What the sequencer knows while it leads one term.
 pub(super) struct Term {
@@ -34,6 +41,9 @@ pub(super) struct Session<'a> {
     pub(super) follows: u64,
     next_entry: u64,
     pub(super) in_flight: InFlight<Proposed>,
+    pub(super) window: SendWindow,
+    /// The last request that has logged the cluster's time.
+    last_tick: Option<RequestId>,
     /// Requests of entries in flight, so that a retry of one is not decided a second time.
     pub(super) deciding: HashSet<RequestId, foldhash::fast::RandomState>,
     pub(super) locks: LockService,
@@ -43,6 +53,7 @@ pub(super) struct Session<'a> {
 pub(super) struct Proposed {
     pub(super) entry: u64,
     pub(super) proposal: Proposal,
+    pub(super) place: WindowPlace,
     pub(super) index: EntryIndex,
     pub(super) requests: Vec<RequestId>,
     pub(super) replies: Vec<PendingReply>,
@@ -75,10 +86,20 @@ impl<'a> Session<'a> {
             decider,
             next_entry: 0,
             in_flight: InFlight::default(),
+            window: SendWindow::new(ENTRIES_IN_FLIGHT),
+            last_tick: None,
             deciding: HashSet::default(),
             locks: LockService::new(of.term),
             of,
         }
+    }
+
+    /// Whether the request is decided with nothing in flight. A tick of the clock depends only on the tick before it.
+    pub(super) fn must_decide_alone(&mut self, id: RequestId, request: &Request) -> bool {
+        if !matches!(*request.ops, [Op::Clock { .. }]) {
+            return request.is_exclusive();
+        }
+        self.last_tick.replace(id).is_some_and(|last| self.deciding.contains(&last))
     }
 
     /// A number that no batch of this term has had.

@@ -47,7 +47,10 @@ impl WantedCopies {
         if declared.is_empty() && list.is_none() {
             return Ok(Self::default());
         }
-        let Ok(Answer::Describe(theirs)) = ask(node, leader, &Call::Describe).await else {
+        let asking_level =
+            async { if list.is_some() { stores_lists(node, leader).await } else { Ok(false) } };
+        let (description, stores_lists) = tokio::join!(ask(node, leader, &Call::Describe), asking_level);
+        let Ok(Answer::Describe(theirs)) = description else {
             return match list {
                 // The node would load every table.
                 Some(_) => Err(JoinError::NotReady(format!("{leader} does not say which tables it has"))),
@@ -61,7 +64,7 @@ impl WantedCopies {
         let mut wanted = Self { at_admission, later, hold_only: None };
 
         let Some(list) = list else { return Ok(wanted) };
-        if stores_lists(node, leader).await? {
+        if stores_lists? {
             wanted.hold_only = Some(list.clone());
         } else {
             let unlisted =

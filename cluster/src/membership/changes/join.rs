@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::{BoxFuture, join_all};
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
-use super::copy_hooks::{self, WantedCopies};
+use super::copy_hooks::{self, Copies, WantedCopies};
 use super::export_tables::LocalData;
 use super::former_state::Former;
 use super::join_peer::JoinPeer;
@@ -32,6 +33,7 @@ use crate::node::reason::Reason;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
 use crate::node::shutdown_hooks::HookFailed;
+use crate::transport::Lane;
 
 /// How long the admission may take; another node may become the leader meanwhile.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -116,19 +118,12 @@ pub(crate) fn join_cluster<'a>(
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
             return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
         }
-        let on_disk = if reason == Reason::Rejoin {
-            last_copy::check_rejoin(node, peer).await?
-        } else {
-            // Only a courtesy, which spares the hooks and the restart: the replica still takes writes.
-            local_records::check(node, local_data)?;
-            last_copy::check_join(node, peer).await?;
-            BTreeSet::new()
-        };
-        let copies = match WantedCopies::at(node, &welcome.leader, declared.clone()).await {
-            // The peer may still name a leader that has just stopped.
-            Err(_) if welcome.leader != peer => WantedCopies::at(node, peer, declared).await?,
-            copies => copies?,
-        };
+        let (on_disk, copies) = tokio::join!(
+            check_own_data(node, peer, reason, local_data),
+            wanted_copies(node, &welcome.leader, peer, declared)
+        );
+        let on_disk = on_disk?;
+        let copies = copies?;
         let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, local_data, on_disk };
         let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
@@ -138,6 +133,36 @@ pub(crate) fn join_cluster<'a>(
         });
         executor.spawn(change).await.unwrap_or(Err(JoinError::Stopped))
     })
+}
+
+/// Returns the tables of the cluster that the node has on disk.
+async fn check_own_data(
+    node: &Arc<NodeShared>,
+    peer: &str,
+    reason: Reason,
+    local_data: LocalData,
+) -> Result<BTreeSet<TableId>, JoinError> {
+    if reason == Reason::Rejoin {
+        return last_copy::check_rejoin(node, peer).await;
+    }
+
+    // Only a courtesy, which spares the hooks and the restart: the replica still takes writes.
+    local_records::check(node, local_data)?;
+    last_copy::check_join(node, peer).await?;
+    Ok(BTreeSet::new())
+}
+
+async fn wanted_copies(
+    node: &NodeShared,
+    leader: &str,
+    peer: &str,
+    declared: Copies,
+) -> Result<WantedCopies, JoinError> {
+    match WantedCopies::at(node, leader, declared.clone()).await {
+        // The peer may still name a leader that has just stopped.
+        Err(_) if leader != peer => WantedCopies::at(node, peer, declared).await,
+        copies => copies,
+    }
 }
 
 /// Runs a join from the prepare hooks on, and completes it even if the caller no longer waits for it.
@@ -213,13 +238,13 @@ async fn join_as_learner(
     joining: &Joining,
     retired: &RetiredFiles,
 ) -> Result<Arc<Replica>, JoinError> {
-    let answer = ask_for_admission(node, joining).await?;
+    let (answer, sources) = ask_for_admission(node, joining).await?;
     let Answer::Admitted { node: id, at, replaces } = answer else {
         return Err(rolled_back(ADMISSION_STEP, &format!("the leader answered {answer:?}")));
     };
     node.lifecycle.emit(Lifecycle::Admitted { node: id });
     let entered = async {
-        let replica = copied(node, joining, id, at).await?;
+        let replica = copied(node, joining, id, at, &sources).await?;
         node.set_replica(&replica);
         node.start_raft(&replica, true).await.map_err(|error| rolled_back("starting raft", &error))?;
         node.lifecycle.emit(Lifecycle::CatchingUp);
@@ -308,6 +333,10 @@ async fn commit_join(node: &Arc<NodeShared>, retired: &RetiredFiles) -> Result<(
 async fn announce_and_ask_for_vote(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) {
     replica.announce();
     replica.announced(replica.config.patience(LAST_STEPS_TIMEOUT)).await;
+    if !node.config.voter {
+        return;
+    }
+
     let vote = Call::JoinVote { node: replica.node() };
     if let Err(why) =
         replica.leader().call(&vote, &joining.members(), replica.config.patience(LAST_STEPS_TIMEOUT)).await
@@ -344,7 +373,8 @@ async fn unless_stopping<T>(
     }
 }
 
-async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<Answer, JoinError> {
+/// Also returns the members from which the tables can be copied.
+async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<(Answer, Vec<String>), JoinError> {
     let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
     let copies = joining.copies.at_admission.clone().into_iter().collect();
     let (name, address, may_vote) = (node.name.clone(), node.advertise(), node.config.voter);
@@ -353,8 +383,11 @@ async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<Answe
         None => Call::JoinAdmit { name, address, may_vote, copies },
     };
     let admission = async {
-        let answer = leader.call(&call, &joining.members(), ADMISSION_TIMEOUT).await;
-        answer.map_err(|why| rolled_back(ADMISSION_STEP, &why))
+        let members = joining.members();
+        let admitting = leader.call(&call, &members, ADMISSION_TIMEOUT);
+        let listing = super::join_copy::sources(node, &leader.peers, joining.members());
+        let (answer, sources) = tokio::join!(admitting, listing);
+        answer.map(|answer| (answer, sources)).map_err(|why| rolled_back(ADMISSION_STEP, &why))
     };
     let admission = unless_stopping(node, ADMISSION_STEP, admission).await;
     leader.peers.close().await;
@@ -367,6 +400,7 @@ async fn copied(
     joining: &Joining,
     id: NodeId,
     at: LogIndex,
+    sources: &[String],
 ) -> Result<Arc<Replica>, JoinError> {
     let cluster_id = joining.welcome.cluster_id;
     let step = "copying the tables";
@@ -376,8 +410,10 @@ async fn copied(
         node.storage.begin_incarnation()
     });
     let replica = open_replica(node, opened.await.map_err(|error| failed(&error))?);
+    // The pool completes this dial during the copy. The next step needs the connection.
+    let _ = replica.peers.connect(&joining.welcome.leader, Lane::Calls, None).now_or_never();
     let fetch = async {
-        super::join_copy::fetch(node, &replica, joining.members(), at, &joining.on_disk)
+        super::join_copy::fetch(node, &replica, sources, at, &joining.on_disk)
             .await
             .map_err(|error| failed(&error))
     };

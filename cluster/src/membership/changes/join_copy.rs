@@ -10,6 +10,7 @@ use tabularaft_store::{LogIndex, Staging, StoreError};
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
+use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::transfer::{BUSY, CopyError, OpenedCopy, is_removal};
@@ -23,18 +24,18 @@ const ANSWER_MS: u64 = 2_000;
 /// How many copies may break off.
 const BROKEN_MAX: u32 = 8;
 
-/// Copies all tables as of one index from `at` on. `peer` is the member that the joiner has named.
+/// Copies all tables as of one index from `at` on.
 pub(super) async fn fetch(
     node: &NodeShared,
     replica: &Replica,
-    [leader, peer]: [String; 2],
+    sources: &[String],
     at: LogIndex,
     on_disk: &BTreeSet<TableId>,
 ) -> Result<Staging, CopyError> {
     let on_progress = |table: &TableName, progress| {
         node.lifecycle.emit(Lifecycle::Copying { table: table.clone(), progress });
     };
-    let sources = sources(replica, leader, peer).await;
+
     let patience = replica.config.patience(GIVE_UP_AFTER);
     let mut give_up_at = runtime::after(patience);
     let mut limit = runtime::ms(replica.config.patience_ms(ANSWER_MS));
@@ -42,7 +43,7 @@ pub(super) async fn fetch(
     let mut broken = 0;
     loop {
         let mut errors = Vec::new();
-        for address in &sources {
+        for address in sources {
             let error = match open(replica, address, at, limit).await {
                 Ok(copy) => {
                     let staging = copy.fetch_store(&replica.store, on_disk, &on_progress).await;
@@ -102,17 +103,17 @@ async fn open(
 }
 
 /// The named member, which may be the nearest, then the voters in a random order. The leader is the last in any case.
-async fn sources(replica: &Replica, leader: String, peer: String) -> Vec<String> {
-    let within_ms = replica.config.patience_ms(ANSWER_MS);
+pub(super) async fn sources(node: &NodeShared, peers: &Peers, [leader, peer]: [String; 2]) -> Vec<String> {
+    let within_ms = node.config.patience_ms(ANSWER_MS);
     let all = Call::Addresses(Vec::new());
-    let (presence, addresses) = tokio::join!(
-        replica.peers.presence_at(&peer, within_ms),
-        replica.peers.call_within(&peer, &all, within_ms),
-    );
+    let (presence, addresses) =
+        tokio::join!(peers.presence_at(&peer, within_ms), peers.call_within(&peer, &all, within_ms),);
     let (Some(presence), Ok(Answer::Addresses(mut voters))) = (presence, addresses) else {
         return vec![leader, peer];
     };
     voters.retain(|known| presence.electorate.has(known.node) && known.node != presence.node);
+    // The admission may not have replaced this node's former id yet.
+    voters.retain(|known| known.address != peers.own_address());
     voters.sort_by_cached_key(|known| (known.address == leader, runtime::random_u64()));
     let mut sources: Vec<_> = voters.into_iter().map(|known| known.address).collect();
     sources.insert(if presence.leads { sources.len() } else { 0 }, peer);

@@ -76,17 +76,24 @@ impl Sender<'_> {
     ) -> Result<Option<Admitted>, Failure> {
         // This node may not know yet that the table was dropped.
         catch_up(node).await?;
-        let verb = match effect_of(&replica.store.view(), name, own) {
+        let is_admin = self.caller().role >= TokenRole::Admin;
+        let (verb, change) = match effect_of(&replica.store.view(), name, own, is_admin) {
             // It is not carried out: after a concurrent drop it would create the table without the right to.
             DeclarationEffect::Nothing => return Ok(None),
-            DeclarationEffect::Fails(why) if self.caller().role < TokenRole::Admin => {
+            DeclarationEffect::Fails(why) if !is_admin => {
                 return Err(Failure::Rejected(Rejection::Schema(why)));
             }
-            DeclarationEffect::Creates => "create",
-            DeclarationEffect::Expands | DeclarationEffect::Fails(_) => "expand",
+            DeclarationEffect::Creates => ("create", format!("create table {name}")),
+            DeclarationEffect::Expands(change) => ("expand", change),
+            DeclarationEffect::Fails(_) => ("expand", format!("expand table {name}")),
         };
         let demand = self.change_of_table(replica.store.view().schema(), verb, name)?;
-        self.pass(node, demand, deadline).await.map(Some)
+        self.pass(node, demand, deadline).await.map(Some).map_err(|failure| match failure {
+            Failure::Remote(RemoteError::Forbidden(why)) => {
+                Failure::Remote(RemoteError::Forbidden(format!("{why}; the call would {change}")))
+            }
+            other => other,
+        })
     }
 
     async fn pass(self, node: &NodeShared, demand: Demand, deadline: Instant) -> Result<Admitted, Failure> {

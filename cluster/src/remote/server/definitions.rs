@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{SchemaChange, TableName};
+use tabularaft_schema::{Difference, SchemaChange, TableName};
 use tabularaft_store::View;
 use tabularaft_store::feature_level::LAYOUTS;
 
@@ -23,13 +23,14 @@ use crate::remote::shape::Shape;
 pub(super) enum DeclarationEffect {
     Nothing,
     Creates,
-    Expands,
+    /// It makes this change.
+    Expands(String),
     /// The table cannot serve the record type, for this reason.
     Fails(String),
 }
 
 /// Judges a declaration without carrying it out. If it changes nothing, this warns of what it leaves as it is.
-pub(super) fn effect_of(view: &View, name: &TableName, own: &Shape) -> DeclarationEffect {
+pub(super) fn effect_of(view: &View, name: &TableName, own: &Shape, is_admin: bool) -> DeclarationEffect {
     if let Err(reserved) = name.check_not_reserved() {
         return DeclarationEffect::Fails(reserved.to_string());
     }
@@ -40,15 +41,23 @@ pub(super) fn effect_of(view: &View, name: &TableName, own: &Shape) -> Declarati
         Err(why) => return DeclarationEffect::Fails(why),
         Ok(Missing::Table) => return DeclarationEffect::Creates,
         Ok(Missing::Nothing) => true,
-        // A cluster at the first feature level stores no ranges.
-        Ok(Missing::Ranges) => view.system().feature_level() < LAYOUTS,
+        // A cluster at the first feature level stores no ranges. The program can use the table without them.
+        Ok(Missing::Ranges) => !is_admin || view.system().feature_level() < LAYOUTS,
         Ok(Missing::Expansion) => false,
     };
-    if !is_complete || !wanted.missing_indexes(view).is_empty() {
-        return DeclarationEffect::Expands;
+    let table = view.schema().table(name.as_str());
+    if let Some(table) = table.filter(|_| !is_complete) {
+        let differences = view.schema().layout(table).differences(&table.def, &own.layout, &wanted.def);
+        let differences = Difference::from_table(&differences, "the program");
+        return DeclarationEffect::Expands(format!(
+            "expand table {name} to record version {}: {differences}",
+            own.layout.version()
+        ));
+    }
+    if let Some(index) = wanted.missing_indexes(view).first() {
+        return DeclarationEffect::Expands(format!("add the index {} to table {name}", index.name));
     }
 
-    let table = view.schema().table(name.as_str());
     for why in table.into_iter().flat_map(|table| view.schema().drift(table, &own)) {
         tracing::warn!(table = %name, why, "a table is not as its record type declares");
     }

@@ -29,6 +29,9 @@ use crate::transport::wire::window::Window;
 use crate::transport::wire::writer::Side;
 use crate::transport::{Closed, ConnectError, Hello, PeerIdentity, RequestError, TransportConfig};
 
+/// How long the next part of a large reply may take once the deadline of a poll has passed.
+const PART_TIMEOUT: Duration = Duration::from_secs(4);
+
 /// A connection to one peer on one lane. Clones share it; it is closed when the last one is dropped.
 #[derive(Clone)]
 pub(crate) struct Connection {
@@ -164,24 +167,48 @@ impl Connection {
     ///
     /// A dropped call may or may not have been sent.
     pub(crate) async fn call(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, RequestError> {
-        self.exchange(payload, deadline, false).await
+        self.exchange(payload, deadline, false, Duration::ZERO).await
     }
 
     /// As [`Self::call`], for a request that waits at the peer for an event. It takes no room from other requests.
     pub(crate) async fn poll(&self, payload: Bytes, deadline: Instant) -> Result<Bytes, RequestError> {
-        self.exchange(payload, deadline, true).await
+        self.exchange(payload, deadline, true, PART_TIMEOUT).await
     }
 
-    async fn exchange(&self, payload: Bytes, deadline: Instant, parks: bool) -> Result<Bytes, RequestError> {
+    /// As [`Self::call`]. Like [`Self::poll`], it waits beyond the deadline for as long as a large message is being transferred.
+    pub(crate) async fn call_while_active(
+        &self,
+        payload: Bytes,
+        deadline: Instant,
+    ) -> Result<Bytes, RequestError> {
+        self.exchange(payload, deadline, false, PART_TIMEOUT).await
+    }
+
+    async fn exchange(
+        &self,
+        payload: Bytes,
+        mut deadline: Instant,
+        parks: bool,
+        after_part: Duration,
+    ) -> Result<Bytes, RequestError> {
         let began = runtime::now();
         let Some(started) = runtime::until(deadline, self.start_request(payload, Order::Kept, parks)).await
         else {
             return Err(self.link.calls.not_sent(NotSentWhy::Deadline { after: runtime::now() - began }));
         };
-        let peer = || self.addr().to_owned();
-        match runtime::until(deadline, started?).await {
-            Some(result) => result,
-            None => Err(RequestError::TimedOut { peer: peer(), after: runtime::now() - began }),
+
+        let mut reply = std::pin::pin!(started?);
+        loop {
+            if let Some(result) = runtime::until(deadline, &mut reply).await {
+                return result;
+            }
+
+            let active_at = self.link.calls.outbox.active_at();
+            let now = runtime::now();
+            deadline = active_at + after_part;
+            if active_at <= began || deadline <= now {
+                return Err(RequestError::TimedOut { peer: self.addr().to_owned(), after: now - began });
+            }
         }
     }
 

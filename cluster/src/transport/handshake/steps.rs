@@ -10,6 +10,8 @@
 //!   |  <--------  Accepted frame|   or: Refused frame
 //! ```
 //!
+//! The dialer sends its second message without waiting for the listener's preamble, which saves a round trip.
+//!
 //! Persistent: a step is `tag u8 | length u16 LE | body`; tag 1 is a key message, tag 2 a refusal (postcard).
 
 use std::io;
@@ -87,6 +89,9 @@ pub(crate) async fn dial(
     let hello = Frame::control(FrameKind::Hello, encode(hello));
     // If this fails, the listener has closed the socket, and the refusal that it sent before says more.
     let _ = halves.writer.send(&hello).await;
+    if secret.is_none() {
+        at.check_preamble(&mut halves.reader.source, Preamble::ours(false)).await?;
+    }
     let answer = halves.reader.next().await.map_err(|why| at.broken(why))?;
     match answer.kind {
         FrameKind::Accepted => {
@@ -119,29 +124,28 @@ impl Dialed<'_> {
         self.broken(closed_by(error))
     }
 
+    async fn check_preamble(
+        &self,
+        source: &mut (impl AsyncRead + Unpin),
+        ours: Preamble,
+    ) -> Result<(), ConnectError> {
+        let theirs = Preamble::read(source).await.map_err(|error| self.socket(error))?;
+        let theirs = theirs.ok_or_else(|| ConnectError::NotOurProtocol { addr: self.0.to_owned() })?;
+        mismatch(ours, theirs).map_or(Ok(()), |refusal| Err(self.refused(refusal)))
+    }
+
+    /// Without a secret, the listener's preamble stays unread.
     async fn secure(&self, stream: &mut Stream, secret: Option<&Secret>) -> Result<Protection, ConnectError> {
         let ours = Preamble::ours(secret.is_some());
         let _ = stream.write_all(&ours.encode()).await;
-        let theirs = Preamble::read(stream).await.map_err(|error| self.socket(error))?;
-        let theirs = theirs.ok_or_else(|| ConnectError::NotOurProtocol { addr: self.0.to_owned() })?;
-        if let Some(refusal) = mismatch(ours, theirs) {
-            return Err(self.refused(refusal));
-        }
-        match secret {
-            None => Ok(Protection::Checksum),
-            Some(secret) => self.agree(stream, secret, &prologue(ours, theirs)).await,
-        }
-    }
+        let Some(secret) = secret else { return Ok(Protection::Checksum) };
 
-    async fn agree(
-        &self,
-        stream: &mut Stream,
-        secret: &Secret,
-        prologue: &[u8],
-    ) -> Result<Protection, ConnectError> {
+        // Only a listener with the same preamble is accepted, so the prologue is known.
         let noise_failed = |_| self.broken(Closed::Damaged { what: "the key agreement cannot be started" });
-        let (offer, message) = noise::offer(secret, prologue).map_err(noise_failed)?;
+        let (offer, message) = noise::offer(secret, &prologue(ours, ours)).map_err(noise_failed)?;
         let _ = stream.write_all(&step(STEP_KEY, &message)).await;
+
+        self.check_preamble(stream, ours).await?;
         let (tag, body) = read_step(stream).await.map_err(|error| self.socket(error))?;
         match (tag, noise::Message::try_from(body.as_slice())) {
             (STEP_KEY, Ok(answer)) => offer.conclude(&answer).map_err(|_| self.refused(Refusal::WrongSecret)),

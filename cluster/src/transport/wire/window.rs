@@ -4,6 +4,8 @@
 //! buffer, even heartbeats on connections of their own. So the receiver acknowledges each part. While that takes
 //! hardly longer than the fastest acknowledgement, the window grows; when it takes longer, parts are queueing, and
 //! the window shrinks.
+//!
+//! The route may change. So the window lets the link run empty now and then, and takes the time of the next part for the fastest.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -18,6 +20,11 @@ const BYTES_MAX: usize = 16 << 20;
 const QUEUED_AFTER: Duration = Duration::from_millis(50);
 /// The window changes by `1 / STEP` of its size each time as many bytes as it holds have arrived.
 const STEP: usize = 8;
+/// On a new route the window doubles instead, while acknowledgements take at most this much longer than the fastest one.
+const UNQUEUED_WITHIN: Duration = Duration::from_millis(10);
+const REMEASURE_AFTER: Duration = Duration::from_secs(10);
+/// Two connections on one link would take each other's queue for distance, and raise it in turns without this limit.
+const RISE_MAX: Duration = Duration::from_millis(200);
 
 /// The parts of one connection that are in flight.
 #[derive(Debug)]
@@ -26,20 +33,38 @@ pub(crate) struct Window {
     bytes: usize,
     in_flight: VecDeque<Instant>,
     quickest: Duration,
+    quickest_ever: Duration,
+    measured_at: Option<Instant>,
+    /// No part is sent until all have arrived.
+    is_draining: bool,
+    /// The oldest part in flight replaces `quickest`.
+    is_measuring: bool,
+    /// No part has queued on this route yet.
+    is_starting: bool,
 }
 
 impl Default for Window {
     fn default() -> Self {
-        Self { bytes: BYTES_MIN, in_flight: VecDeque::new(), quickest: Duration::MAX }
+        Self {
+            bytes: BYTES_MIN,
+            in_flight: VecDeque::new(),
+            quickest: Duration::MAX,
+            quickest_ever: Duration::MAX,
+            measured_at: None,
+            is_draining: false,
+            is_measuring: false,
+            is_starting: true,
+        }
     }
 }
 
 impl Window {
     pub(crate) fn has_room(&self) -> bool {
-        self.in_flight.len() * FRAME_BYTES_MAX < self.bytes
+        !self.is_draining && self.in_flight.len() * FRAME_BYTES_MAX < self.bytes
     }
 
     pub(crate) fn sent(&mut self, now: Instant) {
+        self.is_measuring |= self.in_flight.is_empty() && self.is_outdated(now);
         self.in_flight.push_back(now);
     }
 
@@ -47,11 +72,35 @@ impl Window {
     pub(crate) fn arrived(&mut self, now: Instant) -> bool {
         let Some(sent) = self.in_flight.pop_front() else { return false };
         let took = now.saturating_duration_since(sent);
-        self.quickest = self.quickest.min(took);
-        let step = FRAME_BYTES_MAX / STEP;
-        self.bytes = if took <= self.quickest + QUEUED_AFTER { self.bytes + step } else { self.bytes - step }
-            .clamp(BYTES_MIN, BYTES_MAX);
+        self.note_time(took, now);
+
+        let is_used = 2 * (self.in_flight.len() + 1) * FRAME_BYTES_MAX > self.bytes;
+        let bytes = match took - self.quickest {
+            queued if queued > QUEUED_AFTER => self.bytes - FRAME_BYTES_MAX / STEP,
+            queued if queued <= UNQUEUED_WITHIN && is_used && self.is_starting => {
+                self.bytes + FRAME_BYTES_MAX
+            }
+            _ => self.bytes + FRAME_BYTES_MAX / STEP,
+        };
+        self.is_starting &= bytes > self.bytes;
+        self.bytes = bytes.clamp(BYTES_MIN, BYTES_MAX);
         true
+    }
+
+    fn note_time(&mut self, took: Duration, now: Instant) {
+        self.quickest = self.quickest.min(took);
+        self.quickest_ever = self.quickest_ever.min(took);
+        if std::mem::take(&mut self.is_measuring) {
+            let quickest = took.min(self.quickest_ever + RISE_MAX);
+            self.is_starting |= quickest > self.quickest + QUEUED_AFTER;
+            self.quickest = quickest;
+            self.measured_at = Some(now);
+        }
+        self.is_draining = !self.in_flight.is_empty() && self.is_outdated(now);
+    }
+
+    fn is_outdated(&self, now: Instant) -> bool {
+        self.measured_at.is_none_or(|at| now >= at + REMEASURE_AFTER)
     }
 }
 
@@ -63,7 +112,16 @@ mod tests {
     /// Simulates sending for `lasting` over a link of this rate and round trip. Returns how many bytes arrived,
     /// and the longest time that a part took in the second half.
     fn send(bytes_per_s: u64, round_trip: Duration, lasting: Duration) -> (usize, Duration) {
-        let (began, mut window) = (runtime::now(), Window::default());
+        send_with(&mut Window::default(), runtime::now(), bytes_per_s, round_trip, lasting)
+    }
+
+    fn send_with(
+        window: &mut Window,
+        began: Instant,
+        bytes_per_s: u64,
+        round_trip: Duration,
+        lasting: Duration,
+    ) -> (usize, Duration) {
         let serialized = Duration::from_secs_f64(FRAME_BYTES_MAX as f64 / bytes_per_s as f64);
         let (mut now, mut free_at, mut due) = (began, began, VecDeque::new());
         let (mut through, mut longest) = (0, Duration::ZERO);
@@ -95,6 +153,24 @@ mod tests {
     fn a_fast_and_long_link_is_used() {
         let (through, _) = send(100_000_000, Duration::from_millis(50), Duration::from_secs(20));
         assert!(through > 1_400_000_000, "{through} bytes of 2,000,000,000");
+    }
+
+    #[test]
+    fn a_link_whose_route_has_become_longer_is_used_again() {
+        let mut window = Window::default();
+        let began = runtime::now();
+        window.sent(began);
+        window.arrived(began);
+
+        let (through, _) =
+            send_with(&mut window, began, 100_000_000, runtime::ms(80), Duration::from_secs(20));
+        assert!(through > 800_000_000, "{through}");
+    }
+
+    #[test]
+    fn the_own_queue_never_passes_for_distance() {
+        let (_, longest) = send(10_000_000, runtime::ms(10), Duration::from_secs(300));
+        assert!(longest < runtime::ms(100), "{longest:?}");
     }
 
     #[test]

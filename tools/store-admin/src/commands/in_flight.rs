@@ -8,17 +8,13 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use tabularaft::admin::{AdminError, AdminErrorKind};
-use tabularaft::remote::raw::{Classified as _, Writes};
+use tabularaft::remote::raw::{BulkWindow, Classified as _, Writes};
 use tabularaft::schema::{TableDef, TableKind};
-use tokio::task::JoinSet;
 
 use crate::failure::Failure;
 use crate::files::records::Batch;
 use crate::output;
 use crate::session::OpenTable;
-
-/// Enough to keep the node busy while other batches are in flight.
-const IN_FLIGHT_MAX: usize = 4;
 
 /// A batch and the hashes of its keys.
 pub(super) struct KeyedBatch {
@@ -119,7 +115,7 @@ async fn write(table: Arc<OpenTable>, batch: Batch) -> Arrived {
 
 pub(super) struct InFlight {
     table: Arc<OpenTable>,
-    batches: JoinSet<Arrived>,
+    batches: BulkWindow<'static, Arrived>,
     /// The keys of each batch in flight, by its first line.
     keys: BTreeMap<u64, HashSet<u64>>,
     pub(super) sent: Sent,
@@ -127,26 +123,34 @@ pub(super) struct InFlight {
 
 impl InFlight {
     pub(super) fn new(table: OpenTable) -> Self {
-        let (batches, keys) = (JoinSet::new(), BTreeMap::new());
-        Self { table: Arc::new(table), batches, keys, sent: Sent::default() }
+        Self {
+            table: Arc::new(table),
+            batches: BulkWindow::for_operator(),
+            keys: BTreeMap::new(),
+            sent: Sent::default(),
+        }
     }
 
     /// Sends a batch, once there is room and no record with one of its keys is in flight. After a refusal nothing
     /// is sent.
     pub(super) async fn send(&mut self, KeyedBatch { keys, batch }: KeyedBatch) {
-        while self.batches.len() >= IN_FLIGHT_MAX || self.keys.values().any(|other| !other.is_disjoint(&keys))
-        {
+        while self.batches.is_full() || self.keys.values().any(|other| !other.is_disjoint(&keys)) {
             self.arrive().await;
         }
         if !self.sent.has_failed() {
             self.keys.insert(batch.first_line, keys);
-            self.batches.spawn(write(Arc::clone(&self.table), batch));
+            let bytes = batch.records.iter().map(Bytes::len).sum();
+            // In a task, so that the batch advances while the command waits for its input.
+            let writing = tokio::spawn(write(Arc::clone(&self.table), batch));
+            self.batches
+                .start(bytes, Box::pin(async { writing.await.expect("sending does not panic") }))
+                .await;
         }
     }
 
     /// Waits for all batches in flight.
     pub(super) async fn end(mut self) -> Sent {
-        while !self.batches.is_empty() {
+        while !self.keys.is_empty() {
             self.arrive().await;
         }
         self.find_refused_line().await;
@@ -154,8 +158,7 @@ impl InFlight {
     }
 
     async fn arrive(&mut self) {
-        let Some(arrived) = self.batches.join_next().await else { return };
-        let arrived = arrived.expect("sending does not panic");
+        let Some(arrived) = self.batches.next_outcome().await else { return };
         self.keys.remove(&arrived.0.first_line);
         self.sent.note(arrived);
     }

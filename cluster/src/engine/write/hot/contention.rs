@@ -20,7 +20,7 @@ const HOT: u32 = 8;
 const HOT_FOR: Duration = Duration::from_secs(1);
 /// The heat of a record that is tested again: two meetings make it hot.
 const TRIED_AGAIN: u32 = HOT - 2 * MET;
-/// The number of records that are tracked; further ones are not.
+/// The number of records that are tracked.
 const WARM_MAX: usize = 4_096;
 
 /// The contention on the records of one node's transactions. Records are identified by a hash; a collision at
@@ -105,7 +105,8 @@ impl Records {
 
     fn met(&mut self, hash: u64, now: Instant) {
         if self.warm.len() >= WARM_MAX && !self.warm.contains_key(&hash) {
-            return;
+            // A record that is never used again never cools. The contended records warm up again at once.
+            self.warm.clear();
         }
         let warm = self.warm.entry(hash).or_insert(Warm { heat: 0, hot_since: None });
         warm.heat += MET;
