@@ -9,6 +9,8 @@ use axum::extract::{Request, State};
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse as _, Response};
+use futures::StreamExt as _;
+use futures::future::try_join_all;
 use tabularaft::admin::TokenRole;
 use tabularaft::remote::{Client, RemoteTable};
 use tabularaft::{Node, ReadError, RemoteError, WriteError};
@@ -199,4 +201,59 @@ async fn a_new_client_tries_again_after_a_node_has_refused_its_token() {
     let (balancer, url) = Balancer::start(&[node]).await;
     balancer.fail_next(Fault::InPlaceOfNode(StatusCode::UNAUTHORIZED));
     tabularaft_http::connect(&url, Some(&token)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stream_that_a_revoked_token_has_ended_continues_with_a_new_token() {
+    let (node, _, client, words) = balanced().await;
+    let mut changes = words.changes().await.unwrap().boxed();
+    admin(&node).await.revoke_token("first").await.unwrap();
+    changes.next().await.unwrap().unwrap_err();
+    assert!(changes.next().await.is_none());
+
+    let word = DiscWord::new("k", "w");
+    node.table::<DiscWord>().unwrap().insert(&word).await.unwrap();
+    client.set_token(&token(&node, TokenRole::Read).await).unwrap();
+    assert_eq!(changes.next().await.unwrap().unwrap().new, Some(word));
+
+    let keys: Vec<_> = (0..2_000).map(|key| format!("{key:036}")).collect();
+    assert_eq!(words.get_many(keys).await.unwrap().len(), 2_000);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_has_left_does_not_call_a_valid_token_invalid() {
+    let cluster = TestCluster::builder(2).diskless().start().await;
+    cluster.create::<DiscWord>().await;
+    let token = token(cluster[0].node(), TokenRole::Read).await;
+    let (_, url) = Balancer::start(&[0, 1].map(|at| cluster[at].node().clone())).await;
+    cluster[1].node().leave().await.unwrap();
+
+    let client = tabularaft_http::connect(&url, Some(&token)).await.unwrap().with_timeout(PATIENCE);
+    let words = client.table::<DiscWord>().await.unwrap();
+    for _ in 0..4 {
+        assert_eq!(words.count().await, Ok(0));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_burst_of_calls_shares_a_bounded_number_of_connections() {
+    let (node, http) = one_node().await;
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let dials = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&dials);
+    let address = http.address.clone();
+    tokio::spawn(async move {
+        while let Ok((mut near, _)) = listener.accept().await {
+            counted.fetch_add(1, Ordering::SeqCst);
+            let mut far = tokio::net::TcpStream::connect(&address).await.unwrap();
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+        }
+    });
+
+    let client = tabularaft_http::connect(&url, Some(&token(&node, TokenRole::Write).await)).await.unwrap();
+    let words = client.with_timeout(PATIENCE).table::<DiscWord>().await.unwrap();
+    let burst: Vec<_> = (0..300).map(|key| DiscWord::new(key, "w")).collect();
+    try_join_all(burst.iter().map(|word| words.insert(word))).await.unwrap();
+    assert!(dials.load(Ordering::SeqCst) < 150, "{dials:?}");
 }

@@ -4,6 +4,8 @@ use axum::http::{HeaderMap, HeaderName, header};
 use tabularaft::admin::AdminError;
 use tabularaft::admin::gateway::{Condition, Versions};
 
+use crate::problem::Problem;
+
 pub(super) fn tag(version: u64) -> (HeaderName, String) {
     (header::ETAG, format!("\"{version}\""))
 }
@@ -13,6 +15,18 @@ pub(super) fn of(headers: &HeaderMap) -> Result<Condition, AdminError> {
         if_match: versions(headers, &header::IF_MATCH)?,
         if_none_match: versions(headers, &header::IF_NONE_MATCH)?,
     })
+}
+
+/// A weak tag fails although it shows the present version, so reading the record again would not help.
+pub(super) fn explain(problem: impl Into<Problem>, headers: &HeaderMap) -> Problem {
+    let problem = problem.into();
+    let mut lines = headers.get_all(header::IF_MATCH).iter().filter_map(|line| line.to_str().ok());
+    if !problem.is_failed_condition() || !lines.any(|line| line.contains("W/")) {
+        return problem;
+    }
+
+    problem.with("message", "If-Match has a weak tag, which never matches; a proxy that compresses answers adds the W/, so send the tag \
+         without the W/")
 }
 
 fn versions(headers: &HeaderMap, name: &HeaderName) -> Result<Option<Versions>, AdminError> {

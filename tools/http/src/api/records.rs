@@ -127,7 +127,8 @@ pub(super) async fn get(
     let compared = version.filter(|_| page.next.is_none()).unwrap_or(u64::MAX);
     let condition = conditions::of(&headers).unwrap_or_default();
     if condition.if_match.is_some_and(|wanted| !wanted.contain(compared)) {
-        return Err(Problem::version_differs("the record has none of the versions in If-Match"));
+        let problem = Problem::version_differs("the record has none of the versions in If-Match");
+        return Err(conditions::explain(problem, &headers));
     }
     let tag = AppendHeaders(version.map(conditions::tag));
     if condition.if_none_match.is_some_and(|known| known.contain(compared)) {
@@ -159,9 +160,10 @@ pub(super) async fn write(
 
     let body = body::read(&caller, body).await?;
     let changed = match method {
-        Method::PATCH => caller.patch(&target.table, &key, &condition, body).await?,
-        _ => caller.write(&target.table, &key, method == Method::DELETE, &condition, body).await?,
+        Method::PATCH => caller.patch(&target.table, &key, &condition, body).await,
+        _ => caller.write(&target.table, &key, method == Method::DELETE, &condition, body).await,
     };
+    let changed = changed.map_err(|failure| conditions::explain(failure, &headers))?;
     let tag = if let Changed::Written(version) = changed { Some(conditions::tag(version)) } else { None };
     Ok((AppendHeaders(tag), Json(result(&changed))).into_response())
 }

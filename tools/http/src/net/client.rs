@@ -83,7 +83,7 @@ impl OverHttp {
         let mut connection = connected
             .map_err(|error| AdminError::unreachable(format!("cannot connect to {url}: {error}")))?;
 
-        let exchange = self.endpoint.exchange(&mut connection, request.encode());
+        let exchange = self.endpoint.exchange(&mut connection, request.encode(), None);
         match timeout_at(deadline, exchange).await.unwrap_or_else(|_| Err(late())) {
             Ok((StatusCode::OK, body)) => Ok(body),
             Ok((status, body)) => Err(match self.endpoint.message_in(status, &body) {

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use axum::Router;
 use axum::extract::ConnectInfo;
+use axum::http::HeaderValue;
 use futures::TryFutureExt as _;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
@@ -34,6 +35,8 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// A connection ends if its client has read nothing for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(super) const KEEP_ALIVE: &str = "keep-alive";
 
 /// `None` while a request is served.
 type IdleSince = Arc<Mutex<Option<Instant>>>;
@@ -78,6 +81,8 @@ impl Connections {
             routes: self.routes.clone(),
             // The last connections serve one request each, so that busy clients do not keep probes out.
             is_kept_alive: self.count() < REQUESTS_MAX,
+            // A full server closes idle connections early.
+            promises_idle_timeout: self.count() < CONNECTIONS_MAX / 2,
             idle_timeout: self.idle_timeout,
             idle_since: Arc::clone(&idle_since),
             closing,
@@ -151,6 +156,7 @@ struct Client {
     peer: SocketAddr,
     routes: Router,
     is_kept_alive: bool,
+    promises_idle_timeout: bool,
     idle_timeout: Duration,
     idle_since: IdleSince,
     closing: watch::Receiver<bool>,
@@ -184,12 +190,22 @@ pub(super) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
 
 async fn requests(stream: Box<dyn Stream>, client: Client) {
-    let Client { peer, routes, is_kept_alive, idle_timeout, idle_since, mut closing } = client;
+    let Client { peer, routes, is_kept_alive, promises_idle_timeout, idle_timeout, idle_since, mut closing } =
+        client;
+    let promise = HeaderValue::try_from(format!("timeout={}", idle_timeout.as_secs()))
+        .ok()
+        .filter(|_| promises_idle_timeout);
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |mut request: hyper::Request<_>| {
         request.extensions_mut().insert(ConnectInfo(peer));
         let serving = Serving::begin(&idle_since);
-        routes.call(request).map_ok(|response| holding(response, serving))
+        let promise = promise.clone();
+        routes.call(request).map_ok(|mut response| {
+            if let Some(promise) = promise {
+                response.headers_mut().insert(KEEP_ALIVE, promise);
+            }
+            holding(response, serving)
+        })
     });
     let mut builder = http1::Builder::new();
     builder

@@ -3,6 +3,7 @@
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Bytes;
 use axum::http::{HeaderValue, Request, StatusCode, Uri, header};
@@ -15,14 +16,19 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tabularaft::admin::AdminError;
 use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
-use super::connections::Stream;
+use super::connections::{KEEP_ALIVE, Stream};
 use super::tls::provider;
 
 const REPLY_BYTES_MAX: usize = 256 << 20;
+/// How long an answer that has begun in time may pause.
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+pub(super) const NO_ANSWER: &str = "no answer in time";
 
 pub(super) type Failure = Box<dyn std::error::Error + Send + Sync>;
 
@@ -36,6 +42,8 @@ pub(super) struct Endpoint {
 pub(super) struct OpenConnection {
     sender: SendRequest<Full<Bytes>>,
     driver: Fuse<BoxFuture<'static, ()>>,
+    /// For how long the other side has promised to keep the connection while it is idle.
+    pub(super) kept_for: Option<Duration>,
 }
 
 impl Endpoint {
@@ -76,7 +84,7 @@ impl Endpoint {
 
     pub(super) async fn connect(&self) -> Result<OpenConnection, Failure> {
         let (sender, driver) = handshake(TokioIo::new(self.open_stream().await?)).await?;
-        Ok(OpenConnection { sender, driver: driver.map(drop).boxed().fuse() })
+        Ok(OpenConnection { sender, driver: driver.map(drop).boxed().fuse(), kept_for: None })
     }
 
     async fn open_stream(&self) -> Result<Box<dyn Stream>, Failure> {
@@ -94,6 +102,7 @@ impl Endpoint {
         &self,
         connection: &mut OpenConnection,
         body: Bytes,
+        begins_by: Option<Instant>,
     ) -> Result<(StatusCode, Bytes), Failure> {
         let mut post = Request::post(format!("{}/api/v1/admin", self.url.path().trim_end_matches('/')))
             .header(header::HOST, self.url.authority().map_or("", |host| host.as_str()))
@@ -102,10 +111,23 @@ impl Endpoint {
         let authorization = self.authorization.lock().clone();
         post.headers_mut().extend(authorization.map(|value| (header::AUTHORIZATION, value)));
 
-        let OpenConnection { sender, driver } = connection;
+        let OpenConnection { sender, driver, kept_for } = connection;
         let receiving = async {
-            let (head, body) = sender.send_request(post).await.map_err(explain_http)?.into_parts();
-            Ok((head.status, Limited::new(body, REPLY_BYTES_MAX).collect().await?.to_bytes()))
+            let sending = sender.send_request(post);
+            let response = match begins_by {
+                Some(deadline) => timeout_at(deadline, sending).await.map_err(|_| NO_ANSWER)?,
+                None => sending.await,
+            };
+            let (head, body) = response.map_err(explain_http)?.into_parts();
+            *kept_for = head.headers.get(KEEP_ALIVE).and_then(idle_timeout_in);
+
+            let pause_max = if begins_by.is_some() { PAUSE_MAX } else { Duration::MAX };
+            let mut body = Limited::new(body, REPLY_BYTES_MAX);
+            let mut bytes = Vec::new();
+            while let Some(frame) = timeout(pause_max, body.frame()).await.map_err(|_| NO_ANSWER)? {
+                bytes.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            }
+            Ok((head.status, bytes.into()))
         };
         // When the connection ends, the first arm gets what has arrived, or the error.
         tokio::select! {
@@ -130,6 +152,12 @@ impl Endpoint {
             .map(|message| message + hint)
             .ok_or_else(|| format!("{} answers with status {status}, and not as a node does{hint}", self.url))
     }
+}
+
+/// Reads `Keep-Alive: timeout=75, max=100`.
+fn idle_timeout_in(header: &HeaderValue) -> Option<Duration> {
+    let seconds = header.to_str().ok()?.split(',').find_map(|part| part.trim().strip_prefix("timeout="))?;
+    seconds.parse().ok().map(Duration::from_secs)
 }
 
 fn explain_tls(error: io::Error) -> Failure {

@@ -10,21 +10,27 @@ use serde_json::Value;
 use tabularaft::RemoteError;
 use tabularaft::admin::{AdminError, AdminErrorKind};
 use tabularaft::remote::{Client, Tunnel};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::check_url;
-use super::endpoint::{Endpoint, OpenConnection};
+use super::endpoint::{Endpoint, Failure, NO_ANSWER, OpenConnection};
 
 /// How long connecting may take, so that a write has time for another attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
-const IDLE_CONNECTIONS_MAX: usize = 64;
+/// Reads and writes wait for one of these. Each poll of a subscription has a further connection.
+const CONNECTIONS_MAX: usize = 64;
 /// A read on a connection that the other side has just closed is sent again.
 const IDLE_BEFORE_READ_MAX: Duration = Duration::from_secs(30);
 /// The outcome of a write would be unknown then. A node closes no connection for being idle this briefly.
-const IDLE_BEFORE_WRITE_MAX: Duration = Duration::from_millis(200);
+const IDLE_BEFORE_WRITE_MIN: Duration = Duration::from_millis(200);
+/// If the other side tells its idle timeout, a write trusts half of that time, up to this limit.
+const IDLE_BEFORE_WRITE_MAX: Duration = Duration::from_secs(10);
 
 struct HttpTunnel {
     endpoint: Endpoint,
+    /// One permit for each read or write under way.
+    calls: Semaphore,
     /// With the time of their last answer, the newest last.
     idle: Mutex<Vec<(OpenConnection, Instant)>>,
 }
@@ -84,14 +90,14 @@ impl HttpTunnel {
             let why = format!("{url} needs a token; `store-admin token create NAME --role write` makes one");
             return Err(RemoteError::Invalid(why));
         }
-        Ok(Box::new(Self { endpoint, idle: Mutex::default() }))
+        Ok(Box::new(Self { endpoint, calls: Semaphore::new(CONNECTIONS_MAX), idle: Mutex::default() }))
     }
 
     /// Nothing was sent if this fails.
     async fn connection(&self, changes: bool, deadline: Instant) -> Result<OpenConnection, AdminError> {
-        let idle_max = if changes { IDLE_BEFORE_WRITE_MAX } else { IDLE_BEFORE_READ_MAX };
         loop {
             let Some((mut connection, since)) = self.idle.lock().pop() else { break };
+            let idle_max = if changes { idle_before_write(&connection) } else { IDLE_BEFORE_READ_MAX };
             if since.elapsed() <= idle_max && connection.is_usable() {
                 return Ok(connection);
             }
@@ -99,14 +105,29 @@ impl HttpTunnel {
 
         let until = deadline.min(Instant::now() + CONNECT_TIMEOUT);
         let connected = timeout_at(until, self.endpoint.connect()).await;
-        connected.unwrap_or_else(|_| Err("no answer in time".into())).map_err(|error| {
+        connected.unwrap_or_else(|_| Err(NO_ANSWER.into())).map_err(|error| {
             AdminError::unreachable(format!("cannot connect to {}: {error}", self.endpoint.url))
         })
     }
 
+    fn finish(
+        &self,
+        connection: OpenConnection,
+        answer: Result<(StatusCode, Bytes), Failure>,
+    ) -> Result<Bytes, AdminError> {
+        match answer {
+            Ok((StatusCode::OK, body)) => {
+                self.keep(connection);
+                Ok(body)
+            }
+            Ok((status, body)) => Err(self.refusal(status, &body)),
+            Err(error) => Err(AdminError::unknown(format!("{}: {error}", self.endpoint.url))),
+        }
+    }
+
     fn keep(&self, connection: OpenConnection) {
         let mut idle = self.idle.lock();
-        if idle.len() < IDLE_CONNECTIONS_MAX {
+        if idle.len() < CONNECTIONS_MAX {
             idle.push((connection, Instant::now()));
         }
     }
@@ -135,6 +156,10 @@ impl HttpTunnel {
     }
 }
 
+fn idle_before_write(connection: &OpenConnection) -> Duration {
+    (connection.kept_for.unwrap_or_default() / 2).clamp(IDLE_BEFORE_WRITE_MIN, IDLE_BEFORE_WRITE_MAX)
+}
+
 fn trim_token(token: &str) -> Result<&str, AdminError> {
     match token.trim() {
         "" => Err(AdminError::invalid(
@@ -159,17 +184,27 @@ impl Tunnel for HttpTunnel {
     ) -> BoxFuture<'_, Result<Bytes, AdminError>> {
         Box::pin(async move {
             let deadline = Instant::now() + timeout;
-            let mut connection = self.connection(changes, deadline).await?;
+            // A write that leaves at its last moment would only get an unknown outcome.
+            let _permit =
+                tokio::time::timeout(timeout / 4 * 3, self.calls.acquire()).await.map_err(|_| {
+                    AdminError::unreachable(format!(
+                        "all {CONNECTIONS_MAX} connections to {} are waiting for answers",
+                        self.endpoint.url
+                    ))
+                })?;
 
-            let answer = timeout_at(deadline, self.endpoint.exchange(&mut connection, body)).await;
-            match answer.unwrap_or_else(|_| Err("no answer in time".into())) {
-                Ok((StatusCode::OK, body)) => {
-                    self.keep(connection);
-                    Ok(body)
-                }
-                Ok((status, body)) => Err(self.refusal(status, &body)),
-                Err(error) => Err(AdminError::unknown(format!("{}: {error}", self.endpoint.url))),
-            }
+            let mut connection = self.connection(changes, deadline).await?;
+            let answer = timeout_at(deadline, self.endpoint.exchange(&mut connection, body, None)).await;
+            self.finish(connection, answer.unwrap_or_else(|_| Err(NO_ANSWER.into())))
+        })
+    }
+
+    fn poll(&self, body: Bytes, timeout: Duration) -> BoxFuture<'_, Result<Bytes, AdminError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + timeout;
+            let mut connection = self.connection(false, deadline).await?;
+            let answer = self.endpoint.exchange(&mut connection, body, Some(deadline)).await;
+            self.finish(connection, answer)
         })
     }
 
