@@ -23,11 +23,16 @@ fn unmarked(cell: &str) -> &str {
     cell.strip_prefix(TEXT_MARK).filter(|text| needs_mark(text)).unwrap_or(cell)
 }
 
-/// The field that a cell of the first row names, with any case and with blanks around it.
+/// The field that a cell of the first row names, with any case and with blanks around it. A space or a hyphen may stand
+/// for an underscore.
 pub(super) fn field_of<'l>(layout: &'l Layout, cell: &str) -> Option<&'l Named> {
     let name = unmarked(cell.trim());
-    let in_any_case = || layout.fields().iter().find(|field| field.name.eq_ignore_ascii_case(name));
-    layout.field(name).map(|(_, field)| field).or_else(in_any_case)
+    let spellings = [name.to_owned(), name.replace([' ', '-'], "_")];
+    layout.field(name).map(|(_, field)| field).or_else(|| {
+        spellings
+            .iter()
+            .find_map(|name| layout.fields().iter().find(|field| field.name.eq_ignore_ascii_case(name)))
+    })
 }
 
 pub(super) fn is_number(of: &LogicalType) -> bool {

@@ -8,7 +8,7 @@ use tabularaft::schema::__private::Named;
 
 use super::csv_cells::{field_of, from_cell, is_number};
 use super::csv_numbers::Numbers;
-use super::source::{RecordReader, Source};
+use super::source::{NO_COMMENTS, RecordReader, Source};
 
 /// The separator for a file with one column: a byte that UTF-8 does not have.
 const NO_SEPARATOR: u8 = 0xff;
@@ -141,6 +141,9 @@ impl<R: BufRead> CsvRows<R> {
 }
 
 fn columns(names: &[String], reader: &RecordReader) -> Result<Vec<Column>, String> {
+    let is_comment = names.first().is_some_and(|first| first.starts_with('#'))
+        && names.iter().all(|name| field_of(&reader.layout, name).is_none());
+
     let mut columns = Vec::new();
     for name in names.iter().map(|name| name.trim()) {
         let is_skipped = reader.options.skipped.iter().any(|skipped| skipped.eq_ignore_ascii_case(name));
@@ -149,6 +152,7 @@ fn columns(names: &[String], reader: &RecordReader) -> Result<Vec<Column>, Strin
         columns.push(match field {
             _ if is_skipped => Column::Skipped,
             None if name.is_empty() => Column::Unnamed,
+            None if is_comment => return Err(NO_COMMENTS.to_owned()),
             None => {
                 return Err(format!(
                     "there is no field `{name}`; the first row of a CSV file names the fields, which are {}; \

@@ -9,6 +9,9 @@ use super::csv_numbers::DecimalMark;
 use crate::files::lines::{Lines, line_bytes_max, without_line};
 use crate::session::OpenTable;
 
+pub(super) const NO_COMMENTS: &str =
+    "the line begins with `#`, but neither CSV nor JSON has comments; delete the line";
+
 /// The records of a file in one format.
 pub(super) trait Source: Send {
     /// The next encoded record; nothing at the end.
@@ -79,6 +82,10 @@ impl RecordReader {
 
     /// The encoded record of a JSON object, or why it does not match the table.
     pub(crate) fn record(&self, json: &[u8]) -> Result<Vec<u8>, String> {
+        if json.trim_ascii_start().starts_with(b"#") {
+            return Err(NO_COMMENTS.to_owned());
+        }
+
         let mut json = read_json(json).map_err(|error| self.no_json(&error))?;
         if let Some(object) = json.as_object_mut() {
             self.options.skipped.iter().for_each(|name| drop(object.shift_remove(name)));

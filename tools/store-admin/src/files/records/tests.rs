@@ -63,6 +63,16 @@ fn a_file_as_people_save_it_reads_like_a_clean_one() {
 }
 
 #[test]
+fn a_header_may_have_spaces_and_text_keeps_its_own_and_a_comment_is_named() {
+    let layout = layout("id:u8 first_name:string");
+    assert_eq!(read(&layout, b"Id, First Name\n1, tea\n").unwrap(), [json!({"id": 1, "first_name": " tea"})]);
+    for comment in ["# export", "# export, today"] {
+        let (line, why) = read(&layout, format!("{comment}\nid,first_name\n").as_bytes()).unwrap_err();
+        assert!(line == 1 && why.contains("comments"), "{why}");
+    }
+}
+
+#[test]
 fn a_bad_file_is_refused_with_its_line_and_cause() {
     let layout = layout("id:u8 name:string");
     let endless = [b"id,name\n1,\"".as_slice(), &[b'x'; 100_000]].concat();
