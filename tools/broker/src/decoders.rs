@@ -112,7 +112,8 @@ async fn start() -> Result<Arc<Broker>, Box<dyn std::error::Error>> {
         .start()
         .await?;
     server::wait_for_tables(&node).await?;
-    let (passwords, status) = (Passwords::new(&config.auth)?, Status::new(config.partition.policy));
+    let (passwords, status) =
+        (Passwords::new(&config.auth)?, Status::new(config.partition.policy, &config.store));
     let (broker, mut tasks) =
         (Arc::new(Broker::new(config, node, passwords, status.into())?), Default::default());
     server::open(&broker, Vec::new(), &mut tasks).await?;

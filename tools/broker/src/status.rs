@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use tabularaft::NodeConfig;
 use tokio::sync::watch;
 
 use crate::config::PartitionPolicy;
@@ -30,12 +31,20 @@ struct State {
 pub(crate) struct Status {
     state: watch::Sender<State>,
     pub(crate) policy: PartitionPolicy,
+    /// How many times longer than by default the store's elections take; at least 1.
+    slowness: f64,
 }
 
 impl Status {
-    pub(crate) fn new(policy: PartitionPolicy) -> Self {
+    pub(crate) fn new(policy: PartitionPolicy, store: &NodeConfig) -> Self {
+        let slowness = (store.election_ms as f64 / NodeConfig::default().election_ms as f64).max(1.0);
         let state = State { quorum: Quorum::Awaited, observed_at: Instant::now(), suspension: None };
-        Self { state: watch::Sender::new(state), policy }
+        Self { state: watch::Sender::new(state), policy, slowness }
+    }
+
+    /// The time to wait for other nodes. It grows with `store.election_ms`, which says how slow the network is.
+    pub(crate) fn patience(&self, default: Duration) -> Duration {
+        default.mul_f64(self.slowness)
     }
 
     pub(crate) fn observe(&self, quorum: Quorum) {

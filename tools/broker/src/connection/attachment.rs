@@ -12,6 +12,7 @@ use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
 use crate::mqtt::reason::Reason;
+use crate::publish::unconfirmed::UnconfirmedMessages;
 use crate::publish::unsent::UnsentRetained;
 use crate::publish::wills::{Updated, update_session};
 use crate::routing::service::{Peer, SERVICE};
@@ -43,6 +44,7 @@ pub(super) struct Attachment<'a> {
     pub(super) is_stored: bool,
     pub(super) is_open: bool,
     pub(super) unsent: UnsentRetained,
+    pub(super) unconfirmed: UnconfirmedMessages,
 }
 
 impl<'a> Attachment<'a> {
@@ -71,6 +73,7 @@ impl<'a> Attachment<'a> {
             is_stored: false,
             is_open: false,
             unsent: UnsentRetained::default(),
+            unconfirmed: UnconfirmedMessages::default(),
         }
     }
 
@@ -118,7 +121,7 @@ impl<'a> Attachment<'a> {
         // Publishers find this node in their own copy of the claim, and a client that resumes awaits no SUBACK. The
         // session is attached first, since messages arrive as soon as one broker has the claim.
         if is_resumed && broker.sessions.has_subscriptions(self.session.id)? {
-            broker.route_writer.sync().await?;
+            broker.route_writer.sync_after_commit().await?;
         }
         self.is_open = true;
         Ok(is_resumed)
@@ -191,7 +194,7 @@ impl<'a> Attachment<'a> {
                     .node
                     .proxy(Target::at(holder.node.as_str(), SERVICE))
                     .fail_fast()
-                    .timeout(EVICT_TIMEOUT),
+                    .timeout(self.broker.status.patience(EVICT_TIMEOUT)),
             )
         };
         holder.node != self.channel.node && peer().evict(holder).await == Ok(true)

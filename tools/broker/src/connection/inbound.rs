@@ -123,9 +123,14 @@ impl Inbound {
         if batch.iter().any(|publication| publication.message.qos == 0) {
             commit_copies(of, wire, writes).await?;
         }
+        // A new subscriber reads a retained message from the store, and must not get an older message afterwards.
+        if batch.iter().any(|publication| publication.message.retain) {
+            Box::pin(of.unconfirmed.until_confirmed()).await;
+        }
         let (can_write, broadcast) = retain(of.broker, &mut batch, &of.unsent, || of.held_channel()).await?;
         loop {
-            let routed = fan_out(of.broker, &mut batch, can_write).await?;
+            let routed =
+                fan_out(of.broker, &mut batch, can_write, of.is_open.then_some(&of.unconfirmed)).await?;
             for (publication, id) in batch.drain(..routed).zip(&mut ids).filter(|(_, id)| *id != 0) {
                 wire.send(&self.answer(of, publication, id, writes)?)?;
             }

@@ -74,6 +74,11 @@ impl Outbound {
         if self.to_resend.is_empty() && !is_full { window.saturating_sub(self.awaited.len()) } else { 0 }
     }
 
+    /// How many packets the client has got and not answered.
+    pub(super) fn unanswered(&self) -> usize {
+        self.awaited.len() - self.to_resend.len()
+    }
+
     /// Whether there is room for a message, but one of QoS 2 needs [`Self::release_stale_ids`] first.
     pub(super) fn has_stale_ids(&self) -> bool {
         self.stale_ids.are_unreleased() && self.room() > 0
@@ -96,7 +101,7 @@ impl Outbound {
         wire: &mut Wire<'_>,
         writes: &mut Vec<Write>,
     ) -> Result<(), Reason> {
-        while self.awaited.len() - self.to_resend.len() < self.window && !wire.is_backlogged() {
+        while self.unanswered() < self.window && !wire.is_backlogged() {
             match self.to_resend.pop_front() {
                 Some((id, None)) => wire.send(&Outgoing::Ack { kind: Ack::Pubrel, id, code: 0 })?,
                 Some((id, Some(delivery))) if !transmit(of, wire, id, true, &delivery) => {

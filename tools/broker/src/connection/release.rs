@@ -22,6 +22,8 @@ impl Attachment<'_> {
     /// Releases the client id, and publishes the will if it is due. Without a quorum it waits for one, and a new
     /// connection of the client does not wait for it.
     pub(super) async fn close(&mut self) {
+        // First, since the will and the next connection follow the messages of this connection.
+        self.unconfirmed.until_confirmed().await;
         self.give_up_client_id().await;
         self.unsent.publish(self.broker, self.durable.is_some()).await;
     }

@@ -20,6 +20,11 @@ use crate::store::messages::Write;
 
 /// Packets that one round receives.
 const ROUND_PACKETS_MAX: usize = 256;
+/// After a round that has waited this long for other nodes, the next round takes all input that there is, and twice the packets.
+/// Other rounds stay small, so that a publisher does not outrun the subscribers on its own broker.
+const LONG_WAIT: Duration = Duration::from_millis(2);
+/// A durable session whose window is full waits for this share of a commit's time for its acknowledgements.
+const GATHERING_SHARE: u32 = 8;
 /// After this many packets the subscribers get the thread, so that one fast publisher does not fill their mailboxes.
 const YIELD_AFTER_PACKETS: usize = 16;
 /// Below the time that a new connection on another node waits for this one.
@@ -44,6 +49,8 @@ pub(super) struct Connection<'c, 'a> {
     /// No deadline ends the connection earlier.
     excused_until: Instant,
     taken_over_at: Option<Instant>,
+    /// How long the last round has waited.
+    waited: Duration,
 }
 
 impl<'c, 'a> Connection<'c, 'a> {
@@ -56,6 +63,7 @@ impl<'c, 'a> Connection<'c, 'a> {
         let Attachment { broker, durable, .. } = *attachment;
         let (subscriptions, in_flight) =
             durable.map(|session| broker.sessions.restore(session)).transpose()?.unwrap_or_default();
+        wire.is_durable = durable.is_some();
         let mut writes = Vec::new();
         Ok(Self {
             inbound: Inbound::new(attachment, &in_flight, &mut writes)?,
@@ -71,6 +79,7 @@ impl<'c, 'a> Connection<'c, 'a> {
             heard_at: Instant::now(),
             excused_until: Instant::now(),
             taken_over_at: None,
+            waited: Duration::ZERO,
         })
     }
 
@@ -83,8 +92,21 @@ impl<'c, 'a> Connection<'c, 'a> {
         let mut timer = std::pin::pin!(tokio::time::sleep(Duration::MAX));
         self.wire.release();
         loop {
-            let (packets, has_more_to_send) =
-                self.round().await.map_err(|reason| self.attachment.explain(reason))?;
+            let mut waits_since = None;
+            let outcome = {
+                let mut round = std::pin::pin!(self.round());
+                std::future::poll_fn(|context| {
+                    let polled = round.as_mut().poll(context);
+                    if polled.is_pending() {
+                        waits_since.get_or_insert_with(Instant::now);
+                    }
+                    polled
+                })
+                .await
+            };
+            self.waited = waits_since.map_or(Duration::ZERO, |since| since.elapsed());
+
+            let (packets, has_more_to_send) = outcome.map_err(|reason| self.attachment.explain(reason))?;
             let has_input = self.wire.end_round().await;
             let paused_until = self.paused_until();
             let has_more_to_send = has_more_to_send && !self.wire.is_backlogged();
@@ -114,6 +136,21 @@ impl<'c, 'a> Connection<'c, 'a> {
                 // After a stall, timers may fire before the runtime has looked at the sockets.
                 self.excused_until = Instant::now() + RECOVERY_TIME;
             }
+
+            if self.waited >= LONG_WAIT && self.paused_until().is_none() {
+                Box::pin(self.gather_input()).await;
+            }
+        }
+    }
+
+    /// The next round will probably wait as long as the last round, whether it has one packet or hundreds.
+    async fn gather_input(&mut self) {
+        self.wire.read_available();
+
+        // A commit for the first acknowledgement alone would make all others wait for a second commit.
+        let patience = self.waited / GATHERING_SHARE;
+        if self.wire.is_durable && self.outbound.room() == 0 && patience >= LONG_WAIT {
+            let _ = tokio::time::timeout(patience, self.wire.until_packets(self.outbound.unanswered())).await;
         }
     }
 
@@ -152,8 +189,9 @@ impl<'c, 'a> Connection<'c, 'a> {
     }
 
     async fn receive(&mut self) -> Result<usize, Reason> {
+        let packets_max = if self.waited >= LONG_WAIT { 2 * ROUND_PACKETS_MAX } else { ROUND_PACKETS_MAX };
         let mut packets = 0;
-        while packets < ROUND_PACKETS_MAX
+        while packets < packets_max
             && self.paused_until().is_none()
             && let Some(packet) = self.wire.receive()?
         {
@@ -224,9 +262,11 @@ impl<'c, 'a> Connection<'c, 'a> {
     }
 
     async fn commit(&mut self) -> Result<(), Reason> {
+        let has_writes = !self.writes.is_empty();
         let mut committed = self.attachment.commit(&mut self.writes).await;
         if std::mem::take(&mut self.needs_sync) && committed.is_ok() {
-            committed = self.attachment.broker.route_writer.sync().await;
+            let routes = &self.attachment.broker.route_writer;
+            committed = if has_writes { routes.sync_after_commit().await } else { routes.sync().await };
             self.subscriptions.note_routed(self.attachment.broker.node.applied().0);
         }
         committed.map(|()| self.wire.release()).inspect_err(|_| self.wire.discard())

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use super::attachment::Attachment;
 use super::outbound::Outbound;
 use super::subscriptions::{Mark, Subscriptions};
-use super::wire::{BACKLOG_BYTES, Wire};
+use super::wire::{DURABLE_BACKLOG_BYTES, Wire};
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
 use crate::status::Quorum;
@@ -144,7 +144,7 @@ impl Sources {
             Quorum::Lost => return none(Some(u64::MAX)),
         }
         let view = of.broker.node.view()?;
-        let rows = messages::queued(&view, session, limit, BACKLOG_BYTES as u64)?;
+        let rows = messages::queued(&view, session, limit, DURABLE_BACKLOG_BYTES as u64)?;
         self.has_queued = !rows.is_empty();
         Ok(Front { empty_below: rows.is_empty().then(|| view.logical_time()), rows: rows.into() })
     }

@@ -19,7 +19,11 @@ use crate::trace::Tap;
 
 const READ_BYTES: usize = 16 << 10;
 /// With so much unwritten, no further message is taken for the client.
-pub(super) const BACKLOG_BYTES: usize = 64 << 10;
+const BACKLOG_BYTES: usize = 64 << 10;
+/// The same for a durable session, which waits for a commit each time that it takes messages.
+pub(super) const DURABLE_BACKLOG_BYTES: usize = 512 << 10;
+/// The input of a round that waits for other nodes.
+const ROUND_BYTES: usize = 1 << 20;
 /// How long a closing connection waits for its client to read the last packet.
 const LINGER: Duration = Duration::from_secs(2);
 
@@ -35,6 +39,7 @@ pub(super) struct Wire<'a> {
     counters: &'a Counters,
     packet_bytes_max: u32,
     has_connect: bool,
+    pub(super) is_durable: bool,
     input: Vec<u8>,
     parsed: usize,
     /// Why nothing follows `input`. A stream may report its end only once.
@@ -57,6 +62,7 @@ impl<'a> Wire<'a> {
             packet_bytes_max,
             encoder: Encoder::new(Version::V3),
             has_connect: false,
+            is_durable: false,
             tap: Tap::default(),
             input: Vec::new(),
             parsed: 0,
@@ -144,7 +150,36 @@ impl<'a> Wire<'a> {
     }
 
     pub(super) fn is_backlogged(&self) -> bool {
-        self.output.len() >= BACKLOG_BYTES
+        self.output.len() >= self.backlog_bytes()
+    }
+
+    fn backlog_bytes(&self) -> usize {
+        if self.is_durable { DURABLE_BACKLOG_BYTES } else { BACKLOG_BYTES }
+    }
+
+    /// Reads what has arrived, up to the size of a round. The next [`Wire::exchange`] reports an end of the stream again.
+    pub(super) fn read_available(&mut self) {
+        self.input.drain(..std::mem::take(&mut self.parsed));
+        while self.input.len() < ROUND_BYTES && self.exchange(true).now_or_never() == Some(Ok(())) {}
+    }
+
+    /// Reads until this many packets have arrived, a round is full, or the stream has ended. Cancel-safe.
+    pub(super) async fn until_packets(&mut self, mut count: usize) {
+        let mut position = self.parsed;
+        while count > 0 && self.input.len() < ROUND_BYTES {
+            match Frame::first(self.input.get(position..).unwrap_or_default(), self.packet_bytes_max) {
+                Ok(Some(frame)) => {
+                    position += frame.bytes;
+                    count -= 1;
+                }
+                Ok(None) => {
+                    if self.exchange(true).await.is_err() {
+                        return;
+                    }
+                }
+                Err(_) => return,
+            }
+        }
     }
 
     /// Writes, and returns when bytes have arrived or a backlog is gone. Cancel-safe.
@@ -153,7 +188,7 @@ impl<'a> Wire<'a> {
             let was_backlogged = self.is_backlogged();
             self.write(context);
             // Messages alone never fill this much, so a client that writes before it reads is not blocked.
-            let has_room = self.output.len() < 2 * BACKLOG_BYTES + self.packet_bytes_max as usize;
+            let has_room = self.output.len() < 2 * self.backlog_bytes() + self.packet_bytes_max as usize;
             match if wants_input && has_room { self.poll_read(context) } else { Poll::Pending } {
                 Poll::Pending if was_backlogged && !self.is_backlogged() => Poll::Ready(Ok(())),
                 read => read,

@@ -141,8 +141,10 @@ impl Listener {
     }
 
     async fn handshake(&self, stream: TcpStream) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
-        // A connection works without this option.
+        // A connection works without these options.
         let _ = stream.set_nodelay(true);
+        // Nothing else finds a vanished client without a keep-alive. The system's long default spares sleeping devices.
+        let _ = socket2::SockRef::from(&stream).set_keepalive(true);
         let acceptor = self.tls.read().clone();
         let (mut stream, user) = match &acceptor {
             Some(acceptor) => tls::accept(acceptor, stream).await?,

@@ -9,6 +9,7 @@ use tabularaft::{NodeName, ReadView};
 use super::audience::{Audience, Group, Member, Scope, is_entitled};
 use super::dispatch::{dispatch, dispatch_or_hold};
 use super::queues::Queues;
+use super::unconfirmed::UnconfirmedMessages;
 use crate::broker::Broker;
 use crate::chunks::CHUNK_RECORDS;
 use crate::config::PartitionPolicy;
@@ -61,7 +62,7 @@ impl Publication {
 /// Publishes messages for which no client waits. It retains none.
 pub(crate) async fn publish_own(broker: &Broker, mut batch: Vec<Publication>) {
     while !batch.is_empty() {
-        let routed = fan_out(broker, &mut batch, true).await;
+        let routed = fan_out(broker, &mut batch, true, None).await;
         let count = routed.unwrap_or(batch.len());
         let writes: Vec<_> = batch.drain(..count).flat_map(|publication| publication.writes).collect();
         if let Err(reason) = routed.and(broker.commit(None, None, &writes).await) {
@@ -73,14 +74,23 @@ pub(crate) async fn publish_own(broker: &Broker, mut batch: Vec<Publication>) {
 /// Hands over the first messages of a batch, and returns how many. By then all reachable brokers have
 /// them. It stops at about [`CHUNK_RECORDS`] copies for durable sessions, and at a message of QoS 0 that would overtake
 /// such a copy. The caller commits the copies before it continues.
+///
+/// With `unconfirmed`, messages of QoS 0 are only on their way, as long as their links have room.
 pub(crate) async fn fan_out(
     broker: &Broker,
     batch: &mut [Publication],
     can_write: bool,
+    unconfirmed: Option<&UnconfirmedMessages>,
 ) -> Result<usize, Reason> {
     broker.hold_messages_after_stall();
-    let mut fan_out =
-        FanOut { broker, can_write, has_kept: false, receipts: VecDeque::new(), to_queue: VecDeque::new() };
+    let mut fan_out = FanOut {
+        broker,
+        can_write,
+        unconfirmed,
+        has_kept: false,
+        receipts: VecDeque::new(),
+        to_queue: VecDeque::new(),
+    };
     let (mut routed, mut queued) = (0, Vec::<Arc<Message>>::new());
     while let Some(publication) = batch.get_mut(routed).filter(|_| fan_out.to_queue.len() < CHUNK_RECORDS) {
         let (message, copies) = (&publication.message, fan_out.to_queue.len());
@@ -99,6 +109,9 @@ pub(crate) async fn fan_out(
         if let Some((receipt, offer)) = fan_out.receipts.pop_front() {
             fan_out.settle(receipt.await.unwrap_or(Outcome::Kept), offer, batch);
         } else if let Some(copy) = fan_out.to_queue.pop_front() {
+            if let Some(unconfirmed) = unconfirmed {
+                Box::pin(unconfirmed.until_confirmed()).await;
+            }
             let publication = batch.get_mut(copy.position).expect("it is a position of this batch");
             Box::pin(fan_out.enqueue(&mut queues, copy, publication)).await?;
         } else {
@@ -151,6 +164,7 @@ struct QueueCopy {
 struct FanOut<'a> {
     broker: &'a Broker,
     can_write: bool,
+    unconfirmed: Option<&'a UnconfirmedMessages>,
     /// A message waits for an unreachable broker, or has found no room there.
     has_kept: bool,
     receipts: VecDeque<(Receipt, Option<Box<JobOffer>>)>,
@@ -268,16 +282,22 @@ impl FanOut<'_> {
         let (to, node) = &offer.member;
         let parcel =
             Parcel { share: Some(Arc::clone(&offer.others.share)), ..publication.parcel(to.clone()) };
-        let receipt = self.broker.forwarder.send(node, parcel, offer.if_unreachable);
+        let (receipt, _) = self.broker.forwarder.send(node, parcel, offer.if_unreachable);
         self.receipts.push_back((receipt, Some(Box::new(offer))));
     }
 
     fn send(&mut self, node: &NodeName, publication: &Publication, parcel: Parcel) {
         if node == self.broker.node.name() {
             dispatch_or_hold(self.broker, parcel, None);
-        } else {
-            let receipt = self.broker.forwarder.send(node, parcel, self.if_unreachable(publication));
-            self.receipts.push_back((receipt, None));
+            return;
+        }
+
+        let (receipt, has_room) = self.broker.forwarder.send(node, parcel, self.if_unreachable(publication));
+        // The next retained message of the topic may come from another broker, and waits only for this fan-out.
+        let needs_receipt = publication.message.qos > 0 || publication.message.retain || !self.can_write;
+        match self.unconfirmed {
+            Some(unconfirmed) if has_room && !needs_receipt => unconfirmed.note(node, receipt),
+            _ => self.receipts.push_back((receipt, None)),
         }
     }
 

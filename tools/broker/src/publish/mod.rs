@@ -7,6 +7,7 @@ pub(crate) mod hand_over;
 pub(crate) mod held;
 mod queues;
 mod retain;
+pub(crate) mod unconfirmed;
 pub(crate) mod unsent;
 pub(crate) mod wills;
 

@@ -6,11 +6,13 @@ use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
 use super::service::{Delivered, Parcel, Shipment, StampedShipment};
-use crate::chunks::chunk_length;
+use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS, chunk_length};
 use crate::clients::jobs::{Job, LoanId};
 
 /// What is kept for a broker that does not answer.
 pub(super) const BACKLOG_BYTES_MAX: usize = 64 << 20;
+/// A link to a reachable broker has room for this many calls. Other publishers wait behind them, a round trip for each call.
+const ROOM_IN_CALLS: usize = 3;
 /// An overflow discards no job, so jobs must leave room for other messages.
 const JOB_BYTES_MAX: usize = BACKLOG_BYTES_MAX / 2;
 /// A broker that others reach counts as unreachable when it has not answered for so long.
@@ -85,6 +87,12 @@ pub(super) struct Remains {
 impl Backlog {
     pub(super) fn is_reachable(&self) -> bool {
         self.recall_at.is_none()
+    }
+
+    pub(super) fn has_room(&self) -> bool {
+        self.is_reachable()
+            && self.bytes.all < ROOM_IN_CALLS * CHUNK_BYTES
+            && self.entries.len() < ROOM_IN_CALLS * CHUNK_RECORDS
     }
 
     /// Returns how many earlier messages were dropped to make room. Publishers wait for a reachable broker, so only the

@@ -1,6 +1,7 @@
 //! Sends messages to other brokers: in order, in batches, and each once.
 //!
-//! A publisher waits for the other broker's answer, which is the backpressure. Nobody waits for a broker that is
+//! A publisher waits for the other broker's answer, which is the backpressure; at QoS 0 only if the link has no room.
+//! Nobody waits for a broker that is
 //! unreachable. Its messages are kept, up to a limit, until it answers again or its incarnation has ended. If the
 //! limit was exceeded, the next call says so, and that broker disconnects its subscribers.
 
@@ -59,11 +60,21 @@ impl Forwarder {
         Self { node, counters, orphans, links: Mutex::default() }
     }
 
-    pub(crate) fn send(&self, to: &NodeName, parcel: Parcel, if_unreachable: IfUnreachable) -> Receipt {
+    /// Also returns whether the link has room for further messages.
+    pub(crate) fn send(
+        &self,
+        to: &NodeName,
+        parcel: Parcel,
+        if_unreachable: IfUnreachable,
+    ) -> (Receipt, bool) {
         let (answer, receipt) = oneshot::channel();
+        let mut has_room = false;
         let dropped = match self.link(to) {
             Some(link) => {
-                let dropped = link.backlog.lock().push(parcel, if_unreachable, answer);
+                let mut backlog = link.backlog.lock();
+                let dropped = backlog.push(parcel, if_unreachable, answer);
+                has_room = backlog.has_room();
+                drop(backlog);
                 link.filled.notify_one();
                 dropped
             }
@@ -77,7 +88,7 @@ impl Forwarder {
         if dropped > 0 {
             self.counters.messages_dropped.add(Reason::NodeUnreachable, dropped);
         }
-        receipt
+        (receipt, has_room)
     }
 
     /// The brokers whose subscribers would have an unnoticed gap if this process ended now, in ascending order.

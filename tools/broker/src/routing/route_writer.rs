@@ -1,7 +1,7 @@
 //! Keeps this node's routes in the store equal to its subscriptions, in rounds that all subscribers share.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use tabularaft::services::{Availability, Provider};
@@ -10,7 +10,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::service::{Peer, SERVICE};
 use super::subscribers::Subscribers;
-use crate::chunks::chunks;
+use crate::chunks::chunk_length;
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::Interest;
 use crate::status::{OBSERVATION_LIFETIME, Status};
@@ -18,21 +18,32 @@ use crate::store::routes::Routes;
 use crate::store::tables::{FilterRoute, Route};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
-const CALL_TIMEOUT: Duration = Duration::from_millis(500);
+/// Between the calls to a silent broker, the failure detector is asked.
+const CALLS_PER_PEER: u32 = 4;
 /// A broker acknowledges messages only for so long after it has last caught up with the log.
 const PEER_TIMEOUT: Duration = OBSERVATION_LIFETIME.saturating_mul(2);
 /// Routes lie far apart, so each copies a page of its table on every node. The allocator keeps as much memory for each
 /// thread as one transaction has copied: with 1,000 routes in each, a million routes take a quarter more.
 const ROUTES_PER_TRANSACTION: usize = 128;
+/// So transactions travel together only between distant nodes: a further one for each such part of a commit's time.
+const TIME_PER_TRANSACTION: Duration = Duration::from_millis(2);
 
 #[derive(Default)]
 pub(crate) struct RouteWriter {
     subscribers: RwLock<Subscribers>,
-    /// One for each connection at most.
-    waiting: Mutex<Vec<oneshot::Sender<()>>>,
+    waiting: Mutex<Waiting>,
+    /// Of the last transactions.
+    commit_time: Mutex<Duration>,
     /// It is not known which routes the store has.
     is_invalid: AtomicBool,
     wanted: Notify,
+}
+
+#[derive(Default)]
+struct Waiting {
+    /// One for each connection at most.
+    senders: Vec<oneshot::Sender<()>>,
+    needs_catch_up: bool,
 }
 
 impl RouteWriter {
@@ -53,21 +64,32 @@ impl RouteWriter {
 
     /// Waits until each reachable broker has the changes so far, and all else that this node has written.
     pub(crate) async fn sync(&self) -> Result<(), Reason> {
+        self.join_round(true).await.map_err(|_| Reason::Unavailable)
+    }
+
+    /// As [`sync`](Self::sync), for a caller whose own commit has just brought this node up to date.
+    pub(crate) async fn sync_after_commit(&self) -> Result<(), Reason> {
+        self.join_round(false).await.map_err(|_| Reason::Unavailable)
+    }
+
+    fn join_round(&self, needs_catch_up: bool) -> oneshot::Receiver<()> {
         let (done, wait) = oneshot::channel();
-        self.waiting.lock().push(done);
+        let mut waiting = self.waiting.lock();
+        waiting.senders.push(done);
+        waiting.needs_catch_up |= needs_catch_up;
         self.wanted.notify_one();
-        wait.await.map_err(|_| Reason::Unavailable)
+        wait
     }
 
     pub(crate) async fn run(&self, node: &Node, routes: &Routes, status: &Status) {
         loop {
             self.wanted.notified().await;
             // They are taken before the changes, so the round has the changes of each.
-            let waiting = std::mem::take(&mut *self.waiting.lock());
-            if status.unless_lost(self.round(node, routes, !waiting.is_empty())).await.is_ok() {
+            let Waiting { senders: waiting, needs_catch_up } = std::mem::take(&mut *self.waiting.lock());
+            if status.unless_lost(self.round(node, routes, needs_catch_up)).await.is_ok() {
                 // A broker that does not answer must not hold up the next round.
                 if !waiting.is_empty() {
-                    tokio::spawn(answer_after_peers(node.clone(), waiting));
+                    tokio::spawn(answer_after_peers(node.clone(), waiting, status.patience(PEER_TIMEOUT)));
                 }
             } else {
                 drop((waiting, self.subscribers.write().take_changes()));
@@ -77,51 +99,66 @@ impl RouteWriter {
         }
     }
 
-    async fn round(&self, node: &Node, routes: &Routes, is_awaited: bool) -> Result<(), Reason> {
+    async fn round(&self, node: &Node, routes: &Routes, needs_catch_up: bool) -> Result<(), Reason> {
         if self.is_invalid.swap(false, Ordering::Relaxed) {
             routes.catch_up().await?;
             let stored = tokio::task::block_in_place(|| stored_routes(node))?;
             self.subscribers.write().invalidate(stored);
         }
         let changes = self.subscribers.write().take_changes();
-        write_routes(routes, &changes).await?;
+        self.write_routes(routes, &changes).await?;
         // A subscriber gets each retained message that was acknowledged before. A write catches up by itself.
-        if is_awaited && changes.is_empty() {
+        if needs_catch_up && changes.is_empty() {
             routes.catch_up().await?;
+        }
+        Ok(())
+    }
+
+    /// Adds (true) and deletes any number of distinct routes.
+    pub(super) async fn write_routes(
+        &self,
+        routes: &Routes,
+        mut changes: &[(Interest, bool)],
+    ) -> Result<(), TransactionError> {
+        while !changes.is_empty() {
+            let transactions = 1 + self.commit_time.lock().div_duration_f64(TIME_PER_TRANSACTION) as usize;
+            // A route is its own key, so it counts twice.
+            let sizes = changes.iter().map(|(route, _)| 2 * route.bytes());
+            let (together, later) =
+                changes.split_at(chunk_length(sizes.take(transactions * ROUTES_PER_TRANSACTION)));
+            changes = later;
+
+            let mut writes = Vec::new();
+            for some in together.chunks(ROUTES_PER_TRANSACTION) {
+                writes.push(timed_write(routes, some));
+            }
+            // All end before an error returns, so that no transaction is still under way when the routes are compared.
+            let times: Result<Vec<_>, _> = futures::future::join_all(writes).await.into_iter().collect();
+            *self.commit_time.lock() = times?.into_iter().min().unwrap_or_default();
         }
         Ok(())
     }
 }
 
-/// Adds (true) and deletes any number of routes, one transaction after the other.
-pub(super) async fn write_routes(
-    routes: &Routes,
-    changes: &[(Interest, bool)],
-) -> Result<(), TransactionError> {
-    // A route is its own key, so it counts twice.
-    let bytes_of = |(route, _): &(Interest, bool)| 2 * route.bytes();
-    for some in changes.chunks(ROUTES_PER_TRANSACTION) {
-        for chunk in chunks(some, bytes_of) {
-            routes.write(chunk).await?;
-        }
-    }
-    Ok(())
+async fn timed_write(routes: &Routes, changes: &[(Interest, bool)]) -> Result<Duration, TransactionError> {
+    let began = Instant::now();
+    routes.write(changes).await.map(|()| began.elapsed())
 }
 
-async fn answer_after_peers(node: Node, waiting: Vec<oneshot::Sender<()>>) {
+async fn answer_after_peers(node: Node, waiting: Vec<oneshot::Sender<()>>, timeout: Duration) {
     let Ok(brokers) = node.providers(SERVICE) else { return };
     let peers = brokers.into_iter().filter(|peer| peer.node != *node.name());
     let _ = tokio::time::timeout(
-        PEER_TIMEOUT,
-        futures::future::join_all(peers.map(|peer| await_peer(&node, peer))),
+        timeout,
+        futures::future::join_all(peers.map(|peer| await_peer(&node, peer, timeout / CALLS_PER_PEER))),
     )
     .await;
     waiting.into_iter().for_each(|done| done.send(()).unwrap_or(()));
 }
 
 /// A broker that is unreachable has also missed its leader, so it catches up before it acknowledges a message.
-async fn await_peer(node: &Node, peer: Provider) {
-    let (proxy, index) = (Peer(node.proxy(&peer).fail_fast().timeout(CALL_TIMEOUT)), node.applied());
+async fn await_peer(node: &Node, peer: Provider, call_timeout: Duration) {
+    let (proxy, index) = (Peer(node.proxy(&peer).fail_fast().timeout(call_timeout)), node.applied());
     let is_reachable =
         |now: &Provider| now.incarnation == peer.incarnation && now.state <= Availability::Draining;
     while proxy.await_index(&index).await.is_err()

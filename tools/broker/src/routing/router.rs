@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tabularaft::{Node, ReadError, TransactionError};
 
-use super::route_writer::{RouteWriter, write_routes};
+use super::route_writer::RouteWriter;
 use crate::clients::client::Client;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::Options;
@@ -35,7 +35,13 @@ impl Router {
 
     /// Runs the writer for which [`Router::set_subscribed`] waits. It never returns.
     pub async fn run(&self) {
-        self.writer.run(&self.node, &self.routes, &Status::new(PartitionPolicy::Refuse)).await;
+        self.writer
+            .run(
+                &self.node,
+                &self.routes,
+                &Status::new(PartitionPolicy::Refuse, &tabularaft::NodeConfig::default()),
+            )
+            .await;
     }
 
     /// Subscribes or unsubscribes. Returns when the change of the route is committed, and applied on this node.
@@ -55,7 +61,7 @@ impl Router {
     /// Adds routes to this node as its writer does, without subscribers.
     pub async fn load(&self, patterns: Vec<String>) -> Result<(), TransactionError> {
         let added = |pattern| (Interest::unshared(pattern), true);
-        write_routes(&self.routes, &patterns.into_iter().map(added).collect::<Vec<_>>()).await
+        self.writer.write_routes(&self.routes, &patterns.into_iter().map(added).collect::<Vec<_>>()).await
     }
 
     /// Looks a topic up as a PUBLISH does. Returns how many records it has read.

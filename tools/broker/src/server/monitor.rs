@@ -26,6 +26,7 @@ const AUDIT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) async fn follow_quorum(broker: Arc<Broker>) {
     let Broker { node, status, .. } = &*broker;
     let patience = Duration::from_millis(broker.config.partition.after_ms.into());
+    let lag_max = status.patience(OBSERVATION_LIFETIME);
     let mut caught_up_at = None::<Instant>;
     let mut missed_since = None;
     let mut catch_up_at = Instant::now();
@@ -35,11 +36,11 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
             let asked_at = Instant::now();
             // All brokers ask at the same moments, so that the leader answers them with few rounds among the voters.
             catch_up_at = asked_at + clock::until_multiple_of(CATCH_UP_INTERVAL);
-            let has_caught_up = node.is_ready()
-                && matches!(timeout(OBSERVATION_LIFETIME, broker.routes.catch_up()).await, Ok(Ok(())));
+            let has_caught_up =
+                node.is_ready() && matches!(timeout(lag_max, broker.routes.catch_up()).await, Ok(Ok(())));
             caught_up_at = has_caught_up.then_some(asked_at);
         }
-        let is_current = caught_up_at.is_some_and(|at| at.elapsed() < OBSERVATION_LIFETIME);
+        let is_current = caught_up_at.is_some_and(|at| at.elapsed() < lag_max);
         let quorum = if is_current && is_registered(node) {
             missed_since = None;
             Quorum::Present

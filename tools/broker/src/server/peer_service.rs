@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use futures::TryFutureExt;
 use parking_lot::Mutex;
@@ -13,11 +14,13 @@ use crate::clients::jobs::{Loan, LoanId};
 use crate::clients::registry;
 use crate::mqtt::reason::Reason;
 use crate::publish::dispatch_or_hold;
-use crate::routing::service::{Delivered, Parcel, Peer, Shipment, StampedShipment};
+use crate::routing::service::{Delivered, Parcel, Peer, SERVICE, Shipment, StampedShipment};
 use crate::store::tables::Channel;
 
 /// Take-overs that wait for their connections must not keep messages waiting.
 const CALLS_MAX: usize = 16 * SESSION_WRITES_MAX;
+/// A broker whose registration was purged may still repeat its last shipment.
+const FORMER_BROKERS_KEPT_FOR: Duration = Duration::from_secs(3_600);
 
 /// Takes each shipment of the other brokers once.
 struct ShipmentReceiver {
@@ -33,6 +36,7 @@ struct IncomingLink {
     number: Option<u64>,
     answer: Delivered,
     gaps: u64,
+    called_at: Option<Instant>,
     ended_loans: Arc<Mutex<Vec<LoanId>>>,
 }
 
@@ -61,7 +65,16 @@ impl ShipmentReceiver {
         context: CallContext,
     ) -> impl Future<Output = Result<Delivered, String>> + use<> {
         let broker = Arc::clone(&self.broker);
-        let answer = self.links.lock().entry(context.caller).or_default().receive(&broker, shipment);
+        let mut links = self.links.lock();
+        if !links.contains_key(&context.caller)
+            && let Ok(brokers) = broker.node.providers(SERVICE)
+        {
+            links.retain(|name, link| {
+                link.is_recent() || brokers.iter().any(|peer| Some(&peer.node) == name.as_ref())
+            });
+        }
+
+        let answer = links.entry(context.caller).or_default().receive(&broker, shipment);
         async move {
             broker.inbox.until_room().await;
             Ok(answer)
@@ -70,12 +83,17 @@ impl ShipmentReceiver {
 }
 
 impl IncomingLink {
+    fn is_recent(&self) -> bool {
+        self.called_at.is_some_and(|at| at.elapsed() < FORMER_BROKERS_KEPT_FOR)
+    }
+
     fn receive(&mut self, broker: &Broker, stamped: StampedShipment) -> Delivered {
         let StampedShipment { shipment: Shipment { link, number, parcels }, stamps, is_late, gaps } = stamped;
         if link != self.link {
             *self = Self { link, ..Self::default() };
         }
 
+        self.called_at = Some(Instant::now());
         // A repeated shipment may tell of a new gap. No subscriber gets a message from behind the gap first.
         if gaps > self.gaps {
             self.gaps = gaps;

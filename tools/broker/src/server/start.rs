@@ -41,7 +41,8 @@ pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box
         tracing::warn!(rule, %why, "an acl.rule can never match");
     }
     let (passwords, ports) = (Passwords::new(&config.auth)?, listener::bind_all(&config.listeners)?);
-    let (status, running) = (Arc::new(Status::new(config.partition.policy)), Arc::new(OnceLock::new()));
+    let (status, running) =
+        (Arc::new(Status::new(config.partition.policy, &config.store)), Arc::new(OnceLock::new()));
     let mut tasks = JoinSet::new();
     let mut urls: Vec<_> = ports.iter().map(|(listener, _)| listener.url()).collect();
     if let Some(address) = config.metrics.listen {

@@ -49,6 +49,18 @@ async fn publish_numbers(publisher: &mut Client, topic: &str, qos: QoS, count: u
 }
 
 #[tokio::test]
+async fn a_queued_message_does_not_overtake_the_unconfirmed_messages_of_its_publisher() {
+    let cluster = start("").await;
+    let mut far = subscriber(&cluster[0], Options::durable("far"), "feed").await;
+    let mut publisher = cluster[1].client("publisher").await;
+    for _ in 0..10 {
+        let numbers = publish_numbers(&mut publisher, "feed", AtMostOnce, 500).await;
+        publisher.publish(message("feed", AtLeastOnce, "end")).await;
+        assert_eq!(far.payloads_until("end").await, numbers);
+    }
+}
+
+#[tokio::test]
 async fn the_wills_and_births_of_a_roaming_device_arrive_in_order_after_a_stall() {
     let cluster = start("").await;
     let screen = subscriber(&cluster[0], Options::transient("screen"), "state").await;
