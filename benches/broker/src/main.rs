@@ -1,5 +1,6 @@
 //! Measures the MQTT broker. The script `run` starts it; `benches/RESULTS.md` has the method.
 
+mod distance;
 mod footprint;
 mod messages;
 mod mqtt;
@@ -51,6 +52,8 @@ enum Part {
     Messages,
     /// Bytes per connection and per session
     Memory,
+    /// Messages and SUBACKs between distant brokers
+    Distance,
     /// One node of `routes`
     #[command(hide = true)]
     Node { name: String, dir: PathBuf },
@@ -78,9 +81,11 @@ fn run(options: &Options) -> Result<(), Failure> {
         Some(Part::Routes) => clients.block_on(routes::compare(options)),
         Some(Part::Messages) => clients.block_on(messages::compare(options)),
         Some(Part::Memory) => clients.block_on(footprint::compare(options)),
+        Some(Part::Distance) => clients.block_on(distance::measure(options)),
         None => clients.block_on(async {
             routes::compare(options).await?;
             messages::compare(options).await?;
+            distance::measure(options).await?;
             footprint::compare(options).await
         }),
     }

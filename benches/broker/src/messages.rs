@@ -9,8 +9,15 @@ use crate::Options;
 use crate::mqtt::{Brokers, Contestant, Outcome, Workload};
 use crate::report::{heading, median, rate, ratio, time};
 
-const PAIR: Workload =
-    Workload { groups: 1, publishers: 1, subscribers: 1, window: 1, qos: 1, is_durable: false };
+pub(crate) const PAIR: Workload = Workload {
+    groups: 1,
+    publishers: 1,
+    subscribers: 1,
+    window: 1,
+    qos: 1,
+    is_durable: false,
+    payload_bytes: 64,
+};
 /// With the levels of QoS at which each one runs.
 const WORKLOADS: [(&str, &[u8], Workload); 7] = [
     ("fan-in 100 to 1", &[0, 1], Workload { publishers: 100, window: 8, ..PAIR }),

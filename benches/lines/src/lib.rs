@@ -3,6 +3,7 @@
 
 pub mod callers;
 pub mod content;
+pub mod distant_link;
 pub mod figures;
 pub mod line;
 pub mod open_loop;

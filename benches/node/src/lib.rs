@@ -41,6 +41,9 @@ pub struct NodeArgs {
     /// Where it listens; port 0 takes a free one.
     #[arg(long, default_value = "127.0.0.1:0")]
     listen: String,
+    /// Where other nodes reach it, if not where it listens.
+    #[arg(long)]
+    advertise: Option<String>,
     /// The cluster's secret, which a node needs outside of loopback.
     #[arg(long)]
     secret_file: Option<PathBuf>,
@@ -79,6 +82,9 @@ pub async fn run(args: NodeArgs) -> Result<(), Failure> {
     let mut builder = Node::builder(args.name).config(config).data_dir(args.dir).listen(args.listen);
     if let Some(file) = args.secret_file {
         builder = builder.secret(Secret::load(file)?);
+    }
+    if let Some(address) = args.advertise {
+        builder = builder.advertise(address);
     }
     if args.diskless {
         builder = builder.diskless();

@@ -46,6 +46,7 @@ mod plan;
 mod ram_copies;
 mod remote;
 mod restores;
+pub mod round_trips;
 mod run;
 #[cfg(test)]
 mod scenarios;

@@ -50,6 +50,7 @@ usage: cargo xtask COMMAND
           --short: only the scenarios that `cargo test` ignores, at a reduced size
           chaos [--minutes M] [--seed N]: three brokers killed, paused, cut off, drained under load; all checked
   sim     runs simulated clusters from seeds: [--seed N | --seeds A..B | --minutes M | --mutations [BUG]] [--no-operator] [--keep-going] [--history FILE] [--trace] [--log FILTER]
+  trips   counts the round trips of each operation in simulated time: [PART] [--log FILTER]
 ";
 
 fn main() -> ExitCode {
@@ -77,6 +78,7 @@ fn main() -> ExitCode {
         ["services", words @ ..] => trials::run("services", words),
         ["broker", words @ ..] => broker::run(words),
         ["sim", words @ ..] => trials::run("sim", words),
+        ["trips", words @ ..] => trials::run("trips", words),
         _ => {
             eprint!("{USAGE}");
             return ExitCode::from(2);

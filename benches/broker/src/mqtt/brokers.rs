@@ -62,14 +62,39 @@ impl Brokers {
                 brokers.add(options.rumqttd.as_ref().ok_or("no rumqttd")?, &["-q", "-c"], rumqttd).await?;
             }
             Contestant::OneNode | Contestant::ThreeNodes => {
-                let (seed, dir) = (free_address()?, brokers.dir.path().to_owned());
-                for number in 1..=if contestant == Contestant::OneNode { 1 } else { 3 } {
-                    let settings = |address| ours(number, &dir, seed, address);
-                    brokers.add(&options.broker, &["run", "--config"], settings).await?;
-                }
+                let nodes = if contestant == Contestant::OneNode { 1 } else { 3 };
+                brokers.add_ours(nodes, Duration::ZERO, options).await?;
             }
         }
         Ok(brokers)
+    }
+
+    /// Three of our brokers. The first one leads.
+    pub(crate) async fn start_distant(round_trip: Duration, options: &Options) -> Result<Self, Failure> {
+        let mut brokers =
+            Self { contestant: Contestant::ThreeNodes, nodes: Vec::new(), dir: TempDir::new()? };
+        brokers.add_ours(3, round_trip, options).await?;
+        Ok(brokers)
+    }
+
+    async fn add_ours(
+        &mut self,
+        nodes: usize,
+        round_trip: Duration,
+        options: &Options,
+    ) -> Result<(), Failure> {
+        let dir = self.dir.path().to_owned();
+        let mut first = None;
+        for number in 1..=nodes {
+            let listen = free_address()?;
+            let advertise = compare_lines::distant_link::to(listen, round_trip)?;
+            let seed = *first.get_or_insert(advertise);
+            self.add(&options.broker, &["run", "--config"], |address| {
+                ours(number, &dir, [listen, advertise, seed], address)
+            })
+            .await?;
+        }
+        Ok(())
     }
 
     /// Clients take the nodes in turn, by their numbers.
@@ -150,10 +175,15 @@ fn free_address() -> std::io::Result<SocketAddr> {
 }
 
 /// All limits are the defaults.
-fn ours(number: usize, dir: &Path, seed: SocketAddr, address: SocketAddr) -> String {
-    let (port, dir) = (if number == 1 { seed.port() } else { 0 }, dir.display());
+fn ours(
+    number: usize,
+    dir: &Path,
+    [listen, advertise, seed]: [SocketAddr; 3],
+    address: SocketAddr,
+) -> String {
+    let dir = dir.display();
     format!(
-        "node = {{ name = 'n{number}@localhost', data_dir = '{dir}/n{number}', listen = '127.0.0.1:{port}' }}\n\
+        "node = {{ name = 'n{number}@localhost', data_dir = '{dir}/n{number}', listen = '{listen}', advertise = '{advertise}' }}\n\
          store.discovery = {{ strategy = 'static', seeds = ['{seed}'], form = 'first-seed' }}\n\
          listener = [{{ address = '{address}' }}]\n\
          auth.allow_anonymous = true\n"

@@ -34,9 +34,13 @@ pub(super) struct Output(Vec<u8>);
 
 impl Output {
     pub(super) fn push(&mut self, kind: u8, parts: &[&[u8]]) {
-        let bytes: usize = parts.iter().map(|part| part.len()).sum();
-        assert!(bytes < 128, "the length of each packet here fits one byte");
-        self.0.extend([kind, bytes as u8]);
+        let mut bytes: usize = parts.iter().map(|part| part.len()).sum();
+        self.0.push(kind);
+        while bytes >= 128 {
+            self.0.push(bytes as u8 | 128);
+            bytes >>= 7;
+        }
+        self.0.push(bytes as u8);
         parts.iter().for_each(|part| self.0.extend_from_slice(part));
     }
 }
@@ -44,6 +48,15 @@ impl Output {
 /// A string as it stands in a packet.
 pub(super) fn text(text: &str) -> Vec<u8> {
     [&(text.len() as u16).to_be_bytes(), text.as_bytes()].concat()
+}
+
+/// The body behind its length, and what follows. No packet from a broker has 16 KiB here.
+fn split_body(input: &[u8]) -> Option<(&[u8], &[u8])> {
+    match input {
+        [bytes @ ..128, rest @ ..] => rest.split_at_checked(usize::from(*bytes)),
+        [low, high, rest @ ..] => rest.split_at_checked(usize::from(low & 127) + 128 * usize::from(*high)),
+        _ => None,
+    }
 }
 
 impl Client {
@@ -60,6 +73,16 @@ impl Client {
     pub(crate) async fn subscribe(&mut self, filter: &str, qos: u8) -> Result<(), Failure> {
         self.output.push(SUBSCRIBE, &[&[0, 1], &text(filter), &[qos]]);
         self.ask([SUBACK, 3, 0, 1, qos]).await
+    }
+
+    /// Does not wait for the SUBACK.
+    pub(crate) async fn begin_subscribing(
+        &mut self,
+        filters: impl Iterator<Item = String>,
+    ) -> Result<(), Failure> {
+        let requests: Vec<u8> = filters.flat_map(|filter| text(&filter).into_iter().chain([0])).collect();
+        self.output.push(SUBSCRIBE, &[&[0, 1], &requests]);
+        self.flush().await
     }
 
     pub(crate) async fn unsubscribe(&mut self, filter: &str) -> Result<(), Failure> {
@@ -91,8 +114,8 @@ impl Client {
             return Err("the broker has closed a connection".into());
         }
         let mut unread = self.input.as_slice();
-        while let [kind, bytes, rest @ ..] = unread
-            && let Some((body, rest)) = rest.split_at_checked(usize::from(*bytes))
+        while let [kind, rest @ ..] = unread
+            && let Some((body, rest)) = split_body(rest)
         {
             handle(*kind, body, &mut self.output)
                 .ok_or_else(|| format!("unexpected packet {kind:x} {body:x?}"))?;

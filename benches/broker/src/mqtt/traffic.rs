@@ -17,8 +17,8 @@ use tokio::time::sleep;
 use super::client::{Output, PUBACK, PUBLISH, text};
 use super::{Brokers, Client};
 
-/// A payload ends with the numbers of its publisher and of the message, which make it 64 bytes.
-const PADDING: [u8; 48] = [b'.'; 48];
+/// A payload ends with the numbers of its publisher and of the message.
+const NUMBERS_BYTES: usize = 16;
 const WARM_UP: Duration = Duration::from_millis(300);
 /// What has not arrived so long after the last message was sent is lost.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -35,6 +35,7 @@ pub(crate) struct Workload {
     pub(crate) qos: u8,
     /// Whether the sessions of the subscribers outlive their connections.
     pub(crate) is_durable: bool,
+    pub(crate) payload_bytes: usize,
 }
 
 /// All figures count deliveries. A latency lasts from the publisher to the subscriber.
@@ -70,6 +71,7 @@ impl Workload {
 
         let traffic = Rc::new(Traffic {
             workload: self,
+            padding: vec![b'.'; self.payload_bytes - NUMBERS_BYTES],
             windows: publishers.iter().map(|_| Window::default()).collect(),
             latencies_ns: RefCell::new(Histogram::new(2)?),
             is_ending: Cell::new(false),
@@ -92,6 +94,7 @@ impl Workload {
 
 struct Traffic {
     workload: Workload,
+    padding: Vec<u8>,
     /// By publisher.
     windows: Vec<Window>,
     latencies_ns: RefCell<Histogram<u64>>,
@@ -145,9 +148,10 @@ impl Traffic {
             while window.under_way.borrow().len().max(unacknowledged) < size && !self.is_ending.get() {
                 let id = ((number % u64::from(u16::MAX)) as u16 + 1).to_be_bytes();
                 let id: &[u8] = if qos == 0 { &[] } else { &id };
-                client
-                    .output
-                    .push(PUBLISH | (qos << 1), &[&topic, id, &PADDING, &publisher, &number.to_be_bytes()]);
+                client.output.push(
+                    PUBLISH | (qos << 1),
+                    &[&topic, id, &self.padding, &publisher, &number.to_be_bytes()],
+                );
                 window.under_way.borrow_mut().push_back((Instant::now(), subscribers));
                 number += 1;
                 unacknowledged += usize::from(qos);
@@ -174,7 +178,7 @@ impl Traffic {
         let (rest, number) =
             body.split_last_chunk().filter(|_| kind == PUBLISH | (self.workload.qos << 1))?;
         let (rest, publisher) = rest.split_last_chunk()?;
-        let id = rest.strip_suffix(&PADDING)?.last_chunk::<2>()?;
+        let id = rest.strip_suffix(self.padding.as_slice())?.last_chunk::<2>()?;
         if self.workload.qos == 1 {
             output.push(PUBACK, &[id]);
         }

@@ -26,6 +26,8 @@ pub struct Settings {
     pub dir: PathBuf,
     /// Another build of Tabularaft's node.
     pub against: Option<PathBuf>,
+    /// Between the nodes.
+    pub round_trip: Duration,
 }
 
 impl Settings {
@@ -132,6 +134,7 @@ fn stores_of(scene: &Scene, settings: &Settings) -> BTreeSet<Store> {
 async fn prepare(store: Store, scene: &Scene, settings: &Settings) -> Result<Cluster, Failure> {
     let setup = Setup {
         nodes: scene.nodes,
+        round_trip: settings.round_trip,
         synced: scene.copy == "disc",
         checkpoints_often: scene.group == Group::Checkpoints,
         other_build: settings.other_build(store),

@@ -137,7 +137,13 @@ struct FilledStore<'a> {
 impl<'a> FilledStore<'a> {
     async fn new(store: Store, table: LargeTable, settings: &'a Settings) -> Result<Self, Failure> {
         let other_build = settings.other_build(store);
-        let setup = Setup { nodes: 1, synced: table.copy == "disc", checkpoints_often: false, other_build };
+        let setup = Setup {
+            nodes: 1,
+            synced: table.copy == "disc",
+            checkpoints_often: false,
+            other_build,
+            round_trip: std::time::Duration::ZERO,
+        };
         let mut cluster = Cluster::form(store.peer, &settings.dir, setup).await?;
         let mut source = cluster.nodes.pop().ok_or("a cluster without nodes")?;
 

@@ -28,6 +28,7 @@ mod workload;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
 use compare_lines::Failure;
@@ -65,6 +66,10 @@ struct Args {
     /// How long one run lasts; in the part `checkpoints`, at least 10 seconds.
     #[arg(long, default_value_t = 1.0)]
     seconds: f64,
+    /// Puts this many milliseconds of a round trip between the nodes. Only Tabularaft and etcd take part then, and the part
+    /// `load` has no delay.
+    #[arg(long, default_value_t = 0, value_name = "MS", conflicts_with = "results", value_parser = clap::value_parser!(u64).range(..=200))]
+    round_trip_ms: u64,
     /// How many rounds; ratios are medians of them.
     #[arg(long, default_value_t = 3)]
     rounds: usize,
@@ -86,9 +91,15 @@ impl Args {
         Settings {
             rounds: self.rounds.max(1),
             seconds: self.seconds.max(0.05),
-            peers: Peer::value_variants().iter().copied().filter(wanted).collect(),
+            peers: Peer::value_variants()
+                .iter()
+                .copied()
+                .filter(wanted)
+                .filter(|peer| self.round_trip_ms == 0 || peer.can_be_distant())
+                .collect(),
             dir: self.dir.clone().unwrap_or_else(std::env::temp_dir),
             against: self.against.clone(),
+            round_trip: Duration::from_millis(self.round_trip_ms),
         }
     }
 
@@ -170,7 +181,11 @@ async fn method(settings: &Settings) -> String {
     let versions = futures::future::join_all(peers.map(Peer::version)).await;
     let beside =
         if versions.is_empty() { String::new() } else { format!(", beside {}", versions.join(", ")) };
-    format!("Medians of {} rounds of {} s{beside}.", settings.rounds, settings.seconds)
+    let distance = match settings.round_trip {
+        Duration::ZERO => String::new(),
+        trip => format!(", with a round trip of {trip:?} between the nodes"),
+    };
+    format!("Medians of {} rounds of {} s{beside}{distance}.", settings.rounds, settings.seconds)
 }
 
 /// What failed is in the page too; the exit code must report it.

@@ -74,6 +74,7 @@ pub struct Wires {
     large_packets: LargePackets,
     slow_ms: u64,
     loses_one_in: u64,
+    fixed_delay_ms: Option<u64>,
     pub paces: Paces,
     /// When the last packet from one machine to another is due.
     last_due: BTreeMap<(Host, Host), u64>,
@@ -156,6 +157,7 @@ impl Wires {
             large_packets: LargePackets::default(),
             slow_ms: 0,
             loses_one_in: 0,
+            fixed_delay_ms: None,
             paces: Paces::default(),
             last_due: BTreeMap::new(),
             tally: EventCounts::default(),
@@ -233,6 +235,11 @@ impl Wires {
     /// Delays every packet by `slow_ms`, and loses one in `loses_one_in` (0: none).
     pub fn disturb(&mut self, slow_ms: u64, loses_one_in: u64) {
         (self.slow_ms, self.loses_one_in) = (slow_ms, loses_one_in);
+    }
+
+    /// Lets every packet take exactly this long, and what its link adds.
+    pub fn fix_delay(&mut self, delay_ms: u64) {
+        self.fixed_delay_ms = Some(delay_ms);
     }
 
     /// Breaks every connection between two machines.
@@ -352,6 +359,7 @@ impl Wires {
             delay_ms += self.random.below(HELD_UP_MS);
             self.tally.count("packet held up");
         }
+        delay_ms = self.fixed_delay_ms.unwrap_or(delay_ms);
         while self.loses_one_in > 0 && self.random.once_in(self.loses_one_in) {
             delay_ms += RETRANSMIT_MS;
             self.tally.count("packet lost and sent again");

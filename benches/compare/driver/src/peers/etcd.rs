@@ -22,16 +22,18 @@ pub async fn form(dir: &Path, setup: Setup<'_>, servers: &mut Vec<Child>) -> Res
     let ports = free_ports(2 * setup.nodes)?;
     let (clients, peers) = ports.split_at(setup.nodes);
     let url = |port: &u16| format!("http://127.0.0.1:{port}");
+    let distant =
+        peers.iter().map(|port| super::distant_port(*port, setup)).collect::<Result<Vec<_>, _>>()?;
     let members: Vec<_> =
-        peers.iter().enumerate().map(|(number, port)| format!("etcd{number}={}", url(port))).collect();
-    for (number, (client, peer)) in clients.iter().zip(peers).enumerate() {
+        distant.iter().enumerate().map(|(number, port)| format!("etcd{number}={}", url(port))).collect();
+    for (number, ((client, peer), distant)) in clients.iter().zip(peers).zip(&distant).enumerate() {
         let name = format!("etcd{number}");
         let mut server = Command::new("etcd");
         server
             .args(["--name", &name, "--data-dir"])
             .arg(dir.join(&name))
             .args(["--listen-client-urls", &url(client), "--advertise-client-urls", &url(client)])
-            .args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &url(peer)])
+            .args(["--listen-peer-urls", &url(peer), "--initial-advertise-peer-urls", &url(distant)])
             .args(["--initial-cluster", &members.join(","), "--logger=zap", "--log-level=error"])
             .args(setup.checkpoints_often.then_some("--snapshot-count=1000"))
             .stdin(Stdio::null())

@@ -7,6 +7,7 @@ pub mod tabularaft;
 
 use std::fmt::{self, Display};
 use std::path::Path;
+use std::time::Duration;
 
 use clap::ValueEnum;
 use tempfile::TempDir;
@@ -41,6 +42,11 @@ impl Peer {
     /// Whether it is this project's store.
     pub fn is_ours(self) -> bool {
         matches!(self, Self::Tabularaft | Self::Diskless | Self::Inline | Self::Client)
+    }
+
+    /// Whether a relay can stand between its nodes, and not between its callers and the nodes.
+    pub fn can_be_distant(self) -> bool {
+        matches!(self, Self::Tabularaft | Self::Diskless | Self::Inline | Self::Etcd)
     }
 
     /// How it is called.
@@ -99,6 +105,8 @@ impl Display for Store {
 pub struct Setup<'a> {
     /// How many nodes it has.
     pub nodes: usize,
+    /// Between the nodes.
+    pub round_trip: Duration,
     /// Whether a peer that can be set so syncs its log before it answers.
     pub synced: bool,
     /// Whether every node checkpoints after about 1,000 writes, as Mnesia does by default.
@@ -173,6 +181,11 @@ fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
     let listeners: Result<Vec<_>, _> =
         (0..count).map(|_| std::net::TcpListener::bind("127.0.0.1:0")).collect();
     listeners?.iter().map(|listener| Ok(listener.local_addr()?.port())).collect()
+}
+
+/// The port at which other nodes reach the node that listens at `port`.
+fn distant_port(port: u16, setup: Setup<'_>) -> Result<u16, Failure> {
+    Ok(compare_lines::distant_link::to(([127, 0, 0, 1], port).into(), setup.round_trip)?.port())
 }
 
 /// A node program, which was built beside this one.

@@ -46,6 +46,11 @@ pub async fn start(
         None => super::program("tabularaft-node")?,
     };
     program.args(["--name", &name, "--dir"]).arg(dir.join(&name)).args(flag);
+    if !setup.round_trip.is_zero() {
+        let port = super::free_ports(1)?.pop().ok_or("no port")?;
+        program.arg(format!("--listen=127.0.0.1:{port}"));
+        program.arg(format!("--advertise=127.0.0.1:{}", super::distant_port(port, setup)?));
+    }
     if setup.checkpoints_often {
         program.arg(format!("--checkpoint-bytes={OFTEN_CHECKPOINT_BYTES}"));
     }
