@@ -69,10 +69,15 @@ impl DiskTimes {
         self.0.lock().hand_over = Some((term, runtime::now() + VOTE_SYNC_MAX));
     }
 
-    /// Whether a successor has the first right to this term. If the successor then fails, the next term waits for nobody.
-    pub(super) fn awaits_successor_in(&self, term: u64) -> bool {
-        let hand_over = self.0.lock().hand_over;
-        let is_awaited = hand_over.is_some_and(|(ended, until)| term <= ended + 1 && runtime::now() < until);
+    /// Ends the wait for a successor, so that the successor is replaced in time if it fails. This node's own term would not
+    /// tell: the former leader enters the next term when it steps down.
+    pub(super) fn note_leader(&self, term: u64) {
+        self.0.lock().hand_over.take_if(|(ended, _)| *ended < term);
+    }
+
+    /// Whether a successor has the first right to stand.
+    pub(super) fn awaits_successor(&self) -> bool {
+        let is_awaited = self.0.lock().hand_over.is_some_and(|(_, until)| runtime::now() < until);
         is_awaited && !simulation::has(Mutation::SlowDisksGivenUp)
     }
 

@@ -282,7 +282,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Rpc<VoteResponse<TypeConfig>> {
         let times = &self.network.times;
-        if times.is_electing() || times.awaits_successor_in(rpc.vote.leader_id.term) {
+        if times.is_electing() || times.awaits_successor() {
             return Err(unreachable_because("an election is under way"));
         }
         if self.network.abstention.holds() {

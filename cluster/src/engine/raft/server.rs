@@ -145,6 +145,7 @@ async fn append(
         return None;
     }
     handle.divergence.note_leader(&request.vote);
+    handle.times.note_leader(request.vote.leader_id.term);
     let vote = request.vote;
     let committed = request.leader_commit;
     let at = runtime::now();
