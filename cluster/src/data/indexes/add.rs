@@ -10,6 +10,7 @@ use tabularaft_store::LogIndex;
 use super::report;
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::runtime;
+use crate::data::ddl::spread::await_members;
 use crate::engine::error::{ReadError, TableError, WriteError};
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::ReportedState;
@@ -122,7 +123,15 @@ pub(crate) fn add<'a>(
     Box::pin(async move {
         let name = index.name.clone();
         let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
-        node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
+        let added = node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
+        // Only a node that has the index can report the duplicates in its local content.
+        if node
+            .newest_view()
+            .is_ok_and(|view| view.schema().table_by_id(id).is_some_and(|it| it.def.options.local_content))
+        {
+            await_members(node, added).await;
+        }
+
         loop {
             let replica = node.replica().ok_or(WriteError::Stopped)?;
             if is_active(&replica, table, id, &name)? {
