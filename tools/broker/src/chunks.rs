@@ -20,8 +20,13 @@ pub(crate) fn chunks<T>(mut items: &[T], bytes_of: fn(&T) -> usize) -> Vec<&[T]>
 
 /// How many items of these sizes the first chunk has.
 pub(crate) fn chunk_length(sizes: impl Iterator<Item = usize>) -> usize {
+    length_within(sizes, CHUNK_BYTES)
+}
+
+/// As [`chunk_length`], for a smaller chunk.
+pub(crate) fn length_within(sizes: impl Iterator<Item = usize>, bytes_max: usize) -> usize {
     let bytes_before = sizes.scan(0, |sum, bytes| Some(std::mem::replace(sum, *sum + bytes)));
-    bytes_before.take_while(|bytes| *bytes < CHUNK_BYTES).take(CHUNK_RECORDS).count()
+    bytes_before.take_while(|bytes| *bytes < bytes_max).take(CHUNK_RECORDS).count()
 }
 
 /// As [`chunks`], but the writes of one message stay together if they fit one chunk. Apart, a failure would repeat it.

@@ -20,7 +20,7 @@ use crate::store::messages::Write;
 
 /// Packets that one round receives.
 const ROUND_PACKETS_MAX: usize = 256;
-/// After a round that has waited this long for other nodes, the next round takes all input that there is, and twice the packets.
+/// After a round that has waited this long for other nodes, the next round takes as much input as its links can, and twice the packets.
 /// Other rounds stay small, so that a publisher does not outrun the subscribers on its own broker.
 const LONG_WAIT: Duration = Duration::from_millis(2);
 /// A durable session whose window is full waits for this share of a commit's time for its acknowledgements.
@@ -145,7 +145,7 @@ impl<'c, 'a> Connection<'c, 'a> {
 
     /// The next round will probably wait as long as the last round, whether it has one packet or hundreds.
     async fn gather_input(&mut self) {
-        self.wire.read_available();
+        self.wire.read_available(self.attachment.unconfirmed.room_bytes(&self.attachment.broker.forwarder));
 
         // A commit for the first acknowledgement alone would make all others wait for a second commit.
         let patience = self.waited / GATHERING_SHARE;

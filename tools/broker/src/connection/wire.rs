@@ -158,9 +158,11 @@ impl<'a> Wire<'a> {
     }
 
     /// Reads what has arrived, up to the size of a round. The next [`Wire::exchange`] reports an end of the stream again.
-    pub(super) fn read_available(&mut self) {
+    pub(super) fn read_available(&mut self, bytes_max: usize) {
         self.input.drain(..std::mem::take(&mut self.parsed));
-        while self.input.len() < ROUND_BYTES && self.exchange(true).now_or_never() == Some(Ok(())) {}
+        while self.input.len() < ROUND_BYTES.min(bytes_max)
+            && self.exchange(true).now_or_never() == Some(Ok(()))
+        {}
     }
 
     /// Reads until this many packets have arrived, a round is full, or the stream has ended. Cancel-safe.

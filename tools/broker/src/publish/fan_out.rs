@@ -87,6 +87,7 @@ pub(crate) async fn fan_out(
         broker,
         can_write,
         unconfirmed,
+        fullest_link: None,
         has_kept: false,
         receipts: VecDeque::new(),
         to_queue: VecDeque::new(),
@@ -119,6 +120,9 @@ pub(crate) async fn fan_out(
         }
     }
 
+    if let Some(unconfirmed) = unconfirmed {
+        *unconfirmed.fullest_link.lock() = fan_out.fullest_link.take().map(|(node, _)| node);
+    }
     broker.inbox.until_room().await;
     if fan_out.has_kept {
         Box::pin(announce_backlogs(broker)).await?;
@@ -165,6 +169,8 @@ struct FanOut<'a> {
     broker: &'a Broker,
     can_write: bool,
     unconfirmed: Option<&'a UnconfirmedMessages>,
+    /// With the bytes for which it had room.
+    fullest_link: Option<(NodeName, usize)>,
     /// A message waits for an unreachable broker, or has found no room there.
     has_kept: bool,
     receipts: VecDeque<(Receipt, Option<Box<JobOffer>>)>,
@@ -282,7 +288,7 @@ impl FanOut<'_> {
         let (to, node) = &offer.member;
         let parcel =
             Parcel { share: Some(Arc::clone(&offer.others.share)), ..publication.parcel(to.clone()) };
-        let (receipt, _) = self.broker.forwarder.send(node, parcel, offer.if_unreachable);
+        let (receipt, _) = self.forward(node, parcel, offer.if_unreachable);
         self.receipts.push_back((receipt, Some(Box::new(offer))));
     }
 
@@ -292,13 +298,22 @@ impl FanOut<'_> {
             return;
         }
 
-        let (receipt, has_room) = self.broker.forwarder.send(node, parcel, self.if_unreachable(publication));
+        let (receipt, has_room) = self.forward(node, parcel, self.if_unreachable(publication));
         // The next retained message of the topic may come from another broker, and waits only for this fan-out.
         let needs_receipt = publication.message.qos > 0 || publication.message.retain || !self.can_write;
         match self.unconfirmed {
             Some(unconfirmed) if has_room && !needs_receipt => unconfirmed.note(node, receipt),
             _ => self.receipts.push_back((receipt, None)),
         }
+    }
+
+    /// Also returns whether the link has room left.
+    fn forward(&mut self, node: &NodeName, parcel: Parcel, if_unreachable: IfUnreachable) -> (Receipt, bool) {
+        let (receipt, room_bytes) = self.broker.forwarder.send(node, parcel, if_unreachable);
+        if self.fullest_link.as_ref().is_none_or(|(_, least)| room_bytes < *least) {
+            self.fullest_link = Some((node.clone(), room_bytes));
+        }
+        (receipt, room_bytes > 0)
     }
 
     /// Under `serve-local`, QoS 0 stays on this side of a partition. Such a message may ask to be retained, and is not.

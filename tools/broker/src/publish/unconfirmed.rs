@@ -6,15 +6,19 @@
 use parking_lot::Mutex;
 use tabularaft::NodeName;
 
-use crate::routing::forwarder::Receipt;
+use crate::routing::forwarder::{Forwarder, Receipt};
 
-/// The receipt of the last message to each broker.
 #[derive(Default)]
-pub(crate) struct UnconfirmedMessages(Mutex<Vec<(NodeName, Receipt)>>);
+pub(crate) struct UnconfirmedMessages {
+    /// Of the last message to each broker.
+    receipts: Mutex<Vec<(NodeName, Receipt)>>,
+    /// The broker to which the last batch has found the least room.
+    pub(super) fullest_link: Mutex<Option<NodeName>>,
+}
 
 impl UnconfirmedMessages {
     pub(super) fn note(&self, to: &NodeName, receipt: Receipt) {
-        let mut receipts = self.0.lock();
+        let mut receipts = self.receipts.lock();
         if let Some((_, last)) = receipts.iter_mut().find(|(node, _)| node == to) {
             *last = receipt;
             return;
@@ -25,9 +29,14 @@ impl UnconfirmedMessages {
         receipts.push((to.clone(), receipt));
     }
 
+    /// How much the connection's links can take now, if its next messages go where the last ones went.
+    pub(crate) fn room_bytes(&self, forwarder: &Forwarder) -> usize {
+        self.fullest_link.lock().as_ref().map_or(usize::MAX, |to| forwarder.room_bytes(to))
+    }
+
     /// Waits until each broker has the messages, or is unreachable.
     pub(crate) async fn until_confirmed(&self) {
-        let receipts = std::mem::take(&mut *self.0.lock());
+        let receipts = std::mem::take(&mut *self.receipts.lock());
         for (_, receipt) in receipts {
             let _ = receipt.await;
         }

@@ -5,14 +5,15 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
 
+use super::call_size::CallSize;
 use super::service::{Delivered, Parcel, Shipment, StampedShipment};
-use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS, chunk_length};
+use crate::chunks::length_within;
 use crate::clients::jobs::{Job, LoanId};
 
 /// What is kept for a broker that does not answer.
 pub(super) const BACKLOG_BYTES_MAX: usize = 64 << 20;
 /// A link to a reachable broker has room for this many calls. Other publishers wait behind them, a round trip for each call.
-const ROOM_IN_CALLS: usize = 3;
+const ROOM_IN_CALLS: usize = 2;
 /// An overflow discards no job, so jobs must leave room for other messages.
 const JOB_BYTES_MAX: usize = BACKLOG_BYTES_MAX / 2;
 /// A broker that others reach counts as unreachable when it has not answered for so long.
@@ -48,6 +49,7 @@ pub(super) struct Backlog {
     /// The entries below this number were here while the broker was unreachable.
     late_below: u64,
     bytes: Sizes,
+    pub(super) call_size: CallSize,
     /// This many of the first entries are in a call, or may have arrived by an earlier call.
     in_flight: usize,
     may_have_arrived: bool,
@@ -89,10 +91,12 @@ impl Backlog {
         self.recall_at.is_none()
     }
 
-    pub(super) fn has_room(&self) -> bool {
-        self.is_reachable()
-            && self.bytes.all < ROOM_IN_CALLS * CHUNK_BYTES
-            && self.entries.len() < ROOM_IN_CALLS * CHUNK_RECORDS
+    pub(super) fn room_bytes(&self) -> usize {
+        if self.is_reachable() {
+            (ROOM_IN_CALLS * self.call_size.bytes()).saturating_sub(self.bytes.all)
+        } else {
+            0
+        }
     }
 
     /// Returns how many earlier messages were dropped to make room. Publishers wait for a reachable broker, so only the
@@ -165,7 +169,7 @@ impl Backlog {
 
         let parcels = self.entries.iter().map(|entry| &entry.parcel);
         if !self.may_have_arrived {
-            self.in_flight = chunk_length(parcels.clone().map(Parcel::bytes));
+            self.in_flight = length_within(parcels.clone().map(Parcel::bytes), self.call_size.bytes());
         }
         let parcels = parcels.take(self.in_flight);
         StampedShipment {

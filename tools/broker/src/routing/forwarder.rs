@@ -1,9 +1,8 @@
 //! Sends messages to other brokers: in order, in batches, and each once.
 //!
 //! A publisher waits for the other broker's answer, which is the backpressure; at QoS 0 only if the link has no room.
-//! Nobody waits for a broker that is
-//! unreachable. Its messages are kept, up to a limit, until it answers again or its incarnation has ended. If the
-//! limit was exceeded, the next call says so, and that broker disconnects its subscribers.
+//! Nobody waits for a broker that is unreachable. Its messages are kept, up to a limit, until it answers again or its
+//! incarnation has ended. If the limit was exceeded, the next call says so, and that broker disconnects its subscribers.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,6 +22,8 @@ use crate::metrics::Counters;
 use crate::mqtt::reason::Reason;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// A repeated call has the same size, so it must have time on a link that has become slow. No publisher waits that long.
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How often an idle link asks which of its jobs are done.
 pub(crate) const LOAN_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -60,20 +61,20 @@ impl Forwarder {
         Self { node, counters, orphans, links: Mutex::default() }
     }
 
-    /// Also returns whether the link has room for further messages.
+    /// Also returns for how many more bytes the link has room.
     pub(crate) fn send(
         &self,
         to: &NodeName,
         parcel: Parcel,
         if_unreachable: IfUnreachable,
-    ) -> (Receipt, bool) {
+    ) -> (Receipt, usize) {
         let (answer, receipt) = oneshot::channel();
-        let mut has_room = false;
+        let mut room_bytes = 0;
         let dropped = match self.link(to) {
             Some(link) => {
                 let mut backlog = link.backlog.lock();
                 let dropped = backlog.push(parcel, if_unreachable, answer);
-                has_room = backlog.has_room();
+                room_bytes = backlog.room_bytes();
                 drop(backlog);
                 link.filled.notify_one();
                 dropped
@@ -88,7 +89,11 @@ impl Forwarder {
         if dropped > 0 {
             self.counters.messages_dropped.add(Reason::NodeUnreachable, dropped);
         }
-        (receipt, has_room)
+        (receipt, room_bytes)
+    }
+
+    pub(crate) fn room_bytes(&self, to: &NodeName) -> usize {
+        self.link(to).map_or(0, |link| link.backlog.lock().room_bytes())
     }
 
     /// The brokers whose subscribers would have an unnoticed gap if this process ended now, in ascending order.
@@ -153,7 +158,7 @@ impl Forwarder {
         });
         link.backlog.lock().observe(peer.state != Availability::Unreachable, Instant::now());
         // A call that fails at once says whether it was sent.
-        let proxy = Peer(self.node.proxy(Target::at(to.as_str(), SERVICE)).fail_fast());
+        let proxy = Peer(self.node.proxy(Target::at(to.as_str(), SERVICE)).fail_fast().timeout(CALL_TIMEOUT));
         links.insert(to.clone(), (Arc::clone(&link), tokio::spawn(Arc::clone(&link).run(proxy))));
         Some(link)
     }
@@ -186,9 +191,12 @@ impl Link {
         let mut call = DeliveryCall::DeliverStamped;
         loop {
             self.until_call_is_due().await;
-            let sent = self.backlog.lock().begin_call(link, number, Instant::now());
+            let began = Instant::now();
+            let sent = self.backlog.lock().begin_call(link, number, began);
             match call.send(&peer, &sent).await {
                 Ok(answer) => {
+                    let bytes = sent.shipment.parcels.iter().map(Parcel::bytes).sum();
+                    self.backlog.lock().call_size.note(bytes, began.elapsed());
                     self.counters.forward_calls.add(usize::from(!sent.shipment.parcels.is_empty()));
                     self.counters.messages_forwarded.add(sent.shipment.parcels.len());
                     self.pass_on(self.backlog.lock().call_answered(

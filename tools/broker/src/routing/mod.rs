@@ -4,6 +4,7 @@ pub(crate) mod backlog;
 #[cfg(test)]
 mod backlog_tests;
 pub(crate) mod broadcasts;
+mod call_size;
 pub(crate) mod forwarder;
 pub(crate) mod inbox;
 pub(crate) mod order;
