@@ -251,7 +251,8 @@ async fn a_burst_of_calls_shares_a_bounded_number_of_connections() {
         }
     });
 
-    let client = tabularaft_http::connect(&url, Some(&token(&node, TokenRole::Write).await)).await.unwrap();
+    let token = admin(&node).await.create_token("burst", TokenRole::Write).await.unwrap();
+    let client = tabularaft_http::connect(&url, Some(&token)).await.unwrap();
     let words = client.with_timeout(PATIENCE).table::<DiscWord>().await.unwrap();
     let burst: Vec<_> = (0..300).map(|key| DiscWord::new(key, "w")).collect();
     try_join_all(burst.iter().map(|word| words.insert(word))).await.unwrap();

@@ -25,6 +25,8 @@ use super::connections::{KEEP_ALIVE, Stream};
 use super::tls::provider;
 
 const REPLY_BYTES_MAX: usize = 256 << 20;
+/// Persistent: lets a load balancer tell a waiting subscription from a request that a hung node leaves unanswered.
+const POLL_HEADER: &str = "tabularaft-poll";
 /// How long an answer that has begun in time may pause.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
@@ -97,7 +99,7 @@ impl Endpoint {
         Ok(Box::new(secured.map_err(explain_tls)?))
     }
 
-    /// After an error the request may have arrived.
+    /// After an error the request may have arrived. Only a poll has `begins_by`, the deadline for the beginning of its answer.
     pub(super) async fn exchange(
         &self,
         connection: &mut OpenConnection,
@@ -108,6 +110,9 @@ impl Endpoint {
             .header(header::HOST, self.url.authority().map_or("", |host| host.as_str()))
             .header(header::CONTENT_TYPE, "application/octet-stream")
             .body(Full::new(body))?;
+        if begins_by.is_some() {
+            post.headers_mut().insert(POLL_HEADER, HeaderValue::from_static("1"));
+        }
         let authorization = self.authorization.lock().clone();
         post.headers_mut().extend(authorization.map(|value| (header::AUTHORIZATION, value)));
 
