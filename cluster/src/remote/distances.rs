@@ -8,13 +8,15 @@ use std::time::{Duration, Instant};
 /// the near voters, which the noise of a measurement must not prevent.
 const NOISE: Duration = Duration::from_millis(5);
 const REMEASURE_AFTER: Duration = Duration::from_secs(600);
+/// A program is often busy while it starts, so a first measurement that shows a distance is repeated soon.
+const CONFIRM_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct VoterDistances(BTreeMap<Arc<str>, Distance>);
 
 struct Distance {
     round_trip: Option<Duration>,
-    began_at: Instant,
+    due_at: Instant,
     is_being_measured: bool,
 }
 
@@ -26,17 +28,22 @@ impl VoterDistances {
             return Vec::new();
         }
 
-        voters.retain(|voter| self.0.get(voter).is_none_or(|known| now >= known.began_at + REMEASURE_AFTER));
+        voters.retain(|voter| self.0.get(voter).is_none_or(|known| now >= known.due_at));
         for voter in &voters {
             let round_trip = self.round_trip(voter);
-            self.0.insert(Arc::clone(voter), Distance { round_trip, began_at: now, is_being_measured: true });
+            self.0.insert(
+                Arc::clone(voter),
+                Distance { round_trip, due_at: now + REMEASURE_AFTER, is_being_measured: true },
+            );
         }
         voters
     }
 
-    pub(super) fn note(&mut self, voter: &str, round_trip: Duration) {
+    pub(super) fn note(&mut self, voter: &str, round_trip: Duration, now: Instant) {
         if let Some(distance) = self.0.get_mut(voter) {
-            distance.round_trip = Some(round_trip);
+            if distance.round_trip.replace(round_trip).is_none() && round_trip > NOISE {
+                distance.due_at = now + CONFIRM_AFTER;
+            }
             distance.is_being_measured = false;
         }
     }

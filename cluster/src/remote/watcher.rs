@@ -152,7 +152,7 @@ impl Watched {
     fn measure(self: Arc<Self>, voter: Arc<str>) -> BoxFuture<'static, ()> {
         Box::pin(async move {
             let round_trip = Carrier::Pool(&self.pool).round_trip(&voter).await;
-            self.health.lock().distances.note(&voter, round_trip.unwrap_or(ATTEMPT));
+            self.health.lock().distances.note(&voter, round_trip.unwrap_or(ATTEMPT), runtime::now());
         })
     }
 

@@ -78,8 +78,8 @@ impl Reconcile for Expiry {
 
         writer.flush().await.map_err(Failure::from).and(outcome).unwrap_or_else(|why| {
             tracing::debug!(%why, "records whose time has passed are not deleted yet");
-            // The passes count deletions that may not have happened.
-            self.passes.clear();
+            // The passes count deletions that may not have happened, so another pass has to follow each pass.
+            self.passes.values_mut().for_each(|pass| pass.gone_upto = 0);
             Next::Soon
         })
     }

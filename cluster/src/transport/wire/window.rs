@@ -5,7 +5,8 @@
 //! hardly longer than the fastest acknowledgement, the window grows; when it takes longer, parts are queueing, and
 //! the window shrinks.
 //!
-//! The route may change. So the window lets the link run empty now and then, and takes the time of the next part for the fastest.
+//! The route may change. So now and then the time of a part on an empty link becomes the fastest. A window that is stuck
+//! at its minimum lets the link run empty for that.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -96,7 +97,10 @@ impl Window {
             self.quickest = quickest;
             self.measured_at = Some(now);
         }
-        self.is_draining = !self.in_flight.is_empty() && self.is_outdated(now);
+
+        let is_stuck = self.bytes == BYTES_MIN && took > self.quickest + QUEUED_AFTER;
+        self.is_draining =
+            (self.is_draining || is_stuck) && !self.in_flight.is_empty() && self.is_outdated(now);
     }
 
     fn is_outdated(&self, now: Instant) -> bool {
