@@ -84,7 +84,8 @@ impl Layout {
         if theirs < self.oldest {
             return Err(format!(
                 "the table takes programs of record version {} and later, and this one has version {theirs}; run the \
-                 newer program",
+                 newer program, or go back to a backup: stop all programs, start `store-admin node run` on their data \
+                 directories, and run `store-admin restore --replace` there",
                 self.oldest
             ));
         }

@@ -32,20 +32,16 @@ pub(crate) async fn create_tables(node: &Arc<NodeShared>) -> Result<(), StartErr
 
 /// Fails if the program cannot use one of the cluster's tables.
 ///
-/// The schema on this node's disk may be behind, so a program that is newer than it is judged only after the node has
-/// caught up. Without a leader it starts, and its handles report what is wrong.
+/// The schema on this node's disk may be behind, and a restore may have taken a table back to an older record version. So a
+/// program is refused only after the node has caught up. Without a leader it starts, and its handles report what is wrong.
 pub(crate) async fn check_tables(node: &NodeShared, wanted: &[Wanted<'static>]) -> Result<(), StartError> {
     let Some(replica) = node.replica() else { return Ok(()) };
     for wanted in wanted {
         let obstacle = |view: &View| wanted.missing(view).err().filter(|_| !wanted.is_unmigrated(view));
-        let view = replica.store.view();
-        let Some(why) = obstacle(&view) else { continue };
-        let version =
-            view.schema().table(wanted.def.name.as_str()).map(|table| view.schema().layout(table).version());
-        drop(view);
-        if version >= Some(wanted.def.shape.version) {
-            return Err(failed(wanted, &why));
+        if obstacle(&replica.store.view()).is_none() {
+            continue;
         }
+
         let Some(read_index) = replica.read_index() else { continue };
         if read_index.wait(runtime::after(node.config.write_timeout())).await.is_err() {
             return Ok(());
