@@ -57,7 +57,7 @@ pub(crate) fn answer<'a>(
             Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
             Ask::TableCreate { def } => table_changes::create(node, def).await,
             Ask::TableCreateReserved { def } => table_changes::create_reserved(node, def).await,
-            Ask::TableDrop { table } => changed(node, SchemaChange::DropTable(table)).await,
+            Ask::TableDrop { table } => table_changes::drop_table(node, &table).await,
             Ask::TableClear { table } => table_changes::clear(node, &table).await,
             Ask::TableRename { table, to } => {
                 changed(node, SchemaChange::RenameTable { from: table, to }).await

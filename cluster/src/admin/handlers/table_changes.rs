@@ -11,7 +11,7 @@ use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
 use crate::base::progress::OnProgress;
 use crate::data::ddl::copies::{self, CopyOrder, CopyResult};
 use crate::data::ddl::spread::await_members;
-use crate::data::ddl::{settings, transform};
+use crate::data::ddl::{dropping, settings, transform};
 use crate::engine::error::TableError;
 use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
@@ -61,6 +61,11 @@ pub(crate) async fn clear(node: &NodeShared, table: &TableName) -> AdminResult {
 
 pub(crate) async fn changed(node: &NodeShared, change: SchemaChange) -> AdminResult {
     let index = node.change_schema(change).await?;
+    Ok(AdminReply::Written { records: 0, log_index: index.0 })
+}
+
+pub(super) async fn drop_table(node: &NodeShared, table: &TableName) -> AdminResult {
+    let index = dropping::drop_table(node, table).await?;
     Ok(AdminReply::Written { records: 0, log_index: index.0 })
 }
 

@@ -1,10 +1,11 @@
 //! The methods of a node that create, drop and copy tables.
 
 use super::copies::{self, CopyOrder};
+use super::dropping;
 use crate::base::example::example;
 use crate::engine::error::TableError;
 use crate::node::handle::Node;
-use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableName};
+use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
 use tabularaft_store::LogIndex;
 
 /// # Creating, dropping and copying tables by name
@@ -38,7 +39,7 @@ impl Node {
     ///
     /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
     pub async fn drop_table(&self, table: &TableName) -> Result<LogIndex, TableError> {
-        self.inner.change_schema(SchemaChange::DropTable(table.clone())).await
+        dropping::drop_table(&self.inner, table).await
     }
 
     /// Changes how a node of the cluster holds a table. The copy is made before this returns, and compared with the

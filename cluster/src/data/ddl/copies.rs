@@ -227,7 +227,7 @@ pub(crate) fn set_default_copy<'a>(
 }
 
 /// Waits until the members whose modes are `chosen` hold the table in this mode, on their disks too.
-pub(super) async fn await_holders(
+pub(crate) async fn await_holders(
     replica: &Arc<Replica>,
     table: &TableName,
     mode: CopyMode,

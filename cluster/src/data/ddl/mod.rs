@@ -17,6 +17,7 @@ mod copy_comparison;
 pub(crate) mod copy_room;
 mod copy_target;
 pub(crate) mod declare;
+pub(crate) mod dropping;
 pub(crate) mod plan;
 pub(crate) mod record_types;
 pub(crate) mod renewal;

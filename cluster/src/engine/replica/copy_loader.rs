@@ -15,6 +15,7 @@ use super::copy_sources::{Source, why_waiting};
 use super::informants;
 use super::progress::{Obstacle, ObstacleCause};
 use super::reconcile::{Next, Reconcile};
+use super::restart_notes::note_restarts;
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
@@ -181,18 +182,30 @@ impl CopyLoader {
 
     /// The leader starts the tables again empty that no member has, on all nodes at one index.
     async fn restart_lost(&mut self, replica: &Replica, wanted: &[Wanted], sources: &[Source]) {
-        let mut ops = Vec::new();
+        let mut lost: Vec<&Table> = Vec::new();
         for Wanted { table, .. } in wanted {
             if sources.iter().any(|source| source.has_loaded(table.id)) {
                 self.lost_since.remove(&table.id);
             } else if replica.is_leading() && self.is_lost(replica, table, sources) {
                 tracing::warn!(table = %table.def.name, "no live copy of this table is left, it starts again empty");
-                ops.push(Op::Restart { table: table.id });
+                lost.push(table);
             }
         }
-        if !ops.is_empty()
-            && let Err(error) = replica.write_as_leader(Request::transaction(Vec::new(), ops, None)).await
-        {
+        if lost.is_empty() {
+            return;
+        }
+
+        // The term may change while the note is written, and the tables are lost only by the answers of this term.
+        let restarts = lost.iter().map(|table| Op::Restart { table: table.id }).collect();
+        let Ok(restart) = replica.in_this_term(Request::transaction(Vec::new(), restarts, None)) else {
+            return;
+        };
+
+        // The note comes first, so that no backup has the empty table without the note.
+        if let Err(error) = note_restarts(replica, &lost).await {
+            tracing::debug!(%error, "the restart of tables was not noted");
+        }
+        if let Err(error) = replica.write_as_leader(restart).await {
             tracing::debug!(%error, "the tables were not restarted");
         }
     }

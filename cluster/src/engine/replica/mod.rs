@@ -33,6 +33,7 @@ pub(crate) mod readable;
 pub(crate) mod reconcile;
 pub(crate) mod record_ends;
 mod rejections;
+mod restart_notes;
 mod sliced_scan;
 pub(crate) mod supervisor;
 mod task_writes;

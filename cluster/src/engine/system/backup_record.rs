@@ -39,7 +39,7 @@ impl BackupRecord {
         read::named::<SingletonRecord>(view, job).is_ok_and(|members| !members.is_empty())
     }
 
-    /// Names a backup that is kept only because a table has become empty.
+    /// Names the backup from before a table restarted empty.
     pub(crate) fn emptied_warning(view: &View, job: &str) -> Option<String> {
         read::get::<Self>(view, emptied_key(job).as_str()).ok()??.problem
     }

@@ -7,4 +7,5 @@ pub(crate) mod op;
 pub(crate) mod read;
 pub(crate) mod records;
 pub(crate) mod restoring_name;
+pub(crate) mod table_facts;
 pub(crate) mod token_record;

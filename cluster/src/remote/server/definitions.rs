@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{Difference, SchemaChange, TableName};
+use tabularaft_schema::{Difference, TableName};
 use tabularaft_store::View;
 use tabularaft_store::feature_level::LAYOUTS;
 
@@ -10,6 +10,7 @@ use crate::admin::AdminErrorKind;
 use crate::admin::handlers::layouts;
 use crate::data::ddl::contract::contract_for_client;
 use crate::data::ddl::declare::{catch_up, ensure};
+use crate::data::ddl::dropping;
 use crate::data::ddl::spread::await_members;
 use crate::data::ddl::wanted::{Missing, Wanted};
 use crate::engine::error::TableError;
@@ -103,7 +104,7 @@ pub(super) async fn contract(
 }
 
 pub(super) async fn drop_table(node: &Arc<NodeShared>, name: &TableName) -> Result<Outcome, Failure> {
-    changed(node.change_schema(SchemaChange::DropTable(name.clone())).await)
+    changed(dropping::drop_table(node, name).await)
 }
 
 fn changed<T>(outcome: Result<T, TableError>) -> Result<Outcome, Failure> {

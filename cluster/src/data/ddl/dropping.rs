@@ -1,0 +1,60 @@
+//! Drops a table, and remembers its `ttl` for a restore.
+
+use futures::future::BoxFuture;
+use tabularaft_schema::{Record as _, SchemaChange, TableName};
+use tabularaft_store::LogIndex;
+
+use super::declare::{catch_up, view_of};
+use crate::base::runtime;
+use crate::engine::error::TableError;
+use crate::engine::system::op::SystemOp;
+use crate::engine::system::read;
+use crate::engine::system::table_facts::DroppedTable;
+use crate::engine::write::{Op, Request};
+use crate::node::shared::NodeShared;
+
+/// How many dropped tables the cluster remembers.
+const REMEMBERED_MAX: usize = 1_000;
+
+/// A `ttl` that returns by mistake deletes records. So the fact about an earlier table of this name goes before the drop,
+/// and the new fact comes after the drop: an interruption leaves no fact, and never a wrong fact.
+pub(crate) fn drop_table<'a>(
+    node: &'a NodeShared,
+    name: &'a TableName,
+) -> BoxFuture<'a, Result<LogIndex, TableError>> {
+    Box::pin(async move {
+        // The ttl may just have been changed through another node.
+        catch_up(node).await?;
+        let view = view_of(node)?;
+        let table = view.schema().table(name.as_str()).filter(|_| name.check_not_reserved().is_ok());
+        let ttl_ms = table.and_then(|table| table.def.options.ttl_ms);
+        let has_outdated_fact = table.is_some() && DroppedTable::ttl_ms_of(&view, name).is_some();
+        drop(view);
+
+        if has_outdated_fact {
+            node.write_op(Op::System(SystemOp::delete::<DroppedTable>(name.as_str()))).await?;
+        }
+        let dropped_at = node.change_schema(SchemaChange::DropTable(name.clone())).await?;
+
+        if let Some(ttl_ms) = ttl_ms
+            && let Err(error) = remember(node, &DroppedTable { name: name.to_string(), ttl_ms }).await
+        {
+            tracing::warn!(table = %name, %error, "the ttl of a dropped table is not remembered");
+        }
+        Ok(dropped_at)
+    })
+}
+
+async fn remember(node: &NodeShared, dropped: &DroppedTable) -> Result<(), TableError> {
+    node.create_reserved(DroppedTable::table_def()).await?;
+
+    let mut known = read::all::<DroppedTable>(&*view_of(node)?).unwrap_or_default();
+    known.sort_by_key(|row| row.version);
+    let oldest = known.iter().rev().skip(REMEMBERED_MAX - 1);
+    let forgotten = oldest.map(|row| SystemOp::delete::<DroppedTable>(row.record.name.as_str()));
+    let ops = forgotten.chain([SystemOp::put(dropped)]).map(Op::System).collect();
+
+    let deadline = runtime::after(node.config.write_timeout());
+    node.write(Request::transaction(Vec::new(), ops, None), deadline).await?;
+    Ok(())
+}
