@@ -5,7 +5,7 @@ use tabularaft_schema::{Condition, Filter, Subject};
 use tabularaft_store::IndexBounds;
 
 use super::failure::Failure;
-use super::message::{Found, What};
+use super::message::{Found, Tally, What};
 use super::selection::Selection;
 use super::shape::Shape;
 use super::slots::Slotted;
@@ -29,6 +29,36 @@ pub struct Content {
 }
 
 impl Source {
+    /// Counts page by page, so that no request takes longer as the table grows.
+    pub(super) async fn tally(&self, selection: Selection) -> Result<Tally, ReadError> {
+        let limit = selection.limit as u64;
+        let paged = selection.for_tally();
+        let mut sum = Tally::default();
+        let mut after = None;
+        while let Some(paged) = &paged {
+            let is_first = after.is_none();
+            let found =
+                match self.read(What::Page(paged.clone(), after.take())).await.map_err(ReadError::from) {
+                    // The table was replaced or altered between two pages.
+                    Err(ReadError::Cursor) if !is_first => {
+                        sum = Tally::default();
+                        continue;
+                    }
+                    fetched => fetched?.found,
+                };
+            // A node of a release up to 0.1.3 sends the records, and counts only in one request.
+            let Found::Tally { tally, next } = found else { break };
+
+            sum.records = limit.min(sum.records + tally.records);
+            sum.bytes += tally.bytes;
+            if next.is_none() || sum.records == limit {
+                return Ok(sum);
+            }
+            after = next;
+        }
+        Ok(Tally { records: self.count(selection).await?, bytes: 0 })
+    }
+
     pub(super) async fn content(
         &self,
         keys: IndexBounds,

@@ -148,12 +148,33 @@ pub(super) enum Found {
         content: ContentDigest,
         bytes: u64,
     },
+    /// In place of a page whose selection only counts. Since release 0.1.4.
+    Tally {
+        tally: Tally,
+        next: Option<Cursor>,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Changes {
     pub(super) changes: Vec<StoredChange>,
     pub(super) next: WatchCursor,
+}
+
+/// The size of some records.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Tally {
+    /// How many records there are.
+    pub records: u64,
+    /// The bytes of their keys and values; 0 from a node of a release up to 0.1.3.
+    pub bytes: u64,
+}
+
+impl Tally {
+    pub(super) fn add(&mut self, key: &[u8], record: &[u8]) {
+        self.records += 1;
+        self.bytes += (key.len() + record.len()) as u64;
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]

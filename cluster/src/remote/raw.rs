@@ -1,5 +1,7 @@
 //! What `tabularaft-shards` needs beyond the typed handles: fences, and records as bytes. Not public API.
 
+mod absent;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,8 +13,8 @@ use tabularaft_store::{IndexBounds, OpResult};
 
 pub use super::content::Content;
 use super::failure::Failure;
-pub use super::message::Fence;
 use super::message::{Ask, Outcome, What};
+pub use super::message::{Fence, Tally};
 use super::query::Scanned;
 pub use super::selection::Selection;
 pub use super::shape::Shape;
@@ -234,6 +236,14 @@ impl RawTable {
         ))
     }
 
+    /// The size of the selected records, in requests of bounded work.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn tally(&self, selection: Selection) -> Result<Tally, ReadError> {
+        self.0.tally(selection).await
+    }
+
     /// Summarizes the records of these keys and slots in one scan, which uses no cursor. Records that expire by their field
     /// at or before `ends_after_unix_ms` are left out.
     ///
@@ -402,7 +412,13 @@ impl UntypedTable for RawTable {
     }
 
     fn count(&self, selection: Selection) -> BoxFuture<'_, Result<u64, ReadError>> {
-        Box::pin(async move { Ok(self.0.count(selection).await?) })
+        Box::pin(async move {
+            match selection.slots {
+                Some(_) => Ok(self.tally(selection).await?.records),
+                // The node knows the length of its part.
+                None => Ok(self.0.count(selection).await?),
+            }
+        })
     }
 
     fn write(&self, writes: Writes) -> BoxFuture<'_, Result<u64, WriteError>> {

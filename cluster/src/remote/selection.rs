@@ -40,7 +40,7 @@ impl Selection {
 
     /// See [`Paging`] for `stops_at_limit`.
     pub(super) fn along(own: Shape, path: &Path, keys: IndexBounds, stops_at_limit: bool) -> Self {
-        let paging = Paging { follows_empty_pages: true, stops_at_limit, wants_digest: false };
+        let paging = Paging { follows_empty_pages: true, stops_at_limit, ..Paging::default() };
         Self::new(own, path, keys, paging)
     }
 
@@ -71,6 +71,19 @@ impl Selection {
         }
     }
 
+    /// The same records, in pages of which only the sizes travel. `None` if no node could read the path.
+    pub(super) fn for_tally(&self) -> Option<Self> {
+        let path = match serde_json::from_str(&self.path).ok()? {
+            Path::Planned { filters, .. } | Path::Ordered { filters, .. } => {
+                Path::Planned { filters, order: None }
+            }
+            index @ Path::Index { .. } => index,
+        };
+        let paging = Paging { follows_empty_pages: true, only_counts: true, ..Paging::default() };
+        let Self { path, .. } = Self::new(self.own.clone(), &path, IndexBounds::ALL, paging);
+        Some(Self { path, ..self.clone() })
+    }
+
     /// How the sender reads pages.
     pub(super) fn paging(&self) -> Paging {
         match serde_json::from_str(&self.path) {
@@ -96,6 +109,9 @@ pub(super) struct Paging {
     /// A count is answered with a digest.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(super) wants_digest: bool,
+    /// A page is answered with its size.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) only_counts: bool,
 }
 
 /// A [`Path`] with its [`Paging`].

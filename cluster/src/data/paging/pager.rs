@@ -13,6 +13,8 @@ use crate::engine::error::ReadError;
 
 /// The most records that a request examines, however few pass its filter: the page must arrive before its caller times out.
 const EXAMINED_MAX: usize = 200_000;
+/// The same for the bytes of records that are read from a disk.
+const EXAMINED_BYTES_MAX: usize = 4 << 20;
 
 /// Where a page ends.
 #[derive(Debug, Clone, Copy)]
@@ -22,6 +24,8 @@ pub(crate) struct PageLimits {
     bytes: usize,
     /// The page ends after this many records have been read, unless they have to be sorted.
     pub(super) examined: usize,
+    /// The same for the bytes of those records, if the copy is read from a disk.
+    examined_bytes: usize,
     /// Whether the page may end so without any record. A client of 0.1.2 would take an empty page for the last one.
     pub(crate) may_be_empty: bool,
     /// Whether one more record is read, to learn if there is another page. Otherwise every full page has a cursor.
@@ -31,12 +35,19 @@ pub(crate) struct PageLimits {
 impl PageLimits {
     /// For a program that reads its own node's copy.
     pub(crate) fn local(records: usize) -> Self {
-        Self { examined: usize::MAX, ..Self::of_request(records, usize::MAX) }
+        Self { examined: usize::MAX, examined_bytes: usize::MAX, ..Self::of_request(records, usize::MAX) }
     }
 
     /// For a page that travels.
     pub(crate) fn of_request(records: usize, bytes: usize) -> Self {
-        Self { records: records.max(1), bytes, examined: EXAMINED_MAX, may_be_empty: true, looks_ahead: true }
+        Self {
+            records: records.max(1),
+            bytes,
+            examined: EXAMINED_MAX,
+            examined_bytes: EXAMINED_BYTES_MAX,
+            may_be_empty: true,
+            looks_ahead: true,
+        }
     }
 }
 
@@ -80,6 +91,7 @@ pub(crate) struct Pager<'t> {
 #[derive(Default)]
 struct Run {
     examined: usize,
+    examined_bytes: usize,
     /// The last of the examined places.
     furthest: Vec<u8>,
     /// No later record of the run belongs to the page.
@@ -203,7 +215,7 @@ impl<'t> Pager<'t> {
             Arrival::ByLead { bytes } => bytes,
             Arrival::Unordered => 0,
         });
-        if self.run.examined >= self.limits.examined && !self.run.furthest.starts_with(lead) {
+        if self.has_examined_enough() && !self.run.furthest.starts_with(lead) {
             self.end_at_furthest();
         }
 
@@ -213,7 +225,7 @@ impl<'t> Pager<'t> {
                 self.following = Some(place);
             }
         } else {
-            self.note_examined(&place);
+            self.note_examined(&place, record);
             if passes(storage_key, record)? {
                 self.keep(&place, storage_key, record);
             }
@@ -243,11 +255,18 @@ impl<'t> Pager<'t> {
         Paged { records, next }
     }
 
-    fn note_examined(&mut self, place: &[u8]) {
+    fn has_examined_enough(&self) -> bool {
+        self.run.examined >= self.limits.examined
+            || (self.run.examined_bytes >= self.limits.examined_bytes
+                && self.reading.copy.is_read_from_disk())
+    }
+
+    fn note_examined(&mut self, place: &[u8], record: &[u8]) {
         if self.run.examined == 0 || self.is_beyond(place, &self.run.furthest) {
             place.clone_into(&mut self.run.furthest);
         }
         self.run.examined += 1;
+        self.run.examined_bytes += record.len();
     }
 
     fn keep(&mut self, place: &[u8], storage_key: &[u8], record: &[u8]) {

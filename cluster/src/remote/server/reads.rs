@@ -1,5 +1,6 @@
 //! Reads for a remote table, by the code that reads for a local one.
 
+use std::cell::RefCell;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -17,18 +18,20 @@ use crate::base::simulation::{self, Mutation};
 use crate::data::indexes::walk::IndexWalk;
 use crate::data::paging::PageLimits;
 use crate::data::query::Wanted;
-use crate::data::table::Cursor;
-use crate::data::transaction::{Reading, Span, read_after};
+use crate::data::table::{Cursor, Page, Placed};
+use crate::data::transaction::{Passes, Reading, Span, read_after};
 use crate::engine::error::ReadError;
 use crate::engine::replica::readable::ready;
 use crate::engine::write::Rejection;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
-use crate::remote::message::{Fence, Found, Outcome, Read, What};
+use crate::remote::message::{Fence, Found, Outcome, Read, Tally, What};
 use crate::remote::selection::{Path, Selection, each};
 
 /// This many records in memory are looked up without a thread for blocking work.
 const FEW_KEYS: usize = 16;
+/// The records of a page that is only counted.
+const TALLY_BYTES_MAX: usize = 8 << 20;
 /// The conditions of one query, as text.
 const QUERY_BYTES_MAX: usize = 1 << 20;
 /// Each field of an order is held for each record of a page.
@@ -102,13 +105,14 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         (_, Plan::Index(walk)) => return walk.count(&own, reading, &passes).map(Found::Count),
     };
 
+    if paging.only_counts {
+        return plan.tally(&own, reading, cursor.as_ref(), selection.limit, &passes);
+    }
+
     let mut limits = PageLimits::of_request(selection.limit.min(PAGE_RECORDS_MAX as usize), PAGE_BYTES_MAX);
     limits.may_be_empty = paging.follows_empty_pages;
     limits.looks_ahead = !paging.stops_at_limit;
-    Ok(Found::Page(match plan {
-        Plan::Query(query) => query.page(reading, cursor.as_ref(), limits, &passes)?,
-        Plan::Index(walk) => walk.page(&own, reading, cursor.as_ref(), limits, &passes)?,
-    }))
+    plan.page(&own, reading, cursor.as_ref(), limits, &passes).map(Found::Page)
 }
 
 /// Fails as a write with the fence's guard would.
@@ -160,6 +164,54 @@ fn by_keys(reading: Reading<'_>, keys: &[Bytes]) -> Result<Found, ReadError> {
 enum Plan<'d> {
     Query(Wanted<'d>),
     Index(IndexWalk),
+}
+
+impl Plan<'_> {
+    fn page(
+        &self,
+        own: &Declaration,
+        reading: Reading<'_>,
+        cursor: Option<&Cursor>,
+        limits: PageLimits,
+        passes: Passes<'_>,
+    ) -> Result<Page<Placed>, ReadError> {
+        match self {
+            Self::Query(query) => query.page(reading, cursor, limits, passes),
+            Self::Index(walk) => walk.page(own, reading, cursor, limits, passes),
+        }
+    }
+
+    /// The size of one page.
+    fn tally(
+        &self,
+        own: &Declaration,
+        reading: Reading<'_>,
+        cursor: Option<&Cursor>,
+        limit: usize,
+        passes: Passes<'_>,
+    ) -> Result<Found, ReadError> {
+        // A plain scan offers each record of the page once, so no record is collected. An index may offer a record twice.
+        let is_plain =
+            limit == usize::MAX && matches!(self, Self::Query(query) if query.filter.conjuncts().is_empty());
+        let tally = RefCell::new(Tally::default());
+        let page = self.page(
+            own,
+            reading,
+            cursor,
+            PageLimits::of_request(limit, TALLY_BYTES_MAX),
+            &|key, record| {
+                let is_selected = passes(key, record)?;
+                if is_selected && is_plain {
+                    tally.borrow_mut().add(key, record);
+                }
+                Ok(is_selected && !is_plain)
+            },
+        )?;
+
+        let mut tally = tally.into_inner();
+        page.records.iter().for_each(|(place, record)| tally.add(place, record));
+        Ok(Found::Tally { tally, next: page.next })
+    }
 }
 
 fn plan<'d>(own: &'d Declaration, selection: &Selection) -> Result<Plan<'d>, ReadError> {
