@@ -152,6 +152,8 @@ pub use {backup::*, config::*, error::*, events::*, lifecycle::*, membership::*,
 #[doc(hidden)]
 pub use admin::backup::scheduled::{FileShare, ShardFileReader, ShardFiles, ShardsManifest};
 #[doc(hidden)]
+pub use admin::backup::sharded_rules;
+#[doc(hidden)]
 pub use base::backoff::Backoff;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]

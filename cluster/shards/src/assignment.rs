@@ -5,12 +5,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tabularaft::remote::raw::{SLOTS, Slotted};
+use tabularaft::remote::raw::{SLOTS, Slotted, UntypedTable as _};
 
 use crate::error::{ShardError, refused};
-use crate::missing_parts::create_missing_parts;
+use crate::inventory::Inventory;
+use crate::missing_parts::{create_missing_parts, differing_parts};
 use crate::routing::{Known, Shard};
 use crate::shards::Shards;
+use crate::survey::Survey;
+use crate::target_check::{Footprint, TargetCheck};
 
 /// An assignment that has begun. A later one, a reconciliation, or a move to its shard makes its fence fail.
 pub(crate) struct Assignment {
@@ -20,6 +23,8 @@ pub(crate) struct Assignment {
     pub(crate) slots: Vec<u16>,
     /// How many fields the partition key of each table has.
     pub(crate) tables: BTreeMap<String, u32>,
+    /// Where the shard defines a table otherwise than the other shards.
+    pub(crate) differences: Vec<String>,
 }
 
 /// # Slots without a holder
@@ -60,6 +65,12 @@ impl Shards {
                 ));
             }
         }
+
+        // The slots begin empty, and each table needs room for their first record.
+        let first_record = Footprint { records: 1, ..Footprint::default() };
+        assignment
+            .check_room(&assignment.tables.keys().map(|table| (table.clone(), first_record)).collect())
+            .await?;
         assignment.finish().await
     }
 
@@ -70,6 +81,8 @@ impl Shards {
         let mut catalog = self.idle_catalog().await?;
         catalog.record.shard(to)?.is_draining = false;
         let survey = self.survey().await.all()?;
+        check_disks(&*self.router.shard(to)?, &survey, &catalog.record.tables).await?;
+
         let mut epoch = catalog.record.epoch;
         for (name, route) in &survey.answered {
             check_unheld(name, &route.known, &slots)?;
@@ -105,11 +118,44 @@ impl Shards {
         models.sort_by_key(|route| route.known.holding.held().next().is_none());
         let models: Vec<_> = models.into_iter().map(|route| Arc::clone(&route.shard)).collect();
         create_missing_parts(&shard, &models, &tables).await?;
-        Ok(Assignment { shard, known, slots, tables })
+        let differences = differing_parts(&shard, &models, &tables).await?;
+        Ok(Assignment { shard, known, slots, tables, differences })
     }
 }
 
+/// Compares the target with one of the shards that serve slots.
+async fn check_disks(
+    target: &Shard,
+    survey: &Survey,
+    tables: &BTreeMap<String, u32>,
+) -> Result<(), ShardError> {
+    let mut others = survey.answered.values().filter(|route| route.shard.name != target.name);
+    let Some(model) = others.find(|route| route.known.holding.held().next().is_some()) else { return Ok(()) };
+
+    let inventory = Inventory::of(target).await?;
+    let of_model = Inventory::of(&model.shard).await?;
+    let check = TargetCheck { name: &target.name, inventory: &inventory };
+    for table in tables.keys() {
+        if let Some(part) = model.shard.part(table).await? {
+            check.check_disks(table, &part.shape(), &model.shard.name, &of_model)?;
+        }
+    }
+    Ok(())
+}
+
 impl Assignment {
+    /// Refuses unless the shard has room for these records of each table.
+    pub(crate) async fn check_room(&self, sizes: &BTreeMap<String, Footprint>) -> Result<(), ShardError> {
+        let inventory = Inventory::of(&self.shard).await?;
+        let check = TargetCheck { name: &self.shard.name, inventory: &inventory };
+        let mut needed_bytes = 0;
+        for (table, size) in sizes {
+            needed_bytes +=
+                self.shard.part(table).await?.map_or(0, |part| check.needed_bytes(&part.shape(), *size));
+        }
+        check.check_room(needed_bytes, "divide the slots among other shards")
+    }
+
     /// From now on the shard serves the slots, with the records that it has for them.
     pub(crate) async fn finish(self) -> Result<(), ShardError> {
         let epoch = self.known.holding.decided;

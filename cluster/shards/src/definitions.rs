@@ -95,7 +95,8 @@ pub(crate) fn disagreement(table: &str, ours: (&str, &Shape), theirs: (&str, &Sh
         .collect();
     Some(format!(
         "table {table} has different {} in the shards {here} and {there}: {}; cancel any move, and make the change on all shards with \
-         `store-admin table` or `index` and the name {table}, or run `store-admin table drop {}` at a shard without slots",
+         `store-admin table` or `index` and the name {table}, or with `Shards::create_table` or `transform` in the program; or \
+         run `store-admin table drop {}` at a shard without slots",
         Vec::from_iter(topics).join(" and "),
         details.join(", "),
         ours.1.def.name
@@ -155,25 +156,13 @@ fn layout_properties(Shape { layout, .. }: &Shape) -> BTreeMap<String, String> {
     properties
 }
 
-fn has_indexes(def: &TableDef, of: &TableDef) -> bool {
-    of.indexes.iter().all(|index| def.index(&index.name).is_some())
-}
-
-/// Makes sure that a shard can hold the records of a table of another cluster. It creates a missing part, which at a shard
-/// with slots would hide the loss of that part: the caller must rule that out.
-pub(crate) async fn adopt(shard: &Shard, shape: &Shape) -> Result<RawTable, ShardError> {
+/// A shard's part as it is, or else a new part in this shape. At a shard with slots, a new part would hide the loss of the
+/// former part: the caller must rule that out.
+pub(crate) async fn open_or_create(shard: &Shard, shape: &Shape) -> Result<RawTable, ShardError> {
     let name = &shape.def.name;
-
-    let fits = |own: Shape| {
-        has_indexes(&own.def, &shape.def)
-            && own.layout.serves(&shape.layout)
-            && own.layout.fit_table(&own.def, &shape.layout, &shape.def).is_ok()
-    };
     match RawTable::open(&shard.client, name, None).await {
-        Ok(table) if fits(table.shape()) => return Ok(table),
-        Ok(_) => shard.client.declare(name, shape.clone()).await?,
         Err(ReadError::NoSuchTable(_)) => raw::create(&shard.client, shape.clone()).await?,
-        Err(error) => return Err(error.into()),
+        opened => return Ok(opened?),
     }
     RawTable::open(&shard.client, name, None)
         .await

@@ -1,5 +1,6 @@
 //! What the voters of a shard store, and how much space they have left. Nodes of release 0.1.2 report all of this too.
 
+use tabularaft::CopyMode;
 use tabularaft::NodeName;
 use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, StatusDetails};
 
@@ -52,6 +53,12 @@ impl Inventory {
         let certain = answers.iter().filter(|answer| **answer == Some(true)).count();
         let possible = answers.iter().filter(|answer| **answer != Some(false)).count();
         (certain >= majority || possible < majority).then_some(certain >= majority)
+    }
+
+    /// The modes in which the voters hold this table.
+    pub(crate) fn modes_of(&self, stored_name: &str) -> impl Iterator<Item = CopyMode> {
+        let copies = self.voters().flat_map(|voter| &voter.tables);
+        copies.filter(move |copy| copy.table.as_str() == stored_name).map(|copy| copy.mode)
     }
 
     /// The voter with the least free space, and its free bytes. `None` if no voter that answers has a disk.

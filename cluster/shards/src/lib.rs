@@ -60,6 +60,7 @@ mod subscription;
 mod survey;
 mod table;
 mod tables;
+mod target_check;
 mod transaction;
 mod upkeep;
 mod verify;
@@ -67,7 +68,7 @@ mod version;
 
 #[doc(hidden)]
 pub use all_parts::{AllParts, ShardListing, ShardPart};
-pub use backup::{RefillOptions, ShardsBackup, ShardsBackupReport};
+pub use backup::{RefillOptions, ShardsBackup, ShardsBackupReport, ShardsRestoreOptions};
 pub use bulk::ShardedBulkError;
 pub use error::ShardError;
 pub use home_tasks::run_mover;

@@ -1,11 +1,14 @@
-//! Gives a shard the tables that were created or expanded while it had no slots, or since its backup.
+//! Gives a shard the tables that were created while it had no slots, or since its backup.
+//!
+//! A part that exists is never changed. Another shard's definition does not say how that shard got there: a new record
+//! version may stand for an added field, a dropped field or a migration.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tabularaft::remote::raw::{RawTable, UntypedTable as _};
 
-use crate::definitions::adopt;
+use crate::definitions::{disagreement, open_or_create};
 use crate::error::ShardError;
 use crate::routing::Shard;
 
@@ -19,35 +22,40 @@ pub(crate) async fn create_missing_parts(
 ) -> Result<Vec<String>, ShardError> {
     let known = shard.read().await?;
     let serves_slots = known.holding.held().count() > known.holding.sealed.len();
-    complete_parts(shard, models, tables, !serves_slots).await
+    if serves_slots { Ok(Vec::new()) } else { complete_parts(shard, models, tables).await }
 }
 
-/// As [`create_missing_parts`]. Without `may_create` it only expands the parts that the shard has.
+/// As [`create_missing_parts`], also for a shard that serves slots.
 pub(crate) async fn complete_parts(
     shard: &Shard,
     models: &[Arc<Shard>],
     tables: &BTreeMap<String, u32>,
-    may_create: bool,
 ) -> Result<Vec<String>, ShardError> {
     let name = &shard.name;
     let mut notes = Vec::new();
     for table in tables.keys() {
-        let Some(model) = first_part(shard, models, table).await? else { continue };
-        let model = model.shape();
-        let own = shard.part(table).await?.map(|part| part.shape());
-        let is_newer = own.as_ref().is_some_and(|own| own.layout.version() > model.layout.version());
-        if is_newer || (own.is_none() && !may_create) {
-            continue;
+        if shard.part(table).await?.is_none()
+            && let Some((_, model)) = first_part(shard, models, table).await?
+        {
+            open_or_create(shard, &model.shape()).await.map_err(|error| error.at(name))?;
+            notes.push(format!("shard {name} lacked table {table}, which begins empty there"));
         }
+    }
+    Ok(notes)
+}
 
-        match (adopt(shard, &model).await, own) {
-            (Ok(_), None) => notes.push(format!("shard {name} lacked table {table}, which begins empty there")),
-            (Ok(_), Some(_)) => {}
-            // The other tables must not wait for a migration of this one.
-            (Err(error), Some(_)) if !error.is_retryable() => notes.push(format!(
-                "shard {name} defines table {table} in another way: {error}; `store-admin shards verify` lists the differences"
-            )),
-            (Err(error), _) => return Err(error.at(name)),
+/// Where the shard's parts differ from those of the `models`, with the way out.
+pub(crate) async fn differing_parts(
+    shard: &Shard,
+    models: &[Arc<Shard>],
+    tables: &BTreeMap<String, u32>,
+) -> Result<Vec<String>, ShardError> {
+    let mut notes = Vec::new();
+    for table in tables.keys() {
+        if let Some(own) = shard.part(table).await?
+            && let Some((other, model)) = first_part(shard, models, table).await?
+        {
+            notes.extend(disagreement(table, (&shard.name, &own.shape()), (&other, &model.shape())));
         }
     }
     Ok(notes)
@@ -66,12 +74,12 @@ async fn first_part(
     shard: &Shard,
     models: &[Arc<Shard>],
     table: &str,
-) -> Result<Option<RawTable>, ShardError> {
+) -> Result<Option<(String, RawTable)>, ShardError> {
     for model in models {
         if model.name != shard.name
             && let Some(part) = model.part(table).await?
         {
-            return Ok(Some(part));
+            return Ok(Some((model.name.clone(), part)));
         }
     }
     Ok(None)

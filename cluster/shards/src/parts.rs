@@ -242,6 +242,19 @@ impl Parts {
         Ok(shares)
     }
 
+    /// Writes the records that the table lacks, and returns their number.
+    pub(crate) async fn put_absent(&self, shape: Shape, records: Vec<Bytes>) -> Result<u64, WriteError> {
+        let keys = keys_of(&Writes::Put(shape.clone(), records.clone()))?;
+        let slots = keys.iter().map(|key| self.slot(key)).collect();
+        let counts = self.run_on_each_shard(slots, |table, _, share| {
+            let own = records.iter().zip(&keys).filter(|(_, key)| share.has(&self.shape.def, key));
+            let own = own.map(|(record, _)| record.clone()).collect();
+            let shape = shape.clone();
+            async move { table.put_absent(shape, own).await }
+        });
+        Ok(counts.await.map_err(Stopped::into_error)?.iter().sum())
+    }
+
     /// One slot if the bounds lie within one partition key.
     fn slots_of(&self, keys: &IndexBounds) -> Vec<u16> {
         let first = match &keys.low {

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tabularaft::admin::AdminClient;
 use tabularaft::remote::raw::{self, Fence, RawTable, Selection, Slotted, UntypedTable as _};
 use tabularaft::remote::{Client, RemoteTable};
+use tabularaft::sharded_rules::{TableFacts, table_facts};
 use tabularaft::store::{IndexBounds, RESTORING_PREFIX};
 use tabularaft::{Backoff, ReadError, Rejection, RemoteError, Versioned, WriteError};
 use tokio::sync::OnceCell;
@@ -123,6 +124,13 @@ impl Shard {
         let mut selection = Selection::of_keys(part.shape(), IndexBounds::ALL);
         selection.slots = slots;
         Ok(part.count(selection).await?)
+    }
+
+    /// What the shard's cluster knows about its part of a table, also after a drop.
+    pub(crate) async fn facts(&self, table: &str) -> Result<TableFacts, ShardError> {
+        let all = table_facts(&self.admin().await?, vec![stored_name(table)?]).await;
+        let all = all.map_err(|error| ShardError::from(error).at(&self.name))?;
+        Ok(all.into_values().next().unwrap_or_default())
     }
 
     /// Records that were written without a fence must not become those of a sharded table.

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use serde::Serialize;
-use tabularaft::remote::raw;
+use tabularaft::remote::raw::{self, UntypedTable as _};
 
 use crate::checkup::{ANSWER_WITHIN, Checkup};
+use crate::definitions::disagreement;
 use crate::error::ShardError;
 use crate::records::{Catalog, Listed, Move};
 use crate::routing::Shard;
@@ -76,6 +77,10 @@ impl Shards {
         let shards = join_all(described).await;
 
         let mut faults = checkup.faults();
+        // A shard that has stopped answering has a fault of its own.
+        faults.extend(
+            tokio::time::timeout(ANSWER_WITHIN, differing_fields(&checkup)).await.unwrap_or_default(),
+        );
         let uncounted = shards.iter().filter(|shard| shard.slots.is_some());
         faults.extend(uncounted.filter_map(|shard| {
             Some(format!(
@@ -111,6 +116,25 @@ impl Shards {
     pub async fn epoch(&self) -> Result<u64, ShardError> {
         Ok(self.catalog().await?.record.epoch)
     }
+}
+
+/// Scans and backups fail while two shards with slots encode a table in different ways.
+async fn differing_fields(checkup: &Checkup) -> Vec<String> {
+    let mut holders = Vec::from_iter(checkup.survey.answered.values());
+    holders.retain(|route| route.known.holding.held().next().is_some());
+
+    let mut faults = Vec::new();
+    for table in checkup.catalog.tables.keys() {
+        let opening: Vec<_> = holders.iter().map(|route| route.shard.part(table)).collect();
+        let parts = join_all(opening).await.into_iter().zip(&holders);
+        let mut shapes = parts.filter_map(|(part, route)| Some((&route.shard.name, part.ok()??.shape())));
+        if let Some((here, ours)) = shapes.next()
+            && let Some((there, theirs)) = shapes.find(|(_, other)| !other.layout.encodes_as(&ours.layout))
+        {
+            faults.extend(disagreement(table, (here, &ours), (there, &theirs)));
+        }
+    }
+    faults
 }
 
 async fn describe(name: &str, listed: &Listed, checkup: &Checkup) -> ShardStatus {

@@ -10,11 +10,11 @@ use tabularaft::schema::{TableDef, TableKind};
 use tabularaft::{Record, TableName, WriteError};
 
 use crate::all_parts::{AllParts, no_table};
-use crate::definitions::{adopt, check, lacks};
+use crate::definitions::{check, lacks, open_or_create};
 use crate::error::{ShardError, Steps, refused};
 use crate::parts::Parts;
 use crate::records::stored_name;
-use crate::routing::Route;
+use crate::routing::{Route, Shard};
 use crate::shards::Shards;
 use crate::table::ShardedTable;
 
@@ -91,7 +91,7 @@ impl Shards {
                     continue;
                 }
                 let defined = match is_stored {
-                    true => adopt(shard, shape).await.map(drop),
+                    true => create_like(shard, shape).await,
                     false => {
                         shard.client.declare(&shape.def.name, shape.clone()).await.map_err(ShardError::from)
                     }
@@ -202,6 +202,19 @@ impl Shards {
         let shape = select_ok(opening).await?.0?.shape();
         Ok(Parts::new(Arc::clone(&self.router), shape, fields as usize, own))
     }
+}
+
+/// Gives a shard a part like another table. A repeated `shards create-table` adds the fields and indexes that the other
+/// table has gained.
+async fn create_like(shard: &Shard, shape: &Shape) -> Result<(), ShardError> {
+    let own = open_or_create(shard, shape).await?.shape();
+    let has_indexes = shape.def.indexes.iter().all(|index| own.def.index(&index.name).is_some());
+    let has_fields =
+        own.layout.serves(&shape.layout) && own.layout.fit_table(&own.def, &shape.layout, &shape.def).is_ok();
+    if !has_indexes || !has_fields {
+        shard.client.declare(&shape.def.name, shape.clone()).await?;
+    }
+    Ok(())
 }
 
 /// The kind of a table's parts. Pages of an ordered table take no longer as it grows.

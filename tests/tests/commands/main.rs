@@ -13,6 +13,7 @@ mod service_commands;
 mod shard_audit;
 mod shard_backups;
 mod shard_drill;
+mod shard_restores;
 mod sharded_tables;
 mod shards;
 mod typed_drill;

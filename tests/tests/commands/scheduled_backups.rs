@@ -86,6 +86,26 @@ fn the_backup_of_a_ram_table_outlasts_a_restart_and_the_status_names_it() {
 }
 
 #[test]
+fn a_drained_table_keeps_a_backup_and_is_no_alarm() {
+    let node = NodeProcess::launch(
+        "n1@localhost",
+        &["--backup-to", "b", "--backup-every", "1s", "--backup-keep", "1"],
+    );
+    node.done("table create job --kind set --copy ram --field id:u64 --key id");
+    node.done(r#"put job {"id":1}"#);
+    node.await_json("backup-list b", |all: &Vec<Value>| all.iter().any(|it| it["records"] == 1));
+    node.done("delete job 1");
+
+    node.await_text("backup-list b", "keep_emptied: table job has become empty");
+    // The status has the outcome of a backup once the next backup exists.
+    let known: Vec<Value> = node.json("backup-list b");
+    node.await_json("backup-list b", |all: &Vec<Value>| {
+        all.iter().any(|it| known.iter().all(|old| old["name"] != it["name"]))
+    });
+    assert!(!node.done("cluster status").contains("restore"));
+}
+
+#[test]
 fn a_restore_warns_if_the_last_good_backup_is_in_another_folder() {
     let mut node = NodeProcess::launch("n1@localhost", &["--backup-to", "here", "--backup-every", "1s"]);
     create_table(&node);

@@ -1,4 +1,5 @@
-//! The runbook's case "Everything is lost", for a typed program with a migration, a unique index and a sequence.
+//! The runbook's cases "Undo a bad migration" and "Everything is lost",
+//! for a typed program with a migration, a unique index and a sequence.
 //!
 //! The program is `tests/src/bin/trial/billing.rs`. The number of an invoice is its id, and so is its amount in euros.
 
@@ -62,16 +63,21 @@ impl Observed {
 /// Three stopped processes of the program. Each has the schedule with the guard, and would form a cluster of three.
 fn programs(server: &S3Server, record_version: u32) -> Vec<NodeProcess> {
     let mut nodes = server.nodes(3);
+    deploy(&mut nodes, LOCATION, record_version);
+    nodes
+}
+
+/// From their next start on, the processes are this build of the program.
+fn deploy(nodes: &mut [NodeProcess], location: &str, record_version: u32) {
     let seeds: Vec<String> = nodes.iter().map(|node| node.address.clone()).collect();
-    for node in &mut nodes {
+    for node in nodes {
         node.program = binary::program("trial");
         node.flags = vec![
             format!("--seeds={}", seeds.join(",")),
-            format!("--backup-to={LOCATION}"),
+            format!("--backup-to={location}"),
             format!("--record-version={record_version}"),
         ];
     }
-    nodes
 }
 
 /// Runs version 1 until it has written beyond a backup, and ends it with all its disks.
@@ -203,4 +209,54 @@ fn a_typed_program_that_loses_all_disks_is_founded_from_s3_although_its_founder_
     assert!(new.versions[0] > *lost.versions.last().unwrap(), "the versions have gone back");
     assert_migrated_once(&nodes, &backed_up);
     assert_index_and_versions_guard(&nodes[2], *backed_up.first().unwrap(), &lost);
+}
+
+#[test]
+fn a_bad_migration_is_undone_by_the_runbook_while_a_member_is_down() {
+    let folder = tempfile::tempdir().unwrap();
+    let location = folder.path().to_str().unwrap();
+    let mut nodes: Vec<NodeProcess> = (1..=3).map(NodeProcess::new).collect();
+    let plain_node = nodes[0].program.clone();
+    deploy(&mut nodes, location, 1);
+    nodes.iter_mut().for_each(NodeProcess::start);
+    await_one_cluster(&nodes);
+    nodes[0].await_line("wrote ");
+    let backed_up = invoices(&nodes[0]);
+    nodes[0].done("backup before.backup");
+
+    nodes.iter_mut().for_each(NodeProcess::kill);
+    deploy(&mut nodes, location, 2);
+    for node in &mut nodes {
+        node.flags.push("--migrates-wrongly".to_owned());
+        node.start();
+    }
+    nodes.iter().for_each(|node| node.await_line("wrote "));
+    assert_eq!(invoices(&nodes[2])[0].amount, 0);
+    let restore = "restore before.backup --table invoice --replace";
+    assert!(nodes[0].done(&format!("{restore} --dry-run --json")).contains("store-admin node run"));
+    // The migration is in the third member's checkpoint, which its next start reads before it catches up.
+    nodes[2].until_done("node compact");
+
+    nodes.iter_mut().for_each(NodeProcess::kill);
+    for node in &mut nodes[..2] {
+        node.program.clone_from(&plain_node);
+        node.flags.clear();
+        node.start();
+    }
+    nodes[0].await_line("ready name=");
+    nodes[0].done(restore);
+
+    deploy(&mut nodes, location, 1);
+    for at in [2, 1, 0] {
+        if at < 2 {
+            nodes[at].stop();
+        }
+        nodes[at].start();
+        nodes[at].await_line("wrote ");
+    }
+    for node in &nodes {
+        let found = invoices(node);
+        assert!(backed_up.iter().all(|invoice| found.contains(invoice)), "at {}", node.name);
+        assert!(found.iter().all(|invoice| invoice.amount == invoice.id), "at {}", node.name);
+    }
 }

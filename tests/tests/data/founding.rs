@@ -263,6 +263,7 @@ async fn a_backup_from_before_a_recovery_is_of_the_same_cluster() {
     node.backup(&file, &BackupOptions::default()).await.unwrap();
 
     let node = recovered(node, dir.path()).await;
+    node.set_table_option(&orders, TableOption::TtlMs(None)).await.unwrap();
     node.drop_table(&orders).await.unwrap();
     let settings = RestoreSettings::from(RestoreOptions { tables: vec![orders], ..Default::default() });
     let warnings = node.restore_with(&file, &settings).await.unwrap().warnings.join("\n");

@@ -4,11 +4,13 @@ mod conversion;
 mod refill;
 mod report;
 mod restore;
+mod restored_table;
 mod source;
 mod summary;
 mod take;
 
 pub use refill::RefillOptions;
 pub use report::ShardsBackupReport;
+pub use restore::ShardsRestoreOptions;
 pub use source::ShardsBackup;
 pub(crate) use take::offer_to_schedule;

@@ -5,20 +5,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use tabularaft::Progress;
-use tabularaft::remote::raw::{RawTable, Slotted, UntypedTable as _};
+use tabularaft::remote::raw::{RawTable, Shape, Slotted, UntypedTable as _, Writes};
+use tabularaft::schema::{IndexKeys, IndexValues};
 
-use super::conversion;
+use super::conversion::Conversion;
 use super::report::ShardsBackupReport;
+use super::restored_table::check_writable;
 use super::source::{CheckedFile, ShardsBackup};
-use super::summary::SavedPart;
+use super::summary::{SavedPart, key_suffix_bytes};
 use crate::assignment::{Assignment, check_slots};
-use crate::definitions::{adopt, lacks};
+use crate::definitions::{lacks, open_or_create};
 use crate::error::{ShardError, refused};
 use crate::purge::purge_table;
 use crate::records::{Import, ONLY};
 use crate::shards::Shards;
+use crate::target_check::{Footprint, volume_bytes};
 
 /// Where [`Shards::refill`] puts which slots.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,7 +54,8 @@ impl Shards {
     /// of both.
     ///
     /// # Errors
-    /// Every listed shard must answer. After an error the slots either have no holder yet or are complete; repeat the call.
+    /// Every listed shard must answer, and the target must have the room and the disks that a move needs.
+    /// After an error the slots either have no holder yet or are complete; repeat the call.
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
@@ -120,7 +125,7 @@ impl Refill<'_> {
         converts: bool,
         progress: &mut (dyn FnMut(Progress) + Send),
     ) -> Result<ShardsBackupReport, ShardError> {
-        let Assignment { shard, known, slots, tables } = self.assignment;
+        let Assignment { shard, known, slots, .. } = self.assignment;
         let (parts, records_total) = self.open_parts(converts).await?;
 
         // The table of this mark is in memory, so the mark is lost whenever the refilled records of ram tables are.
@@ -129,11 +134,17 @@ impl Refill<'_> {
         marks.insert(&mark).await?;
 
         // An interrupted refill may have written the records of another backup.
-        for (table, fields) in tables {
-            let refilled = Slotted::new(*fields as usize, slots.iter().copied());
-            purge_table(shard, known, table, refilled).await?;
+        self.purge().await?;
+        self.assignment.check_room(&self.sizes(&parts).await?).await?;
+
+        let written = self.write_records(&parts, records_total, progress).await;
+        // No client can read these records, and they may have filled a shard that serves other slots.
+        if written.is_err()
+            && let Err(error) = self.purge().await
+        {
+            tracing::warn!(%error, "the records of a failed refill stay until the next refill or reconciliation");
         }
-        let records = self.write_records(&parts, records_total, progress).await?;
+        let records = written?;
 
         marks.linearize().await?;
         if marks.get(ONLY).await? != Some(mark) {
@@ -150,6 +161,42 @@ impl Refill<'_> {
         })
     }
 
+    async fn purge(&self) -> Result<(), ShardError> {
+        let Assignment { shard, known, slots, tables, .. } = self.assignment;
+        for (table, fields) in tables {
+            let refilled = Slotted::new(*fields as usize, slots.iter().copied());
+            purge_table(shard, known, table, refilled).await?;
+        }
+        Ok(())
+    }
+
+    /// What each part gets. The stored indexes are those of today, so their entries are computed from the records.
+    async fn sizes(
+        &self,
+        parts: &BTreeMap<String, RawTable>,
+    ) -> Result<BTreeMap<String, Footprint>, ShardError> {
+        let mut sizes = BTreeMap::<String, Footprint>::new();
+        for file in self.files {
+            for saved in file.parts().into_iter().filter(|saved| parts.contains_key(&saved.table)) {
+                let size = sizes.entry(saved.table.clone()).or_default();
+                *size = size.plus(saved.size_in(&file.slots));
+            }
+        }
+        if !parts.values().any(|part| part.shape().layout.stores_indexes()) {
+            return Ok(sizes);
+        }
+
+        for file in self.files {
+            let mut records = self.backup.records(file).await?;
+            while let Some((saved, batch)) = records.next_batch().await? {
+                if let Some((part, size)) = parts.get(&saved.table).zip(sizes.get_mut(&saved.table)) {
+                    size.stored_index_bytes += stored_index_bytes(&part.shape(), saved, &batch);
+                }
+            }
+        }
+        Ok(sizes)
+    }
+
     /// The target's fenced part of each table that the backup has too, and how many records those parts get.
     async fn open_parts(&self, converts: bool) -> Result<(BTreeMap<String, RawTable>, u64), ShardError> {
         let mut parts = BTreeMap::new();
@@ -157,7 +204,10 @@ impl Refill<'_> {
         for file in self.files {
             for saved in file.parts() {
                 let Some(part) = self.open_part(saved).await? else { continue };
-                conversion::check(saved, &part.shape(), converts)?;
+                Conversion::ForRefill.check(saved, &part.shape(), converts)?;
+                if file.records_of(saved) > 0 {
+                    check_writable(&saved.table, &part.shape())?;
+                }
                 parts.insert(saved.table.clone(), part.fenced(self.assignment.known.fence.clone()));
                 records_total += file.records_of(saved);
             }
@@ -190,7 +240,7 @@ impl Refill<'_> {
             // An empty part would hide that the records of its other slots are gone.
             None if known.holding.held().next().is_some() => refused(lacks(shard, table)),
             // Only the lost shards had the table.
-            None => adopt(shard, &saved.writable_shape()).await.map(Some),
+            None => open_or_create(shard, &saved.writable_shape()).await.map(Some),
         }
     }
 
@@ -205,8 +255,8 @@ impl Refill<'_> {
             let mut records = self.backup.records(file).await?;
             while let Some((saved, batch)) = records.next_batch().await? {
                 let Some(part) = parts.get(&saved.table) else { continue };
-                let writes = conversion::writes(saved, &part.shape(), batch)?;
-                written += part.write(writes).await?;
+                let (shape, batch) = Conversion::ForRefill.records(saved, &part.shape(), batch)?;
+                written += part.write(Writes::Put(shape, batch)).await?;
                 progress(Progress { records: written, records_total, ..Progress::default() });
             }
         }
@@ -227,6 +277,30 @@ impl Refill<'_> {
                     format!("table {table} of the backup no longer exists, and does not return")
                 }),
             )
+            .chain(self.assignment.differences.iter().cloned())
             .collect()
     }
+}
+
+/// What the entries of these records need of a volume. A record that cannot be converted fails when it is written.
+fn stored_index_bytes(live: &Shape, saved: &SavedPart, records: &[Bytes]) -> u64 {
+    let Shape { def, layout } = live;
+    let stored = def.indexes.iter().filter(|index| layout.stores_indexes() && index.can_be_stored());
+    let indexes: Vec<_> =
+        stored.filter_map(|index| IndexKeys::with_layout(def, layout, index).ok()).collect();
+
+    let mut values = IndexValues::default();
+    let mut bytes = 0;
+    for record in records.iter().filter(|_| !indexes.is_empty()) {
+        let Ok(record) = layout.convert(record, &saved.shape.layout) else { continue };
+        let Ok(key) = def.key_of_record(&record) else { continue };
+        let key_bytes = key.as_bytes().len() as u64 + key_suffix_bytes(live);
+        for index in &indexes {
+            if index.values(&def.shape, &record, &mut values).is_ok() {
+                bytes +=
+                    values.iter().map(|value| volume_bytes(1, value.len() as u64 + key_bytes)).sum::<u64>();
+            }
+        }
+    }
+    bytes
 }

@@ -1,24 +1,51 @@
 //! Writes all records of a backup to the shards that hold their slots now.
+//!
+//! Every table is planned before anything changes, so a dry run is the plan alone. Then the missing tables are created, and
+//! the files are loaded one after the other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use futures::future::BoxFuture;
-use tabularaft::remote::raw::{SLOTS, Selection, UntypedTable as _, Writes};
+use tabularaft::Progress;
+use tabularaft::remote::raw::{self, SLOTS, Selection, Shape, UntypedTable as _, Writes};
+use tabularaft::sharded_rules::{ABSENT_ARE_UNCOUNTED, RestoredExpiry};
 use tabularaft::store::IndexBounds;
-use tabularaft::{Progress, TableName};
 
+use super::conversion::Conversion;
 use super::report::ShardsBackupReport;
+use super::restored_table::{SavedTable, check_writable};
 use super::source::{CheckedFile, ShardsBackup};
-use super::summary::SavedPart;
+use crate::definitions::{disagreement, lacks};
 use crate::error::{ShardError, Steps, refused};
 use crate::parts::Parts;
+use crate::records::Catalog;
+use crate::routing::Route;
 use crate::shards::Shards;
+
+/// How [`Shards::restore_with`] restores. Each option is false by default.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShardsRestoreOptions {
+    /// Also restores into tables that have records. The backup's records overwrite those with the same keys.
+    pub merges: bool,
+    /// Also restores into tables that have records, and overwrites none of those records, even with `merges`.
+    pub only_absent: bool,
+    /// As [`RefillOptions::converts`](crate::RefillOptions::converts).
+    pub converts: bool,
+    /// A table that was dropped returns with all expiry rules of the backup.
+    pub exact_definition: bool,
+    /// A missing table is created without expiry, and an existing table with an expiry rule is refused.
+    pub no_expiry: bool,
+    /// Changes nothing, and reports what the restore would do.
+    pub dry_run: bool,
+}
 
 /// # Restores
 impl Shards {
     /// Writes the records of a [`backup`](Self::backup) into these shards, which may differ from those of the backup.
-    /// Missing tables are created. A table that has records is refused, unless `merges` is true: then the backup's
+    /// Missing tables are created, and no existing table gets another definition.
+    /// A table that has records is refused, unless `merges` is true: then the backup's
     /// records overwrite those with the same keys.
     ///
     /// # Errors
@@ -48,110 +75,232 @@ impl Shards {
         &self,
         backup: &ShardsBackup,
         merges: bool,
+        progress: impl FnMut(Progress) + Send,
+    ) -> Result<ShardsBackupReport, ShardError> {
+        self.restore_with(
+            backup,
+            &ShardsRestoreOptions { merges, ..ShardsRestoreOptions::default() },
+            progress,
+        )
+        .await
+    }
+
+    /// As [`restore_from`](Self::restore_from), with further options.
+    ///
+    /// # Errors
+    /// As [`restore`](Self::restore).
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, a part may be done; a call with `merges` or `only_absent` completes it.
+    pub async fn restore_with(
+        &self,
+        backup: &ShardsBackup,
+        options: &ShardsRestoreOptions,
         mut progress: impl FnMut(Progress) + Send,
     ) -> Result<ShardsBackupReport, ShardError> {
-        self.boxed_restore_from(backup, merges, &mut progress).await
+        self.boxed_restore(backup, options, &mut progress).await
     }
 
     /// Boxed, so that callers do not compile the body again.
-    fn boxed_restore_from<'a>(
+    fn boxed_restore<'a>(
         &'a self,
         backup: &'a ShardsBackup,
-        merges: bool,
+        options: &'a ShardsRestoreOptions,
         progress: &'a mut (dyn FnMut(Progress) + Send),
     ) -> BoxFuture<'a, Result<ShardsBackupReport, ShardError>> {
         Box::pin(async move {
-            self.survey_whole().await?;
+            let (catalog, survey) = self.survey_whole().await?;
+            let holders = survey
+                .answered
+                .into_values()
+                .filter(|route| route.known.holding.held().next().is_some())
+                .collect();
             let slots: BTreeSet<u16> = (0..SLOTS).collect();
             let files = backup.check(&slots).await?;
-            if !merges {
-                self.check_empty(backup).await?;
-            }
 
-            let mut restore = Restore {
-                shards: self,
-                backup,
-                records_total: records_total(&files),
-                steps: Steps::default(),
-                report: ShardsBackupReport { tables: backup.tables().len(), ..ShardsBackupReport::default() },
-            };
-            for file in &files {
-                let loaded = restore.load_file(file, progress).await;
-                restore.steps.check(loaded)?;
+            let restore = Restore { shards: self, backup, files: &files, options, catalog, holders };
+            let tables = restore.plan().await?;
+            let mut report = restore.planned_report(&tables);
+            if !options.dry_run {
+                let mut steps = Steps::default();
+                let written = restore.carry_out(&tables, &mut steps, progress).await;
+                report.records = steps.check(written)?;
             }
-            Ok(restore.report)
+            Ok(report)
         })
     }
-
-    async fn check_empty(&self, backup: &ShardsBackup) -> Result<(), ShardError> {
-        for name in self.catalog().await?.record.tables.into_keys() {
-            if !backup.tables().contains(&name) {
-                continue;
-            }
-            let mut parts = self.parts(&name, None).await?;
-            parts.is_linearizable = true;
-            let mut first = Selection::of_keys(parts.shape(), IndexBounds::ALL);
-            first.limit = 1;
-            if parts.count(first).await? > 0 {
-                return refused(format!(
-                    "the sharded table {name} has records; --merge adds those of the backup"
-                ));
-            }
-        }
-        Ok(())
-    }
 }
 
-fn records_total(files: &[CheckedFile]) -> u64 {
-    files.iter().flat_map(|file| file.parts().into_iter().map(|part| file.records_of(part))).sum()
-}
-
-/// A restore that is under way.
 struct Restore<'a> {
     shards: &'a Shards,
     backup: &'a ShardsBackup,
-    records_total: u64,
-    steps: Steps,
-    report: ShardsBackupReport,
+    files: &'a [CheckedFile],
+    options: &'a ShardsRestoreOptions,
+    catalog: Catalog,
+    /// The shards with slots.
+    holders: Vec<Route>,
 }
 
-impl Restore<'_> {
-    /// Writes the records that one shard had at the backup.
-    async fn load_file(
-        &mut self,
-        file: &CheckedFile,
-        progress: &mut (dyn FnMut(Progress) + Send),
-    ) -> Result<(), ShardError> {
-        let mut tables = BTreeMap::new();
-        for saved in file.parts() {
-            if saved.shape.def.options.read_only {
-                self.report.warnings.push(format!(
-                    "table {} was read-only in shard {}, and is restored as writable",
-                    saved.shape.def.name, file.key
+struct PlannedTable<'a> {
+    saved: SavedTable<'a>,
+    /// `None` if the table exists.
+    created_as: Option<Shape>,
+    warnings: Vec<String>,
+}
+
+impl<'a> Restore<'a> {
+    async fn plan(&self) -> Result<Vec<PlannedTable<'a>>, ShardError> {
+        let mut all = Vec::new();
+        for table in self.backup.tables() {
+            let Some(saved) = SavedTable::find(self.files, table) else { continue };
+            let listed = self.catalog.tables.get(table);
+            if listed.or(self.catalog.dropped.get(table)).is_some_and(|fields| *fields != saved.first.fields)
+            {
+                return refused(format!(
+                    "table {table} has another partition key than in the backup; restore into other shards"
                 ));
             }
-            tables.insert(saved.table.clone(), self.define(saved).await?);
-            self.steps.note_one();
+
+            all.push(if listed.is_some() {
+                PlannedTable { warnings: self.check_existing(&saved).await?, saved, created_as: None }
+            } else {
+                self.check_missing(table).await?;
+                let (shape, warnings) = saved.new_shape(self.expiry_of(table).await?, &self.holders)?;
+                PlannedTable { saved, created_as: Some(shape), warnings }
+            });
+        }
+        Ok(all)
+    }
+
+    /// Returns the warnings.
+    async fn check_existing(&self, saved: &SavedTable<'_>) -> Result<Vec<String>, ShardError> {
+        let table = &saved.first.table;
+        let mut warnings = Vec::new();
+        let mut first: Option<(&str, Shape)> = None;
+        for Route { shard, .. } in &self.holders {
+            // An empty part would hide that the shard has lost its records.
+            let Some(part) = shard.part(table).await? else { return refused(lacks(shard, table)) };
+            let live = part.shape();
+            let (other, theirs) = first.get_or_insert_with(|| (&shard.name, part.shape()));
+            if !live.layout.encodes_as(&theirs.layout)
+                && let Some(why) = disagreement(table, (&shard.name, &live), (other, theirs))
+            {
+                return refused(why);
+            }
+
+            if saved.records() > 0 {
+                check_writable(table, &live)?;
+            }
+            for (_, part) in &saved.parts {
+                Conversion::ForRestore.check(part, &live, self.options.converts)?;
+            }
+            warnings.extend(saved.warnings_for(&live, self.options.no_expiry)?);
         }
 
-        let mut records = self.backup.records(file).await?;
-        while let Some((saved, batch)) = records.next_batch().await? {
-            let parts = tables.get(&saved.table).expect("each table of the file is defined");
-            self.report.records += parts.write(Writes::Put(saved.writable_shape(), batch)).await?;
-            progress(Progress {
-                records: self.report.records,
-                records_total: self.records_total,
-                ..Progress::default()
-            });
+        if !self.options.merges && !self.options.only_absent {
+            self.check_empty(table).await?;
+        }
+        Ok(warnings)
+    }
+
+    async fn check_empty(&self, table: &str) -> Result<(), ShardError> {
+        let mut parts = self.shards.parts(table, None).await?;
+        parts.is_linearizable = true;
+        let mut first = Selection::of_keys(parts.shape(), IndexBounds::ALL);
+        first.limit = 1;
+        if parts.count(first).await? == 0 {
+            return Ok(());
+        }
+        refused(format!(
+            "the sharded table {table} has records; --merge adds those of the backup, and --only-absent adds only the \
+             records that the table lacks"
+        ))
+    }
+
+    async fn check_missing(&self, table: &str) -> Result<(), ShardError> {
+        self.catalog.check_idle()?;
+        for holder in &self.holders {
+            holder.shard.check_unused(table).await?;
         }
         Ok(())
     }
 
-    async fn define(&self, saved: &SavedPart) -> Result<Parts, ShardError> {
-        let table: TableName = saved.table.parse().or_else(refused)?;
-        let key = &saved.shape.def.key;
-        let partition_key: Vec<_> = key.iter().take(saved.fields as usize).map(String::as_str).collect();
-        self.shards.define(&table, saved.writable_shape(), &partition_key, true).await?;
-        self.shards.parts(&saved.table, None).await.map_err(ShardError::after_earlier_steps)
+    async fn expiry_of(&self, table: &str) -> Result<RestoredExpiry, ShardError> {
+        if self.options.no_expiry {
+            return Ok(RestoredExpiry::None);
+        }
+        if self.options.exact_definition || !self.files.iter().any(|file| self.is_origin_of(file)) {
+            return Ok(RestoredExpiry::AsSaved);
+        }
+
+        let mut remembered = BTreeSet::new();
+        for holder in &self.holders {
+            remembered.insert(holder.shard.facts(table).await?.dropped_ttl_ms);
+        }
+        let agreed = remembered.pop_first().filter(|_| remembered.is_empty());
+        Ok(RestoredExpiry::AfterDrop(agreed.flatten()))
+    }
+
+    /// A file of format 1 does not name its home.
+    fn is_origin_of(&self, file: &CheckedFile) -> bool {
+        file.summary.holding.as_ref().is_some_and(|holding| holding.home == self.catalog.id)
+            || self.catalog.shards.values().any(|listed| listed.id() == file.summary.header.cluster_id)
+    }
+
+    fn planned_report(&self, tables: &[PlannedTable<'_>]) -> ShardsBackupReport {
+        let mut report =
+            ShardsBackupReport { tables: self.backup.tables().len(), ..ShardsBackupReport::default() };
+        for PlannedTable { saved, warnings, .. } in tables {
+            report.records += saved.records();
+            let distinct = BTreeSet::from_iter(warnings);
+            report
+                .warnings
+                .extend(distinct.iter().map(|what| format!("table {}: {what}", saved.first.table)));
+        }
+        if self.options.dry_run && self.options.only_absent {
+            report.warnings.push(ABSENT_ARE_UNCOUNTED.to_owned());
+        }
+        report
+    }
+
+    /// Returns the number of the written records.
+    async fn carry_out(
+        &self,
+        tables: &[PlannedTable<'_>],
+        steps: &mut Steps,
+        progress: &mut (dyn FnMut(Progress) + Send),
+    ) -> Result<u64, ShardError> {
+        let mut opened = BTreeMap::<&str, Parts>::new();
+        let mut read = Progress::default();
+        for PlannedTable { saved, created_as, .. } in tables {
+            if let Some(shape) = created_as {
+                self.shards.define(&shape.def.name, shape.clone(), &saved.partition_key(), true).await?;
+                steps.note_one();
+            }
+            opened.insert(&saved.first.table, self.shards.parts(&saved.first.table, None).await?);
+            read.records_total += saved.records();
+        }
+        // A stale copy could still have a record that was deleted.
+        for holder in &self.holders {
+            raw::linearize(&holder.shard.client).await?;
+        }
+
+        let mut written = 0;
+        for file in self.files {
+            let mut records = self.backup.records(file).await?;
+            while let Some((saved, batch)) = records.next_batch().await? {
+                let parts = opened.get(saved.table.as_str()).expect("each table of a file is planned");
+                read.records += batch.len() as u64;
+                let (shape, batch) = Conversion::ForRestore.records(saved, &parts.shape(), batch)?;
+
+                steps.note_one();
+                written += match self.options.only_absent {
+                    true => parts.put_absent(shape, batch).await?,
+                    false => parts.write(Writes::Put(shape, batch)).await?,
+                };
+                progress(read);
+            }
+        }
+        Ok(written)
     }
 }

@@ -29,9 +29,9 @@ pub(super) struct CheckedFile {
     pub(super) key: String,
     name: String,
     /// The wanted slots that count in this file.
-    slots: BTreeSet<u16>,
+    pub(super) slots: BTreeSet<u16>,
     /// Without the tables that are left out.
-    summary: FileSummary,
+    pub(super) summary: FileSummary,
 }
 
 /// The wanted records of a checked file.

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft::remote::raw::{Shape, partition_of, slot_of};
-use tabularaft::schema::Layout;
+use tabularaft::schema::{Layout, TableKind};
 use tabularaft::store::BackupItem;
 use tabularaft::{BackupHeader, BackupRecord, BackupTable, Record as _};
 
 use crate::records::{Holding, PART_SUFFIX};
+use crate::target_check::Footprint;
 
 #[derive(Default)]
 pub(super) struct FileSummary {
@@ -29,7 +30,9 @@ pub(super) struct SavedPart {
     pub(super) shape: Shape,
     /// How many fields the partition key has.
     pub(super) fields: u32,
-    records_by_slot: BTreeMap<u16, u64>,
+    sizes_by_slot: BTreeMap<u16, Footprint>,
+    /// With its key.
+    pub(super) largest_record_bytes: u64,
 }
 
 impl FileSummary {
@@ -60,17 +63,19 @@ impl FileSummary {
         };
 
         let shape = Shape { layout: Arc::new(Layout::of_shape(&def.shape)), def };
-        let part =
-            SavedPart { table: table.clone(), shape, fields: *fields, records_by_slot: BTreeMap::new() };
+        let part = SavedPart {
+            table: table.clone(),
+            shape,
+            fields: *fields,
+            sizes_by_slot: BTreeMap::new(),
+            largest_record_bytes: 0,
+        };
         self.parts.insert(place, part);
     }
 
     fn add_records(&mut self, place: usize, records: &[BackupRecord]) {
         if let Some(part) = self.parts.get_mut(&place) {
-            for saved in records {
-                let slot = part.slot_of(&saved.record);
-                *part.records_by_slot.entry(slot).or_default() += 1;
-            }
+            records.iter().for_each(|saved| part.add(&saved.record));
         } else if self.others.get(&place).is_some_and(|name| name == Holding::TABLE) {
             self.holding = records.first().and_then(|saved| Holding::decode(&saved.record).ok());
         }
@@ -83,6 +88,16 @@ impl FileSummary {
 }
 
 impl SavedPart {
+    fn add(&mut self, record: &[u8]) {
+        let key = self.shape.def.key_of_record(record);
+        let bytes = (key.map_or(0, |key| key.as_bytes().len()) + record.len()) as u64;
+        self.largest_record_bytes = self.largest_record_bytes.max(bytes);
+
+        let size = self.sizes_by_slot.entry(self.slot_of(record)).or_default();
+        size.records += 1;
+        size.bytes += bytes + key_suffix_bytes(&self.shape);
+    }
+
     /// A record without a valid key has some slot too, so that its write fails, and no filter drops it unnoticed.
     pub(super) fn slot_of(&self, record: &[u8]) -> u16 {
         let def = &self.shape.def;
@@ -98,6 +113,20 @@ impl SavedPart {
     }
 
     pub(super) fn records_in(&self, slots: &BTreeSet<u16>) -> u64 {
-        slots.iter().filter_map(|slot| self.records_by_slot.get(slot)).sum()
+        self.size_in(slots).records
     }
+
+    /// Without the indexes.
+    pub(super) fn size_in(&self, slots: &BTreeSet<u16>) -> Footprint {
+        slots
+            .iter()
+            .filter_map(|slot| self.sizes_by_slot.get(slot))
+            .copied()
+            .fold(Footprint::default(), Footprint::plus)
+    }
+}
+
+/// A bag stores a digest of each record after its key.
+pub(super) fn key_suffix_bytes(shape: &Shape) -> u64 {
+    if shape.def.kind == TableKind::Bag { size_of::<u128>() as u64 } else { 0 }
 }

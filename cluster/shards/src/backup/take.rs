@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft::remote::raw::{SLOTS, Shape, blocking};
+use tabularaft::sharded_rules::table_facts;
 use tabularaft::{FileShare, Node, Progress, Record as _, ShardFiles, ShardsManifest};
 
 use super::report::ShardsBackupReport;
@@ -197,14 +198,16 @@ impl UnfinishedBackup<'_> {
         };
         self.compare_shapes(&shard.name, &summary)?;
 
+        let restarted_at = restarts(shard, &summary).await?;
         let slots = self.missing_slots_in(holding);
         self.missing.retain(|slot, _| !slots.contains(slot));
         let records = summary.records_in(&slots);
         self.manifest.records += records.values().sum::<u64>();
         self.manifest.shards.insert(key.clone(), summary.header.log_index.0);
-        self.manifest
-            .files
-            .insert(key, FileShare { bytes: summary.bytes, records, slots: Vec::from_iter(slots) });
+        self.manifest.files.insert(
+            key,
+            FileShare { bytes: summary.bytes, records, slots: Vec::from_iter(slots), restarted_at },
+        );
         Ok(())
     }
 
@@ -256,6 +259,17 @@ impl UnfinishedBackup<'_> {
         }
         Ok(())
     }
+}
+
+/// The log index at which each part had last restarted empty before its file was taken.
+async fn restarts(shard: &Shard, summary: &FileSummary) -> Result<BTreeMap<String, u64>, ShardError> {
+    let names = summary.parts.values().map(|part| part.shape.def.name.clone()).collect();
+    let facts = table_facts(&shard.admin().await?, names).await?;
+    let restarts = summary
+        .parts
+        .values()
+        .filter_map(|part| Some((part.table.clone(), facts.get(&part.shape.def.name)?.restarted_at?)));
+    Ok(restarts.filter(|(_, log_index)| *log_index <= summary.header.log_index.0).collect())
 }
 
 /// Writes the manifest, and renames the folder. The rename comes after the syncs, so a folder with that name is

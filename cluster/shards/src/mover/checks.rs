@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::try_join;
-use tabularaft::Record as _;
+
 use tabularaft::remote::raw::{self, RawTable, UntypedTable as _};
 
-use crate::definitions::{disagreement, lacks, less_durable};
+use crate::definitions::{disagreement, lacks};
 use crate::error::{ShardError, refused};
 use crate::inventory::Inventory;
 use crate::records::{Holding, Move};
 use crate::routing::{Router, Shard};
+use crate::target_check::TargetCheck;
 
 /// One of the two shards of a move, as it was when it was asked.
 pub(super) struct MoveEnd {
@@ -81,20 +82,12 @@ impl MoveEnds {
 
     async fn check_table(&self, table: &str) -> Result<(), ShardError> {
         let Self { source, target } = self;
-        let (from, to) = alike_parts(&source.shard, &target.shard, &target.holding, table).await?;
-        let def = from.shape().def;
+        let (from, _) = alike_parts(&source.shard, &target.shard, &target.holding, table).await?;
+        self.target_check().check_disks(table, &from.shape(), &source.shard.name, &source.inventory)
+    }
 
-        let is_target_on_disks = match to {
-            Some(_) => target.inventory.is_on_disks(def.name.as_str()),
-            // The new part will be stored as the shard's own disc table is.
-            None if def.copy.is_on_disk() => target.inventory.is_on_disks(Holding::TABLE),
-            None => Some(false),
-        };
-        let is_source_on_disks = source.inventory.is_on_disks(def.name.as_str());
-        if is_source_on_disks == Some(true) && is_target_on_disks == Some(false) && !raw::trusts_target() {
-            return refused(less_durable(table, &source.shard.name, &target.shard.name));
-        }
-        Ok(())
+    pub(super) fn target_check(&self) -> TargetCheck<'_> {
+        TargetCheck { name: &self.target.shard.name, inventory: &self.target.inventory }
     }
 }
 

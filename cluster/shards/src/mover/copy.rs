@@ -20,7 +20,7 @@ use super::checks::alike_parts;
 use super::importer::Importer;
 use super::proof::RangeProof;
 use crate::batches::batch_records;
-use crate::definitions::adopt;
+use crate::definitions::open_or_create;
 use crate::error::ShardError;
 use crate::key_ranges::KeyRanges;
 use crate::page_reader::{PageReader, SlotPage};
@@ -75,7 +75,9 @@ impl<'a> SlotCopy<'a> {
             let (from, to) = alike_parts(source, &target, &importer.importing.holding, name).await?;
             let to = match to {
                 Some(to) => to,
-                None => adopt(&target, &from.shape()).await.map_err(|error| error.at(&target.name))?,
+                None => {
+                    open_or_create(&target, &from.shape()).await.map_err(|error| error.at(&target.name))?
+                }
             };
             let to = importer.enlist(to);
 

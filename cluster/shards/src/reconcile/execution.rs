@@ -14,7 +14,7 @@ use super::probe::Found;
 use crate::directory::write_directory;
 use crate::error::ShardError;
 use crate::faults::ranges;
-use crate::missing_parts::{complete_parts, create_missing_parts, lacks_a_part};
+use crate::missing_parts::{complete_parts, create_missing_parts, differing_parts, lacks_a_part};
 use crate::purge::purge_table;
 use crate::records::{Catalog, Holding, Import, Listed, ONLY, Retired, epoch_of_takeover, takeovers};
 use crate::routing::{CATALOG_AGE_MAX, Known, Shard};
@@ -327,13 +327,14 @@ impl<'a> Execution<'a> {
             let has_waited = self.inquiry.catalog.unreconciled.contains(&shard.name)
                 && models.iter().any(|holder| holder.name == shard.name);
             if has_waited {
-                self.report.notes.extend(complete_parts(&shard, &models, tables, true).await?);
+                self.report.notes.extend(complete_parts(&shard, &models, tables).await?);
             } else if !verdict.won.is_empty() || !verdict.withheld.is_empty() {
                 self.report.notes.extend(create_missing_parts(&shard, &models, tables).await?);
             } else {
                 continue;
             }
 
+            self.report.notes.extend(differing_parts(&shard, &models, tables).await?);
             if !self.inquiry.silent.is_empty() && lacks_a_part(&shard, tables).await? {
                 lacking.push(shard.name.clone());
             }

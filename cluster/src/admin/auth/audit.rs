@@ -3,8 +3,8 @@
 use tabularaft_schema::TableName;
 
 use crate::admin::protocol::{
-    AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, TableRef, TokenRequest,
-    WatchScope,
+    AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TableRef,
+    TokenRequest, WatchScope,
 };
 use crate::base::text::joined;
 
@@ -54,6 +54,7 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
         | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped) => {
             return Action::Inspects;
         }
+        Ask::Restore(RestoreRequest::PutAbsent { table, .. }) => return Action::Writes(Some(table)),
         Ask::Restore(request) => return request.audit_text().map_or(Action::Inspects, Action::Changes),
         Ask::Layouts(request) => return of_layouts(request),
         Ask::Coordination(request) => return of_coordination(request),
@@ -142,6 +143,9 @@ fn of_control(request: &ControlRequest) -> Action<'_> {
     Action::Changes(match request {
         ControlRequest::AwaitSafeToStop(_) => return Action::Inspects,
         ControlRequest::FormCluster => "cluster form".to_owned(),
+        ControlRequest::FormClusterWithoutExpiry(options) => {
+            format!("cluster form --from {:?} --no-expiry", options.location)
+        }
         ControlRequest::FormClusterFrom(options) => format!("cluster form --from {:?}", options.location),
         ControlRequest::TransferLeader(to) => {
             format!("cluster transfer-leader {}", joined(to, "")).trim_end().to_owned()

@@ -3,14 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tabularaft_schema::{Layout, NodeName, TableDef, TableId, TableName};
+use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName};
+use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{BackupHeader, BackupTable};
 
 use super::endpoint::{Endpoint, unexpected};
-use super::expiry_rules::FullDefinition;
-use super::options::RestoreOptions;
-use super::plan::Existing;
-use crate::admin::protocol::restore_request::{ProgramType, Survey};
+use super::expiry_rules::{ExpiryRules, FullDefinition};
+use super::new_table::NewTable;
+use super::options::{RestoreOptions, RestoreSettings};
+use super::plan::{Existing, Planned};
+use crate::admin::protocol::restore_request::{ProgramType, Survey, TableFacts};
 use crate::admin::protocol::{AdminReply, AdminRequest, RestoreRequest};
 use crate::admin::{AdminError, AdminErrorKind, ask_layout, is_unknown_request};
 
@@ -53,6 +55,65 @@ impl Destination {
         Ok(Self { tables, survey, is_origin })
     }
 
+    /// Decides the definition of a table that the restore creates.
+    pub(super) fn new_table(
+        &self,
+        settings: &RestoreSettings,
+        table: &BackupTable,
+        planned: &Planned,
+    ) -> NewTable {
+        // The table may have outgrown the memory since the backup, so indexes that are stored now stay stored.
+        let live = self.tables.get(&planned.def.name).filter(|_| !settings.exact_definition);
+        let has_option =
+            planned.layout.stores_indexes() || live.is_some_and(|live| live.layout.stores_indexes());
+        let layout =
+            Arc::new(planned.layout.with_stored_indexes(has_option && !self.refuses_stored_indexes()));
+        let saved = FullDefinition { def: planned.def.clone(), layout };
+
+        let types = self.types_of(&saved.def.name);
+        let deployed = types.iter().filter(|(own, _)| own.is_deployed);
+        let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
+
+        let declared: Vec<_> = programs.iter().map(|(own, _)| *own).collect();
+        let dropped_ttl_ms = self.facts(&table.def.name).and_then(|facts| facts.dropped_ttl_ms);
+        let rules = match self.successor(table, &saved) {
+            _ if settings.no_expiry => Some(ExpiryRules::none(&saved)),
+            _ if settings.exact_definition => None,
+            Some(live) => Some(ExpiryRules::new(&live, &declared)),
+            None => self.is_origin.then(|| ExpiryRules::without_table(&saved, &declared, dropped_ttl_ms)),
+        };
+        NewTable::new(saved, rules, &programs, self.feature_level())
+    }
+
+    /// A node of release 0.1.2 answers no survey, and keeps the option without using it.
+    pub(super) fn refuses_stored_indexes(&self) -> bool {
+        self.survey.is_some() && self.feature_level() < STORED_INDEXES
+    }
+
+    fn facts(&self, name: &TableName) -> Option<&TableFacts> {
+        self.survey.as_ref()?.facts.get(name)
+    }
+
+    /// The modes in which single nodes load a restored table: their modes for the table that it replaces, or else for the
+    /// table beside which it is a copy. `saved` is the name in the backup.
+    pub(super) fn own_modes(
+        &self,
+        saved: &TableName,
+        table: &NewTable,
+    ) -> BTreeMap<NodeName, Option<CopyMode>> {
+        let name = &table.saved.def.name;
+        let replaces = self.tables.contains_key(name);
+        let facts = self.facts(if replaces { name } else { saved });
+        let mut modes = facts.map(|facts| facts.own_modes.clone()).unwrap_or_default();
+
+        modes.retain(|node, mode| match mode {
+            Some(mode) => replaces || mode.is_on_disk(),
+            // A member needs a copy to migrate the table.
+            None => replaces && !table.preparers.contains(node),
+        });
+        modes
+    }
+
     /// The cluster's table of this name.
     pub(super) fn definition(&self, name: &TableName) -> Option<FullDefinition> {
         let live = self.tables.get(name)?;
@@ -62,7 +123,7 @@ impl Destination {
     /// The table whose expiry rules count for a table of the backup: the table that it replaces, or else the table from which
     /// it was taken, even if that was renamed. A rule that the latter has lost counts in neither case, so a copy beside a table
     /// is not emptied by that rule, even if an earlier copy has it. `saved` has the new name.
-    pub(super) fn successor(&self, table: &BackupTable, saved: &FullDefinition) -> Option<FullDefinition> {
+    fn successor(&self, table: &BackupTable, saved: &FullDefinition) -> Option<FullDefinition> {
         let renamed = self.tables.values().find(|live| self.is_origin && live.id == table.id);
         let source = self.definition(renamed.map_or(&table.def.name, |live| &live.def.name));
         match (self.definition(&saved.def.name), source) {

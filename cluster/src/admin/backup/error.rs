@@ -20,7 +20,8 @@ pub enum BackupFailure {
     /// A table exists and holds records.
     #[error(
         "table {table} exists with {records} records; --replace replaces it with the backup's table, \
-         --merge adds the backup's records to it, --into {table}=NEW restores the backup's table under \
+         --merge adds the backup's records to it, --only-absent adds only the records that it lacks, \
+          --into {table}=NEW restores the backup's table under \
          another name, --table restores only the tables that it names"
     )]
     Exists {
@@ -93,7 +94,7 @@ pub enum BackupFailure {
     /// A merge has stopped after it had written records, which stay.
     #[error(
         "{cause}; the merge stopped part-way, and has written {written}, which stay; no other table was restored; \
-         remove the cause and merge again, or restore beside the table with --into T=NEW"
+         remove the cause and repeat the command, or restore beside the table with --into T=NEW"
     )]
     PartlyMerged {
         /// What went wrong.

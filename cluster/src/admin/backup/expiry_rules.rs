@@ -5,13 +5,16 @@ use std::sync::Arc;
 use tabularaft_schema::__private::Definition;
 use tabularaft_schema::{Layout, TableDef};
 
+use crate::admin::AdminError;
 use crate::admin::protocol::restore_request::ProgramType;
 
 /// The definition of a table with its layout.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct FullDefinition {
-    pub(super) def: TableDef,
-    pub(super) layout: Arc<Layout>,
+pub struct FullDefinition {
+    /// The definition.
+    pub def: TableDef,
+    /// The layout of the records.
+    pub layout: Arc<Layout>,
 }
 
 impl FullDefinition {
@@ -28,6 +31,25 @@ impl FullDefinition {
             self.layout = Arc::new(self.layout.with_expiry(None));
         }
         self
+    }
+
+    /// A merge changes no definition, so `--no-expiry` cannot keep this table from deleting the merged records.
+    pub(super) fn require_no_expiry(&self) -> Result<(), AdminError> {
+        let table = &self.def.name;
+        let way_out = match (self.layout.expires(), self.def.options.ttl_ms) {
+            (None, None) => return Ok(()),
+            (None, Some(_)) => format!("first run `store-admin table set {table} --ttl none`"),
+            (Some(_), _) => "restore the records into a new table".to_owned(),
+        };
+        Err(AdminError::refused(format!(
+            "table {table} has an expiry rule, and --no-expiry does not change an existing table; {way_out}"
+        )))
+    }
+
+    fn without_expiry(&self) -> Self {
+        let mut def = self.def.clone();
+        def.options.ttl_ms = None;
+        Self { def, layout: Arc::new(self.layout.with_expiry(None)) }
     }
 
     /// The `ttl`, or `u64::MAX` for none.
@@ -47,8 +69,15 @@ pub(super) struct ExpiryRules {
     live: Arc<Layout>,
     /// Whether a running program declares the `#[expires]` that the cluster's table has.
     is_field_declared: bool,
-    /// Whether the cluster has no table that tells what became of the backup's rules.
-    pub(super) is_table_dropped: bool,
+    pub(super) basis: RuleBasis,
+}
+
+/// What has decided the expiry of a restored table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RuleBasis {
+    LiveTable,
+    DroppedTable { keeps_ttl: bool },
+    NoExpiry,
 }
 
 impl ExpiryRules {
@@ -62,22 +91,32 @@ impl ExpiryRules {
             declared_ttl_ms: programs.iter().filter_map(|it| it.def.options.ttl_ms).min().unwrap_or(u64::MAX),
             live: Arc::clone(&live.layout),
             is_field_declared: programs.iter().any(declares_field),
-            is_table_dropped: false,
+            basis: RuleBasis::LiveTable,
         }
     }
 
-    /// The rules for a table that its own cluster has dropped or renamed. What became of the backup's rules is unknown then, so
-    /// only those return that a running program declares. `programs` has the newest record version last.
-    pub(super) fn without_table(saved: &FullDefinition, programs: &[&ProgramType]) -> Self {
-        let declared = match programs.last() {
+    /// The rules for a table that its own cluster has dropped. The rules return that a running program declares, and the backup's
+    /// `ttl` if the table still had that `ttl` when it was dropped. `programs` has the newest record version last.
+    pub(super) fn without_table(
+        saved: &FullDefinition,
+        programs: &[&ProgramType],
+        dropped_ttl_ms: Option<u64>,
+    ) -> Self {
+        let mut declared = match programs.last() {
             Some(newest) => FullDefinition { def: newest.def.clone(), layout: Arc::clone(&newest.layout) },
-            None => {
-                let mut def = saved.def.clone();
-                def.options.ttl_ms = None;
-                FullDefinition { def, layout: Arc::new(saved.layout.with_expiry(None)) }
-            }
+            None => saved.without_expiry(),
         };
-        Self { is_table_dropped: true, ..Self::new(&declared, programs) }
+
+        let keeps_ttl = dropped_ttl_ms.is_some() && dropped_ttl_ms == saved.def.options.ttl_ms;
+        if keeps_ttl {
+            declared.def.options.ttl_ms = dropped_ttl_ms;
+        }
+        Self { basis: RuleBasis::DroppedTable { keeps_ttl }, ..Self::new(&declared, programs) }
+    }
+
+    /// The operator wants no expiry.
+    pub(super) fn none(saved: &FullDefinition) -> Self {
+        Self { basis: RuleBasis::NoExpiry, ..Self::new(&saved.without_expiry(), &[]) }
     }
 
     /// The definition without the rules that the cluster's table has lost, and with those that a running program relies on.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{IndexDef, TableDef, TableName, TableOption, TableOptions};
+use tabularaft_schema::{IndexDef, TableDef, TableId, TableName, TableOption, TableOptions};
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{ContentDigest, TableSummary};
 
@@ -29,7 +29,10 @@ pub(super) async fn create(
 ) -> Result<TableRef, AdminError> {
     let FullDefinition { def, layout } = table;
     let name = hidden_name(&def.name);
-    remove(endpoint, &name).await?;
+    // Asked first, because the audit log would list the drop of a missing table as a failed command.
+    if id_of(endpoint, &name).await?.is_some() {
+        remove(endpoint, &name).await?;
+    }
 
     let indexes = split_indexes(table, feature_level).0.to_vec();
     let hidden = FullDefinition {
@@ -38,10 +41,7 @@ pub(super) async fn create(
     };
     match create_table(endpoint, &hidden, |def| AdminRequest::TableCreateReserved { def }).await? {
         AdminReply::TableCreated { id, new: true } => Ok(TableRef { name, id }),
-        AdminReply::TableCreated { .. } => Err(AdminError::refused(format!(
-            "another restore is loading table {}; wait for its end",
-            def.name
-        ))),
+        AdminReply::TableCreated { .. } => Err(taken_over(&def.name)),
         other => Err(unexpected(&other)),
     }
 }
@@ -71,12 +71,8 @@ pub(super) async fn add_later_indexes(
 ) -> Result<(), AdminError> {
     for index in split_indexes(table, feature_level).1 {
         // An index is added by the table's name, which another restore may have taken during the former build.
-        let reply = endpoint.ask(AdminRequest::TableInfo { table: hidden.name.clone() }).await?;
-        if !matches!(reply, AdminReply::Table(info) if info.id == hidden.id) {
-            let name = &table.def.name;
-            return Err(AdminError::refused(format!(
-                "another restore is loading table {name}; wait for its end"
-            )));
+        if id_of(endpoint, &hidden.name).await? != Some(hidden.id) {
+            return Err(taken_over(&table.def.name));
         }
 
         let request = AdminRequest::IndexAdd { table: hidden.name.clone(), index: index.clone() };
@@ -89,14 +85,30 @@ pub(super) async fn add_later_indexes(
     Ok(())
 }
 
-/// Drops a hidden table if it is there.
-pub(super) async fn remove(endpoint: Endpoint<'_>, name: &TableName) -> Result<(), AdminError> {
-    // Asked first, because the audit log would list the drop of a missing table as a failed command.
-    let found = endpoint.ask(AdminRequest::TableInfo { table: name.clone() }).await;
-    if found.is_err_and(|error| error.kind == AdminErrorKind::NotFound) {
-        return Ok(());
-    }
+pub(super) fn taken_over(table: &TableName) -> AdminError {
+    AdminError::refused(format!(
+        "another restore is loading table {table}, and has ended this restore; wait for its end"
+    ))
+}
 
+/// Drops the hidden table of this restore. False if another restore has taken its name, whose table stays.
+pub(super) async fn remove_own(endpoint: Endpoint<'_>, hidden: &TableRef) -> Result<bool, AdminError> {
+    match id_of(endpoint, &hidden.name).await? {
+        Some(id) if id == hidden.id => remove(endpoint, &hidden.name).await.map(|()| true),
+        other => Ok(other.is_none()),
+    }
+}
+
+async fn id_of(endpoint: Endpoint<'_>, name: &TableName) -> Result<Option<TableId>, AdminError> {
+    match endpoint.ask(AdminRequest::TableInfo { table: name.clone() }).await {
+        Ok(AdminReply::Table(info)) => Ok(Some(info.id)),
+        Ok(other) => Err(unexpected(&other)),
+        Err(error) if error.kind == AdminErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+async fn remove(endpoint: Endpoint<'_>, name: &TableName) -> Result<(), AdminError> {
     match endpoint.ask(AdminRequest::TableDrop { table: name.clone() }).await {
         Err(error) if !matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => Err(error),
         _ => Ok(()),

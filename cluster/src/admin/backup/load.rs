@@ -6,9 +6,11 @@ use bytes::Bytes;
 use tabularaft_schema::TableName;
 use tabularaft_store::BackupRecord;
 
-use super::endpoint::Endpoint;
+use super::endpoint::{Endpoint, unexpected};
 use crate::admin::protocol::error::reshaped;
-use crate::admin::protocol::{AdminRequest, LayoutRequest, TableRef};
+use crate::admin::protocol::{
+    AdminReply, AdminRequest, AdminResult, LayoutRequest, RestoreRequest, TableRef,
+};
 use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
 use crate::base::bulk_window::BulkWindow;
 use crate::base::runtime;
@@ -25,6 +27,8 @@ pub(super) struct LoadTarget {
     pub(super) table: TableRef,
     /// The version of the shape for which the records are encoded. A table that is migrated meanwhile refuses them.
     pub(super) stored_version: u32,
+    /// Whether present records stay as they are.
+    pub(super) only_absent: bool,
 }
 
 /// How many records a table has received.
@@ -35,8 +39,8 @@ pub(super) struct Received {
     pub(super) is_uncertain: bool,
 }
 
-/// The table of a batch, the number of its records, and its outcome.
-type Answered = (TableName, u64, Result<(), AdminError>);
+/// The table of a batch, and how many records were written.
+type Answered = (TableName, Result<u64, AdminError>);
 
 /// Writes records, in no particular order.
 pub(super) struct Loader<'a> {
@@ -91,7 +95,7 @@ impl<'a> Loader<'a> {
         let bytes = records.iter().map(Bytes::len).sum();
         let writing = Box::pin(async move {
             let written = write(endpoint, &target, &records).await;
-            (target.table.name, records.len() as u64, written)
+            (target.table.name, written)
         });
         self.under_way.start(bytes, writing).await;
         Ok(())
@@ -99,20 +103,47 @@ impl<'a> Loader<'a> {
 
     /// False if no batch is under way.
     async fn await_batch(&mut self) -> Result<bool, AdminError> {
-        let Some((table, records, written)) = self.under_way.next_outcome().await else { return Ok(false) };
+        let Some((table, written)) = self.under_way.next_outcome().await else { return Ok(false) };
         let received = self.received.entry(table).or_default();
         match &written {
-            Ok(()) => received.records += records,
+            Ok(records) => received.records += records,
             Err(error) => received.is_uncertain |= may_repeat(error),
         }
-        written.map(|()| true)
+        written.map(|_| true)
     }
 }
 
 /// Writes one batch, with retries. No other client writes to a hidden table, so writing a record twice is harmless
 /// there; a merge may overwrite concurrent writes in any case.
-async fn write(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> Result<(), AdminError> {
-    let LoadTarget { table, stored_version } = target;
+async fn write(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> Result<u64, AdminError> {
+    let reply = if target.only_absent {
+        put_absent(endpoint, target, records).await
+    } else {
+        put_all(endpoint, target, records).await
+    };
+    match reply? {
+        AdminReply::Written { records, .. } => Ok(records),
+        other => Err(unexpected(&other)),
+    }
+}
+
+async fn put_absent(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
+    let LoadTarget { table, stored_version, .. } = target;
+    let put = RestoreRequest::PutAbsent {
+        table: table.clone(),
+        stored_version: *stored_version,
+        records: records.to_vec(),
+    };
+    match ask_patiently(endpoint, AdminRequest::Restore(put), Some(&reshaped(&table.name))).await {
+        Err(error) if is_unknown_request(&error) => {
+            Err(AdminError::refused("this node cannot restore only the absent records; ask an upgraded node"))
+        }
+        outcome => outcome,
+    }
+}
+
+async fn put_all(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
+    let LoadTarget { table, stored_version, .. } = target;
     let put = LayoutRequest::Put {
         table: table.clone(),
         stored_version: *stored_version,
@@ -132,12 +163,12 @@ pub(super) async fn ask_patiently(
     endpoint: Endpoint<'_>,
     request: AdminRequest,
     refusal: Option<&str>,
-) -> Result<(), AdminError> {
+) -> AdminResult {
     let give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
     let ask = || async {
         match endpoint.ask(request.clone()).await {
             Err(error) if Some(error.message.as_str()) == refusal => Err(AdminError::refused(error)),
-            answer => answer.map(drop),
+            answer => answer,
         }
     };
     runtime::retry_until(give_up, runtime::ms(RETRY_MS), may_repeat, ask).await

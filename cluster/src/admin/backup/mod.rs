@@ -24,6 +24,7 @@ mod restore;
 mod restore_api;
 pub(crate) mod scheduled;
 mod shard_parts;
+pub mod sharded_rules;
 pub(super) mod stopped_node;
 mod take;
 mod warnings;

@@ -6,7 +6,7 @@ use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{IndexDef, NodeName, Schema, SchemaChange, SchemaError};
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
-use super::expiry_rules::{ExpiryRules, FullDefinition};
+use super::expiry_rules::{ExpiryRules, FullDefinition, RuleBasis};
 use crate::admin::protocol::restore_request::ProgramType;
 
 /// A table that a restore creates. All definitions have the table's final name.
@@ -48,9 +48,9 @@ impl NewTable {
         Self { saved, loaded, result, preparers, unbuilt: Vec::new(), rules }
     }
 
-    /// Whether expiry rules are withheld because the cluster has dropped the backup's table.
-    pub(super) fn was_dropped(&self) -> bool {
-        self.rules.as_ref().is_some_and(|rules| rules.is_table_dropped)
+    /// `None`: the backup's expiry rules count.
+    pub(super) fn rule_basis(&self) -> Option<RuleBasis> {
+        self.rules.as_ref().map(|rules| rules.basis)
     }
 
     /// Replaces the prediction by what the programs have made of the hidden table.

@@ -46,6 +46,9 @@ pub struct RestoreSettings {
     /// Takes the backup's `ttl` and `#[expires]` even if they delete records that the cluster's table keeps, and restores a table
     /// whose records a running program cannot migrate. Default false.
     pub exact_definition: bool,
+    /// Restores each table without `ttl` and without `#[expires]`, whatever the backup, the cluster and the running programs
+    /// say. A merge into a table with such a rule is refused. Default false.
+    pub no_expiry: bool,
     /// How many ids each sequence of the backup skips, to cover those that were handed out after the backup. Default 0.
     pub skip_ids: u64,
     /// The lowest epoch that the cluster has afterwards. It needs feature level 4. Default `None`: a backup of another
@@ -76,4 +79,14 @@ pub enum OnExisting {
     /// Unlike the other choices, this is visible while it runs, and an interrupted merge has written some of the
     /// records. (Mnesia: `keep_tables`.)
     Merge,
+    /// As [`Merge`](Self::Merge), but writes only the records whose keys the table lacks, and overwrites nothing. A bag gets
+    /// each record that it lacks. Records that were deleted on purpose since the backup return too.
+    OnlyAbsent,
+}
+
+impl OnExisting {
+    /// Whether records are written to the existing table.
+    pub(super) fn merges(self) -> bool {
+        matches!(self, Self::Merge | Self::OnlyAbsent)
+    }
 }

@@ -199,7 +199,7 @@ fn how(
     let Some(existing) = existing else { return Ok(How::Load { replaces: None }) };
     match on_existing {
         OnExisting::Replace => Ok(How::Load { replaces: Some(existing.id) }),
-        OnExisting::Merge => {
+        OnExisting::Merge | OnExisting::OnlyAbsent => {
             if !holds_records(existing, def, layout) {
                 let differences =
                     existing.layout.differences(&existing.def, layout, &as_declared(def, layout));

@@ -106,6 +106,8 @@ pub enum Restored {
     Kept,
     /// It holds the counters of sequences. Those that were below the backup's have risen, and none has fallen.
     Raised,
+    /// The existing table has got the records that it lacked. The report counts only those records; a dry run counts all.
+    Completed,
 }
 
 impl BackupReport {

@@ -4,11 +4,13 @@
 //! records nor all of the new ones. The safe order: everything is loaded and compared under hidden names while the old
 //! tables serve; one entry of the log drops the old tables and names the new ones.
 
+mod outcome;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tabularaft_schema::{Layout, TableId, TableName};
-use tabularaft_store::feature_level::STORED_INDEXES;
+
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, TableSummary};
 
 use super::counters::Counters;
@@ -16,15 +18,15 @@ use super::destination::Destination;
 use super::endpoint::{Endpoint, OnProgress};
 use super::epoch::EpochStep;
 use super::error::BackupFailure;
-use super::expiry_rules::{ExpiryRules, FullDefinition};
+
 use super::feed::Items;
+use super::hidden_table;
 use super::load::{LoadTarget, Loader, Received, ask_patiently};
 use super::new_table::NewTable;
-use super::options::RestoreSettings;
+use super::options::{OnExisting, RestoreSettings};
 use super::plan::{How, Planned, check_group, plan};
-use super::report::{RestoreOutcome, RestoreReport, Restored, RestoredTable};
+use super::report::RestoreOutcome;
 use super::shard_parts::{self, ShardHolding};
-use super::{hidden_table, warnings};
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminRequest, OperationStatus, RestoreRequest, TableRef, TableSwap};
 use crate::base::progress::Progress;
@@ -58,6 +60,8 @@ struct Restore<'a> {
     targets: BTreeMap<usize, LoadTarget>,
     summaries: BTreeMap<usize, TableSummary>,
     slot_warnings: Vec<String>,
+    /// Known once the loading has ended.
+    received: BTreeMap<TableName, Received>,
 }
 
 /// Restores the tables in `items`; a dry run only reports what that would do.
@@ -70,6 +74,7 @@ pub(super) async fn restore(
     let (definitions, first) = definitions(&mut items).await?;
     let mut restore = Restore::plan(task, overview, definitions).await?;
     restore.check_slots().await?;
+    restore.check_expiry_of_merges()?;
     let mut loader = Loader::new(task.endpoint);
 
     if task.settings.dry_run {
@@ -81,6 +86,7 @@ pub(super) async fn restore(
         // Numbers rise first: merged records are visible at once, and loaded records get the new versions.
         restore.raise_numbers().await?;
         restore.create().await?;
+        restore.set_own_modes().await?;
         restore.load(&mut loader, first, &mut items, on_progress).await?;
         // The digests are those of the backup's records, so they are compared before any migration.
         restore.compare().await?;
@@ -89,9 +95,10 @@ pub(super) async fn restore(
         restore.check_slots().await?;
         restore.put_into_use().await
     };
-    if let Err(failure) = done.await {
-        let failure = restore.with_merged(failure, &loader.into_received().await);
-        return Err(restore.undo(failure).await);
+    let done = done.await;
+    restore.received = loader.into_received().await;
+    if let Err(failure) = done {
+        return Err(restore.undo(restore.with_merged(failure)).await);
     }
     // A task does the same on every node, but this caller's next step may need it.
     if let Endpoint::Local(node) = task.endpoint {
@@ -125,37 +132,6 @@ async fn definitions(items: &mut Items) -> Result<(Definitions, Option<BackupIte
     }
 }
 
-fn new_table(
-    task: RestoreTask<'_>,
-    destination: &Destination,
-    table: &BackupTable,
-    planned: &Planned,
-) -> NewTable {
-    // The table may have outgrown the memory since the backup, so indexes that are stored now stay stored.
-    let live = destination.tables.get(&planned.def.name).filter(|_| !task.settings.exact_definition);
-    let has_option = planned.layout.stores_indexes() || live.is_some_and(|live| live.layout.stores_indexes());
-    let layout =
-        Arc::new(planned.layout.with_stored_indexes(has_option && !refuses_stored_indexes(destination)));
-    let saved = FullDefinition { def: planned.def.clone(), layout };
-
-    let types = destination.types_of(&saved.def.name);
-    let deployed = types.iter().filter(|(own, _)| own.is_deployed);
-    let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
-
-    let declared: Vec<_> = programs.iter().map(|(own, _)| *own).collect();
-    let rules = match destination.successor(table, &saved) {
-        _ if task.settings.exact_definition => None,
-        Some(live) => Some(ExpiryRules::new(&live, &declared)),
-        None => destination.is_origin.then(|| ExpiryRules::without_table(&saved, &declared)),
-    };
-    NewTable::new(saved, rules, &programs, destination.feature_level())
-}
-
-/// A node of release 0.1.2 answers no survey, and keeps the option without using it.
-fn refuses_stored_indexes(destination: &Destination) -> bool {
-    destination.survey.is_some() && destination.feature_level() < STORED_INDEXES
-}
-
 impl<'a> Restore<'a> {
     /// Decides everything, and changes nothing.
     async fn plan(
@@ -176,7 +152,7 @@ impl<'a> Restore<'a> {
         for planned in &planned {
             let is_new = planned.how.loads() || planned.how == (How::DefinitionOnly { exists: false });
             if let Some(table) = saved.get(planned.position).filter(|_| is_new) {
-                new_tables.insert(planned.position, new_table(task, &destination, table, planned));
+                new_tables.insert(planned.position, destination.new_table(settings, table, planned));
             }
         }
         let targets = BTreeMap::new();
@@ -193,6 +169,7 @@ impl<'a> Restore<'a> {
             targets,
             summaries,
             slot_warnings: Vec::new(),
+            received: BTreeMap::new(),
         })
     }
 
@@ -200,6 +177,19 @@ impl<'a> Restore<'a> {
         let saved = self.overview.holding.as_ref();
         self.slot_warnings = shard_parts::check(self.task.endpoint, &self.planned, saved).await?;
         Ok(())
+    }
+
+    fn check_expiry_of_merges(&self) -> Result<(), AdminError> {
+        for planned in self.merged().filter(|_| self.task.settings.no_expiry) {
+            if let Some(live) = self.destination.definition(&planned.def.name) {
+                live.require_no_expiry()?;
+            }
+        }
+        Ok(())
+    }
+
+    fn is_only_absent(&self) -> bool {
+        self.task.settings.options.on_existing == OnExisting::OnlyAbsent
     }
 
     async fn raise_numbers(&self) -> Result<(), AdminError> {
@@ -224,14 +214,31 @@ impl<'a> Restore<'a> {
                 (How::Merge { to, .. }, Some(live), _) => LoadTarget {
                     table: TableRef { name: def.name.clone(), id: *to },
                     stored_version: live.def.shape.version,
+                    only_absent: self.is_only_absent(),
                 },
                 (_, _, Some(table)) if how.loads() => LoadTarget {
                     table: hidden_table::create(self.task.endpoint, &table.loaded, level).await?,
                     stored_version: def.shape.version,
+                    only_absent: false,
                 },
                 _ => continue,
             };
             self.targets.insert(*position, target);
+        }
+        Ok(())
+    }
+
+    /// Before the first record, since a node may have no memory for the table in its default mode.
+    async fn set_own_modes(&self) -> Result<(), AdminError> {
+        for (position, table) in &self.new_tables {
+            let Some((target, saved)) = self.targets.get(position).zip(self.saved.get(*position)) else {
+                continue;
+            };
+            let modes = self.destination.own_modes(&saved.def.name, table);
+            if !modes.is_empty() {
+                let request = RestoreRequest::SetCopies { table: target.table.clone(), modes };
+                self.task.endpoint.operate(AdminRequest::Restore(request), &mut |_| {}).await?;
+            }
         }
         Ok(())
     }
@@ -338,111 +345,24 @@ impl<'a> Restore<'a> {
         }
     }
 
-    /// Adds to a failure what a merge has written.
-    fn with_merged(&self, cause: BackupFailure, received: &BTreeMap<TableName, Received>) -> BackupFailure {
-        let mut written = Vec::new();
-        for planned in self.merged() {
-            let table = &planned.def.name;
-            match received.get(table) {
-                Some(Received { records, is_uncertain: true }) => {
-                    written.push(format!("at least {records} records to table {table}"));
-                }
-                Some(Received { records: records @ 1.., .. }) => {
-                    written.push(format!("{records} records to table {table}"));
-                }
-                _ => {}
-            }
-        }
-        match cause {
-            cause if !written.is_empty() => {
-                BackupFailure::PartlyMerged { cause: Box::new(cause), written: written.join(" and ") }
-            }
-            BackupFailure::Node(error) if self.merged().next().is_some() => {
-                AdminError::new(error.kind, format!("{error}; no record was merged")).into()
-            }
-            cause => cause,
-        }
-    }
-
     fn merged(&self) -> impl Iterator<Item = &Planned> {
         self.planned.iter().filter(|planned| matches!(planned.how, How::Merge { .. }))
     }
 
     /// Drops the hidden tables. The returned failure names those that could not be dropped.
-    async fn undo(&self, cause: BackupFailure) -> BackupFailure {
+    async fn undo(&self, mut cause: BackupFailure) -> BackupFailure {
         let mut left = Vec::new();
-        for (_, hidden) in self.hidden() {
-            if hidden_table::remove(self.task.endpoint, &hidden.name).await.is_err() {
-                left.push(hidden.name.to_string());
+        for (planned, hidden) in self.hidden() {
+            match hidden_table::remove_own(self.task.endpoint, hidden).await {
+                Ok(true) => {}
+                Ok(false) if matches!(cause, BackupFailure::PartlyMerged { .. }) => {}
+                Ok(false) => cause = hidden_table::taken_over(&planned.def.name).into(),
+                Err(_) => left.push(hidden.name.to_string()),
             }
         }
         if left.is_empty() {
             return cause;
         }
         BackupFailure::LeftBehind { cause: Box::new(cause), tables: left.join(", ") }
-    }
-
-    fn outcome(&self) -> RestoreOutcome {
-        let Self { destination, header, .. } = self;
-        let settings = self.task.settings;
-        let counters = self.overview.counters.as_ref();
-        let mut warnings = warnings::of_cluster(destination, self.epoch);
-        warnings.extend(warnings::of_sequences(counters, settings.skip_ids, destination.is_origin));
-        warnings.extend(self.slot_warnings.iter().cloned());
-        for table in self.new_tables.values() {
-            warnings.extend(warnings::of_table(table, destination));
-        }
-        warnings.extend(self.lost_stored_indexes());
-        for planned in self.merged() {
-            warnings.extend(warnings::of_merge(&planned.def.name, destination));
-            if settings.dry_run {
-                warnings.extend(warnings::of_unchecked_merge(&planned.def.name, destination));
-            }
-        }
-
-        let report = RestoreReport {
-            cluster: header.cluster_name.clone(),
-            log_index: header.log_index.0,
-            dry_run: settings.dry_run,
-            tables: self.planned.iter().filter_map(|planned| self.restored(planned)).collect(),
-        };
-        RestoreOutcome { report, warnings }
-    }
-
-    /// A warning for each table that is restored without its option `stored_indexes`.
-    fn lost_stored_indexes(&self) -> impl Iterator<Item = String> {
-        let is_refused = refuses_stored_indexes(&self.destination);
-        let created = self.planned.iter().filter(|planned| self.new_tables.contains_key(&planned.position));
-
-        created.filter(move |planned| is_refused && planned.layout.stores_indexes()).map(|planned| {
-            let table = &planned.def.name;
-            format!(
-                "table {table}: the option stored_indexes needs feature level {STORED_INDEXES}, so the restored table holds \
-                 its indexes in memory; run `store-admin cluster upgrade` before the restore, or afterwards together with \
-                 `store-admin table set {table} --stored-indexes on`"
-            )
-        })
-    }
-
-    fn restored(&self, planned: &Planned) -> Option<RestoredTable> {
-        let outcome = match planned.how {
-            How::Load { replaces: None } | How::Raise { exists: false } => Restored::Created,
-            How::Load { replaces: Some(_) } | How::LoadIfEmpty { .. } => Restored::Replaced,
-            How::Merge { .. } => Restored::Merged,
-            How::Raise { exists: true } => Restored::Raised,
-            How::DefinitionOnly { exists: false } => Restored::DefinitionOnly,
-            How::DefinitionOnly { exists: true } | How::KeepOwnership => Restored::Kept,
-        };
-        let has_records = !matches!(outcome, Restored::DefinitionOnly | Restored::Kept);
-        let is_as_saved =
-            planned.how.loads() || (outcome == Restored::Created && self.task.settings.skip_ids == 0);
-        let content = self.summaries.get(&planned.position).map(|summary| summary.content);
-        Some(RestoredTable {
-            table: self.saved.get(planned.position)?.def.name.clone(),
-            into: planned.def.name.clone(),
-            outcome,
-            records: content.filter(|_| has_records).map_or(0, |content| content.records),
-            content: content.filter(|_| is_as_saved).map(|content| content.to_string()),
-        })
     }
 }

@@ -12,7 +12,7 @@ use super::counters::Counters;
 use super::endpoint::{Endpoint, OnProgress};
 use super::error::BackupFailure;
 use super::feed::{self, Pull, WAITING_MAX, blocking};
-use super::options::{OnExisting, RestoreOptions, RestoreSettings};
+use super::options::{RestoreOptions, RestoreSettings};
 use super::report::{RestoreOutcome, RestoreReport};
 use super::restore::{Overview, RestoreTask, restore};
 use super::shard_parts::ShardHolding;
@@ -207,7 +207,7 @@ fn from_file<'a>(
         let overview = blocking(move || check_file(&checked)).await??;
 
         // A merge cannot be undone, so a record that the table would refuse for its size must be found before the first write.
-        if task.settings.options.on_existing == OnExisting::Merge && !task.settings.dry_run {
+        if task.settings.options.on_existing.merges() && !task.settings.dry_run {
             let settings = RestoreSettings { dry_run: true, ..task.settings.clone() };
             read_file(RestoreTask { settings: &settings, ..task }, path, &overview, &mut |_| {}).await?;
         }

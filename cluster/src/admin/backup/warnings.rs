@@ -9,11 +9,15 @@ use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 use super::counters::Counters;
 use super::destination::Destination;
 use super::epoch::EpochStep;
-use super::expiry_rules::FullDefinition;
+use super::expiry_rules::{FullDefinition, RuleBasis};
 use super::new_table::NewTable;
 use crate::admin::protocol::restore_request::ProgramType;
 use crate::base::text::joined;
 use crate::data::ddl::sharded::declared_for;
+
+/// For the dry run of a restore of the absent records.
+pub const ABSENT_ARE_UNCOUNTED: &str = "a dry run counts all records of the backup; the restore writes only the absent \
+    records, including those that were deleted on purpose";
 
 /// What concerns the whole cluster.
 pub(super) fn of_cluster(destination: &Destination, epoch: EpochStep) -> Vec<String> {
@@ -58,9 +62,8 @@ pub(super) fn of_table(table: &NewTable, destination: &Destination) -> Vec<Strin
     let name = &table.result.def.name;
     let mut all = match destination.definition(name) {
         Some(live) => differences(&live, table),
-        None => rules_in_force(&table.result, "backup's"),
+        None => of_created_table(table),
     };
-    all.extend(withheld_rules(table));
     for index in &table.unbuilt {
         all.push(format!(
             "the declared index {} cannot be built over the restored records; `store-admin cluster status` names the cause",
@@ -77,6 +80,27 @@ pub(super) fn of_table(table: &NewTable, destination: &Destination) -> Vec<Strin
         }));
     }
     all.into_iter().map(|what| format!("table {name}: {what}")).collect()
+}
+
+/// The expiry rules of a table that replaces no other table.
+pub(super) fn of_created_table(table: &NewTable) -> Vec<String> {
+    let is_remembered = table.rule_basis() == Some(RuleBasis::DroppedTable { keeps_ttl: true });
+    let mut all = rules_in_force(
+        &table.result,
+        if is_remembered { "dropped table had the backup's ttl, so that" } else { "backup's" },
+    );
+    all.extend(withheld_rules(table));
+    all
+}
+
+pub(super) fn of_ram_table(table: &TableName, destination: &Destination) -> String {
+    let voters = destination.survey.as_ref().map_or(&[][..], |survey| &survey.voters);
+    let voter = voters.first().map_or("NODE", |voter| voter.as_str());
+    format!(
+        "table {table}: this ram table is on no disk, so its records end when all nodes stop, or when the only node \
+         restarts; a backup does not keep the copy modes of single nodes; to put the table on disk, run `store-admin \
+         copy-table {table} --to {voter} --copy disc`, and the same for each further voter"
+    )
 }
 
 /// The rules of the cluster's table that delete merged records.
@@ -110,7 +134,7 @@ fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
     if saved < result {
         all.push(format!(
             "the backup has record version {saved}, and running programs bring the records to version {result}; to go back, \
-             stop these programs first"
+             stop these programs first, start `store-admin node run` on their data directories, and restore there"
         ));
     } else if result != live.layout.version() {
         all.push(format!(
@@ -130,11 +154,12 @@ fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
     all.extend(ttl_warning(&table.result, "table's"));
     // A new expiring field is among the losses.
     all.extend(live.layout.expires().and(table.result.layout.expires()).map(field_warning));
+    all.extend(withheld_rules(table));
     all
 }
 
 /// The rules by which a table deletes the restored records.
-fn rules_in_force(table: &FullDefinition, whose: &str) -> Vec<String> {
+pub(super) fn rules_in_force(table: &FullDefinition, whose: &str) -> Vec<String> {
     ttl_warning(table, whose).into_iter().chain(table.layout.expires().map(field_warning)).collect()
 }
 
@@ -148,18 +173,22 @@ fn ttl_warning(table: &FullDefinition, whose: &str) -> Option<String> {
 }
 
 fn field_warning(field: &str) -> String {
-    format!("each record is deleted at the time in its field {field}, at once if that time has passed")
+    format!(
+        "each record is deleted at the time in its field {field}, at once if that time has passed; a table that \
+         is restored with --no-expiry keeps its records"
+    )
 }
 
 /// The rules of the backup that do not return.
 fn withheld_rules(table: &NewTable) -> Vec<String> {
     let NewTable { saved, result, .. } = table;
-    let fate = |change: &str| match table.was_dropped() {
-        true => format!(
+    let fate = |change: &str| match table.rule_basis() {
+        Some(RuleBasis::NoExpiry) => "does not return, because of --no-expiry".to_owned(),
+        Some(RuleBasis::DroppedTable { .. }) => format!(
             "does not return, because the table was dropped, and the cluster cannot tell whether the rule was {change} \
              before the drop"
         ),
-        false => format!("has been {change} since, and does not return"),
+        _ => format!("has been {change} since, and does not return"),
     };
 
     let is_relaxed = |saved_ms: &u64| result.def.options.ttl_ms.is_none_or(|ttl_ms| ttl_ms > *saved_ms);

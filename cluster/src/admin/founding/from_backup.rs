@@ -69,13 +69,16 @@ impl AdminClient {
     ///
     /// If the future is dropped, the founding continues at the node.
     pub async fn form_cluster_from(&self, options: FoundingOptions) -> Result<RestoreOutcome, AdminError> {
-        let request = AdminRequest::Control(ControlRequest::FormClusterFrom(options));
+        let request = AdminRequest::Control(match options.no_expiry {
+            true => ControlRequest::FormClusterWithoutExpiry(options),
+            false => ControlRequest::FormClusterFrom(options),
+        });
         match self.operate(&request, |_| {}).await {
             Ok(Outcome::Restored(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
             Ok(_) => Err(AdminError::internal("the node has not reported its restore")),
-            Err(error) if is_unknown_request(&error) => {
-                Err(AdminError::refused("this node cannot form a cluster from a backup; upgrade the node"))
-            }
+            Err(error) if is_unknown_request(&error) => Err(AdminError::refused(
+                "this node cannot form a cluster from a backup in this way; upgrade the node",
+            )),
             Err(error) => Err(error),
         }
     }
@@ -240,6 +243,7 @@ impl Founding {
         let mut settings = RestoreSettings::from(RestoreOptions::default());
         settings.skip_ids = self.options.skip_ids;
         settings.epoch = self.options.epoch;
+        settings.no_expiry = self.options.no_expiry;
         settings.highest_backup_epoch = known_epoch;
 
         let schedule = self.node.admin.backup_schedule.get().filter(|it| it.to != self.options.location);

@@ -1,12 +1,13 @@
 //! Backups by administrative request: a held view is sent part by part. Also the requests that complete a restore:
 //! content digests and the swap of table names.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tabularaft_schema::{NodeName, SchemaChange, TableId, TableName};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::{
     BackupError, BackupHeader, BackupPart, BackupSource, RESTORING_PREFIX, StoreError, View,
 };
@@ -204,7 +205,8 @@ pub(super) fn swap_request(
 fn swap_ops(replica: &Replica, swap: &TableSwap) -> Result<Vec<Op>, AdminError> {
     let TableSwap { table, takes, replaces, options } = swap;
     takes.check_not_reserved().map_err(AdminError::refused)?;
-    let found = same_table(replica, table)?.def.name.clone();
+    let hidden = same_table(replica, table)?;
+    let found = hidden.def.name.clone();
     let view = replica.store.view();
     let there = view.schema().table(takes.as_str()).map(|table| table.id);
     if there != *replaces {
@@ -214,19 +216,31 @@ fn swap_ops(replica: &Replica, swap: &TableSwap) -> Result<Vec<Op>, AdminError> 
     }
     let option = |option| Op::Schema(SchemaChange::SetOption { table: found.clone(), option });
     let mut ops: Vec<Op> = options.iter().copied().map(option).collect();
-    // The nodes keep their own copy modes: one of them may be the only one that puts the table on a disk.
-    for (node, mode) in view.schema().table(takes.as_str()).into_iter().flat_map(|table| table.copies.clone())
-    {
-        let table = found.clone();
-        ops.push(Op::Schema(match mode {
-            Some(mode) => SchemaChange::SetCopy { table, node, mode },
-            None => SchemaChange::DeleteCopy { table, node },
-        }));
+
+    // The nodes keep their own copy modes: one of them may be the only one that puts the table on a disk. The modes may have
+    // changed since the hidden table has got them.
+    if let Some(live) = view.schema().table(takes.as_str()) {
+        let defaults = hidden.copies.keys().map(|node| (node.clone(), Some(hidden.def.copy)));
+        ops.extend(copy_ops(&found, defaults.chain(live.copies.clone()).collect()));
     }
+
     let change = match there {
         Some(_) => SchemaChange::ReplaceTable { table: found, replaces: takes.clone() },
         None => SchemaChange::RenameTable { from: found, to: takes.clone() },
     };
     ops.push(Op::Schema(change));
     Ok(ops)
+}
+
+pub(super) fn copy_ops(
+    table: &TableName,
+    modes: BTreeMap<NodeName, Option<CopyMode>>,
+) -> impl Iterator<Item = Op> {
+    modes.into_iter().map(|(node, mode)| {
+        let table = table.clone();
+        Op::Schema(match mode {
+            Some(mode) => SchemaChange::SetCopy { table, node, mode },
+            None => SchemaChange::DeleteCopy { table, node },
+        })
+    })
 }

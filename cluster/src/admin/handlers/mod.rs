@@ -1,5 +1,6 @@
 //! How a node answers administrative requests. `server.rs` names the function for each request.
 
+mod absent_records;
 pub(crate) mod backups;
 pub(crate) mod coordination;
 pub(crate) mod indexes;

@@ -15,7 +15,7 @@ use crate::engine::replica::Replica;
 use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
-fn check_count(count: usize) -> Result<(), AdminError> {
+pub(super) fn check_count(count: usize) -> Result<(), AdminError> {
     match count <= BATCH_RECORDS_MAX {
         true => Ok(()),
         false => Err(AdminError::invalid(format!(
@@ -50,10 +50,13 @@ pub(crate) async fn put_many(
 }
 
 fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError> {
-    def.check_record(&record)
-        .map_err(|error| AdminError::invalid(format!("table {}: {error}", table.name)))?;
-    let key = def.key_of_record(&record).map_err(AdminError::invalid)?;
-    Ok(Op::Put { table: table.id, key: key.into_bytes().into(), value: record })
+    Ok(Op::Put { table: table.id, key: checked_key(def, &record)?, value: record })
+}
+
+/// The key of a record that fits the table.
+pub(super) fn checked_key(def: &TableDef, record: &[u8]) -> Result<Bytes, AdminError> {
+    def.check_record(record).map_err(|error| AdminError::invalid(format!("table {}: {error}", def.name)))?;
+    Ok(def.key_of_record(record).map_err(AdminError::invalid)?.into_bytes().into())
 }
 
 pub(crate) async fn delete(node: &Arc<NodeShared>, table: &TableRef, keys: Vec<Bytes>) -> AdminResult {

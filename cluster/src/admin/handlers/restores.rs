@@ -1,31 +1,36 @@
 //! The steps of a restore that run in the node: what the members' programs declare, their migrations, and the checked swap.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::{BoxFuture, join_all};
 use tabularaft_schema::__private::LayoutChange;
-use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
-use tabularaft_store::{MemberStatus, SystemState};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
+use tabularaft_store::{MemberStatus, SystemState, View};
 
-use super::backups::{content_digest, swap_request};
+use super::absent_records;
+use super::backups::{content_digest, copy_ops, swap_request};
 use super::operations::Reporter;
 use super::response::{replica, same_table, start_operation};
 use crate::admin::AdminError;
-use crate::admin::protocol::restore_request::{Program, ProgramType, Survey};
+use crate::admin::protocol::restore_request::{Program, ProgramType, Survey, TableFacts};
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, RestoreRequest, TableRef, TableSwap,
 };
 use crate::base::runtime;
+use crate::data::ddl::copies::await_holders;
 use crate::data::ddl::declare::catch_up;
 use crate::data::ddl::renewal;
 use crate::data::ddl::sequence::{Counter, raise_counters};
 use crate::data::ddl::wanted::has_details;
 use crate::engine::error::{TableError, WriteError};
+use crate::engine::raft::voters_of;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::write::Op;
+use crate::engine::system::table_facts::{DroppedTable, RestartedTable};
+use crate::engine::write::{Op, Request};
 use crate::membership::recover::epoch;
 use crate::node::shared::NodeShared;
 
@@ -72,6 +77,15 @@ pub(super) fn answer(node: &Arc<NodeShared>, request: RestoreRequest) -> BoxFutu
                     set_expiry(node, hidden, field.as_deref()).await?;
                 }
                 swap_if_unchanged(node, &swaps, empty, &checked).await
+            }
+            RestoreRequest::Facts(tables) => as_json(&facts(node, tables).await?),
+            RestoreRequest::SetCopies { table, modes } => {
+                start_operation(node, "changing the mode", |node, _| async move {
+                    set_copies(&node, &table, modes).await.map(|()| Outcome::Done)
+                })
+            }
+            RestoreRequest::PutAbsent { table, stored_version, records } => {
+                absent_records::put(node, &table, stored_version, records).await
             }
             RestoreRequest::Digest { table } => start_operation(node, "comparing", |node, _| async move {
                 match content_digest(&node, &table).await? {
@@ -137,7 +151,57 @@ pub(super) async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<
         feature_level: system.feature_level(),
         programs,
         silent,
+        facts: facts_in(&view, &tables),
+        voters: voters_of(&view).keys().filter_map(|id| Some(system.members.get(id)?.name.clone())).collect(),
     })
+}
+
+async fn facts(
+    node: &NodeShared,
+    tables: Vec<TableName>,
+) -> Result<BTreeMap<TableName, TableFacts>, AdminError> {
+    catch_up(node).await?;
+    let view = replica(node)?.store.view();
+    Ok(facts_in(&view, &tables))
+}
+
+fn facts_in(view: &View, tables: &[TableName]) -> BTreeMap<TableName, TableFacts> {
+    let mut all = BTreeMap::new();
+    for name in tables {
+        let with_option = view.table_named(name).filter(|copy| copy.layout().stores_indexes());
+        let indexes = with_option.into_iter().flat_map(|copy| copy.indexes());
+        let storable = indexes.filter(|index| index.def().can_be_stored());
+        let facts = TableFacts {
+            dropped_ttl_ms: DroppedTable::ttl_ms_of(view, name),
+            restarted_at: RestartedTable::log_index_of(view, name),
+            own_modes: view.schema().table(name.as_str()).map(|it| it.copies.clone()).unwrap_or_default(),
+            stored_index_bytes: storable.map(|index| index.build_bytes()).sum(),
+        };
+        all.insert(name.clone(), facts);
+    }
+    all
+}
+
+async fn set_copies(
+    node: &NodeShared,
+    hidden: &TableRef,
+    modes: BTreeMap<NodeName, Option<CopyMode>>,
+) -> Result<(), AdminError> {
+    let replica = replica(node)?;
+    check_hidden(&replica, hidden)?;
+    let request = Request::transaction(Vec::new(), copy_ops(&hidden.name, modes).collect(), None);
+    patiently(|| async {
+        Ok(node.write(request.clone(), runtime::after(node.config.write_timeout())).await?)
+    })
+    .await?;
+
+    // A table that began in memory survives a crash only from its first checkpoint on.
+    if !same_table(&replica, hidden)?.def.copy.is_on_disk() {
+        for mode in [CopyMode::Disc, CopyMode::DiscOnly] {
+            await_holders(&replica, &hidden.name, mode, |own| own == mode, &|_, _| {}).await?;
+        }
+    }
+    Ok(())
 }
 
 /// How many of the tables the member's `hold_only` list leaves out.

@@ -39,6 +39,8 @@ pub enum ControlRequest {
     Compact,
     /// Forms a cluster from a backup.
     FormClusterFrom(FoundingOptions),
+    /// The same with [`FoundingOptions::no_expiry`].
+    FormClusterWithoutExpiry(FoundingOptions),
 }
 
 /// The backup from which a node forms a cluster; see [`Node::form_cluster_from`](crate::Node::form_cluster_from).
@@ -58,6 +60,9 @@ pub struct FoundingOptions {
     pub skip_ids: u64,
     /// The lowest epoch of the new cluster. Default: the next one after those of the backups.
     pub epoch: Option<u16>,
+    /// Restores each table without `ttl` and without `#[expires]`. Default false.
+    #[serde(skip)]
+    pub no_expiry: bool,
 }
 
 impl FoundingOptions {
@@ -71,6 +76,7 @@ impl FoundingOptions {
             instance_credentials: false,
             skip_ids: 0,
             epoch: None,
+            no_expiry: false,
         }
     }
 }

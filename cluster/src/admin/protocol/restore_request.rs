@@ -1,10 +1,11 @@
 //! The steps of a restore that need the node's knowledge, and what the node tells a restore about its cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{Layout, NodeName, TableDef, TableId, TableName, TableOption};
+use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName, TableOption};
 
 use super::table_ref::{TableRef, TableSwap};
 use crate::base::text::joined;
@@ -61,13 +62,38 @@ pub enum RestoreRequest {
         /// The hidden table.
         table: TableRef,
     },
+    /// What the cluster knows about tables of these names, beyond their definitions. Answered in JSON. Since release 0.1.4, as
+    /// are the next two.
+    Facts(Vec<TableName>),
+    /// Single nodes hold a hidden table in their own modes. An operation.
+    SetCopies {
+        /// The hidden table.
+        table: TableRef,
+        /// `None`: the node holds no copy.
+        modes: BTreeMap<NodeName, Option<CopyMode>>,
+    },
+    /// Writes those of the records that the table lacks, and overwrites no record.
+    PutAbsent {
+        /// The table.
+        table: TableRef,
+        /// The version of the shape for which the records are encoded.
+        stored_version: u32,
+        /// The encoded records.
+        records: Vec<Bytes>,
+    },
 }
 
 impl RestoreRequest {
-    /// `None` if the request changes nothing.
+    /// `None` if the request is no event for the audit log.
     pub(crate) fn audit_text(&self) -> Option<String> {
         Some(match self {
-            Self::Survey(_) | Self::Program(_) | Self::Digest { .. } => return None,
+            Self::Survey(_)
+            | Self::Program(_)
+            | Self::Digest { .. }
+            | Self::Facts(_)
+            | Self::PutAbsent { .. } => return None,
+            Self::SetCopies { table, .. } => format!("copy-table {}", table.name),
+
             Self::RaiseEpoch { at_least, .. } => format!("restore --epoch {at_least}"),
             Self::RaiseCounters { skip, .. } => format!("restore tabularaft.sequence --skip-ids {skip}"),
             Self::Prepare { table, .. } => format!("table transform {}", table.name),
@@ -79,7 +105,7 @@ impl RestoreRequest {
 }
 
 /// The answer to [`RestoreRequest::Survey`].
-// Persistent, as JSON, as are the next two: add fields, never change one.
+// Persistent, as JSON, as are the next three: add fields, never change one.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Survey {
     pub(crate) cluster_id: u128,
@@ -91,6 +117,25 @@ pub(crate) struct Survey {
     pub(crate) programs: Vec<(Program, Vec<NodeName>)>,
     /// The members that may be running and have not described their program.
     pub(crate) silent: Vec<NodeName>,
+    #[serde(default)]
+    pub(crate) voters: Vec<NodeName>,
+    #[serde(default)]
+    pub(crate) facts: BTreeMap<TableName, TableFacts>,
+}
+
+/// The answer to [`RestoreRequest::Facts`], for one name. Not public API.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct TableFacts {
+    /// The `ttl` that the last table of this name had when it was dropped.
+    pub dropped_ttl_ms: Option<u64>,
+    /// The log index at which the table last restarted empty.
+    pub restarted_at: Option<u64>,
+    /// The nodes that hold the table otherwise than its definition says.
+    pub own_modes: BTreeMap<NodeName, Option<CopyMode>>,
+    /// About how much of a volume the table's indexes need in a disc-only copy with `stored_indexes`.
+    pub stored_index_bytes: u64,
 }
 
 /// The answer to [`RestoreRequest::Program`].
@@ -123,7 +168,7 @@ mod tests {
         let table = || TableRef { name: name(), id: TableId(7) };
         let member = "n@h".parse().unwrap();
         let expires = vec![(table(), Some("e".to_owned()))];
-        let requests: [(RestoreRequest, &[u8]); 7] = [
+        let requests: [(RestoreRequest, &[u8]); 10] = [
             (RestoreRequest::Survey(vec![name()]), b"\x00\x01\x01t"),
             (RestoreRequest::Program(vec![name()]), b"\x01\x01\x01t"),
             (RestoreRequest::RaiseEpoch { at_least: 3, not_before_unix_ms: 4 }, b"\x02\x03\x04"),
@@ -145,6 +190,15 @@ mod tests {
                 b"\x05\x00\x01\x02\x00\x01\x01t\x07\x01\x01e",
             ),
             (RestoreRequest::Digest { table: table() }, b"\x06\x01t\x07"),
+            (RestoreRequest::Facts(vec![table().name]), b"\x07\x01\x01t"),
+            (
+                RestoreRequest::SetCopies { table: table(), modes: [("a@b".parse().unwrap(), None)].into() },
+                b"\x08\x01t\x07\x01\x03a@b\x00",
+            ),
+            (
+                RestoreRequest::PutAbsent { table: table(), stored_version: 2, records: vec!["r".into()] },
+                b"\x09\x01t\x07\x02\x01\x01r",
+            ),
         ];
         for (request, bytes) in requests {
             assert_eq!(postcard::to_stdvec(&request).unwrap(), bytes, "{request:?}");

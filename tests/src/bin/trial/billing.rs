@@ -1,4 +1,4 @@
-//! `trial node run`: a typed program that writes invoices, in two versions, for the drill in which every disk is lost.
+//! `trial node run`: a typed program that writes invoices, in two versions, for the runbooks of backups.
 //!
 //! Its tasks use the node from the start on, whether the node is ready or not. They print what they get:
 //!
@@ -45,6 +45,9 @@ struct Args {
     /// The migration hangs after this many records, so that a test can kill the process in a restore.
     #[arg(long)]
     hang_after: Option<u64>,
+    /// The program migrates the live table after its start, and loses the amounts in that migration.
+    #[arg(long)]
+    migrates_wrongly: bool,
 }
 
 /// Unset in the other commands of `trial`, whose nodes therefore get no table from this module.
@@ -82,7 +85,8 @@ impl From<InEuros> for InCents {
             }
         }
 
-        Self { id: old.id, number: old.number, amount: old.amount * 100 }
+        let factor = if ARGS.get().is_some_and(|args| args.migrates_wrongly) { 0 } else { 100 };
+        Self { id: old.id, number: old.number, amount: old.amount * factor }
     }
 }
 
@@ -117,6 +121,10 @@ pub(crate) async fn command() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
+
+    while args.migrates_wrongly && node.transform::<InCents>().await.is_err() {
+        tokio::time::sleep(ROUND_PAUSE).await;
+    }
 
     match args.record_version {
         1 => work(&node, |id| InEuros { id, number: id, amount: id }).await,

@@ -113,7 +113,9 @@ fn of_control(request: &ControlRequest) -> Result<NodeKind, &'static str> {
         Ask::FormCluster | Ask::PauseDiscovery | Ask::ResumeDiscovery => {
             return Err("it needs a discovery, which only the nodes of `fleet/` have");
         }
-        Ask::FormClusterFrom(_) => return Err("it needs a node that is in no cluster"),
+        Ask::FormClusterFrom(_) | Ask::FormClusterWithoutExpiry(_) => {
+            return Err("it needs a node that is in no cluster");
+        }
         Ask::AwaitSafeToStop(_) => return Err(READS),
     })
 }

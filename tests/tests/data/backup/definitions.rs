@@ -69,6 +69,7 @@ async fn the_rules_of_a_dropped_table_are_withheld_with_the_drop_as_the_reason()
     admin.line(&format!("table create session {create}"));
     set_ttl(&node, "session", Some(HOUR_MS)).await;
     let saved = Saved::of(&node).await;
+    set_ttl(&node, "session", Some(2 * HOUR_MS)).await;
     admin.line("table drop ticket");
     admin.line("table drop session");
 

@@ -1,6 +1,7 @@
 //! Backups of running clusters, and their restore in other clusters.
 
 mod definitions;
+mod facts;
 mod failed_restores;
 mod legacy_clients;
 mod numbers;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use tabularaft::schema::{IndexDef, TableOption};
 use tabularaft::{CopyMode, WriteError};
 use tabularaft_shards::Shards;
+use tabularaft_shards::{ReconcileOptions, RefillOptions, ShardsBackup};
 use tabularaft_tests::{PATIENCE, TestCluster, retry};
 
 use super::moving::{TwoShards, diskless, part, part_name};
@@ -136,6 +137,27 @@ async fn the_plan_and_the_mover_measure_the_slots_against_the_free_space_of_the_
     two.shards.move_slots(&[large], "b").await.unwrap();
     clusters[1][0].disk().report_free_bytes(33 * MIB);
     says(two.shards.interfere().await, "shard b has no room");
+}
+
+#[tokio::test]
+async fn a_refill_and_an_assignment_need_room_as_a_move_does() {
+    let (two, mut clusters) = on_disks().await;
+    add_notes(&two, 1, 900_000).await;
+    let folder = tempfile::tempdir().unwrap();
+    two.shards.backup(&folder.path().join("all"), |_, _| ()).await.unwrap();
+    let backup = ShardsBackup::in_folder(&folder.path().join("all")).await.unwrap();
+    clusters[0].stop(0).await;
+    let mut options = ReconcileOptions::default();
+    options.give_up.insert("a".to_owned());
+    two.shards.reconcile(&options).await.unwrap();
+
+    clusters[1][0].disk().report_free_bytes(33 * MIB);
+    says(two.shards.refill(&backup, &RefillOptions::new("b"), |_| ()).await, "shard b has no room");
+    clusters[1][0].disk().report_free_bytes(30 * MIB);
+    says(two.shards.assign(&[0], "b").await, "shard b has no room");
+
+    clusters[1][0].disk().report_free_bytes(1_000 * MIB);
+    assert_eq!(two.shards.refill(&backup, &RefillOptions::new("b"), |_| ()).await.unwrap().records, 1);
 }
 
 #[tokio::test]

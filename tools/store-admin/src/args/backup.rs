@@ -152,6 +152,12 @@ pub(crate) struct ExistingFlags {
     /// gets the union of both. A merge is not atomic: if it fails, some records have been written.
     #[arg(long, conflicts_with = "replace")]
     pub(crate) merge: bool,
+    /// Add only the records whose keys an existing table lacks.
+    ///
+    /// No present record is overwritten, even under concurrent writes. Records that were deleted on purpose
+    /// since the backup return too. A bag gets each record that it lacks. If the command fails, repeat it.
+    #[arg(long, conflicts_with = "replace")]
+    pub(crate) only_absent: bool,
 }
 
 /// The flags that `restore`, `import` and `load --all` share.
@@ -163,17 +169,28 @@ pub(crate) struct RestoreFlags {
     /// Restore the table's definition exactly, with its expiry rules.
     ///
     /// By default, a time to live or an expiry field that you have removed or relaxed since the backup does
-    /// not return. Neither does the rule of a table that you have dropped, unless a running program declares
-    /// the rule: the cluster cannot tell whether you had removed the rule before the drop. With this flag the
-    /// rule returns, and can delete the restored records. The flag also restores a table whose records a
-    /// running program cannot migrate.
+    /// not return. A table that you have dropped returns with an unchanged time to live, and with the rules
+    /// that a running program declares. With this flag all rules of the backup return, and can delete the
+    /// restored records. The flag also restores a table whose records a running program cannot migrate.
     #[arg(long)]
     pub(crate) exact_definition: bool,
+    #[command(flatten)]
+    pub(crate) expiry: NoExpiryFlag,
     #[command(flatten)]
     pub(crate) numbers: NumberFlags,
 }
 
-/// How far ids and record versions rise.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct NoExpiryFlag {
+    /// Restore the tables without a time to live and without an expiry field.
+    ///
+    /// Use this flag to fetch records whose time has passed. A merge into a table with an expiry rule is
+    /// refused, because a merge changes no definition.
+    #[arg(long)]
+    pub(crate) no_expiry: bool,
+}
+
+/// How far ids and versions rise.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct NumberFlags {
     /// Advance each sequence of the backup by N ids [default: 0].
@@ -185,7 +202,7 @@ pub(crate) struct NumberFlags {
     pub(crate) skip_ids: Option<u64>,
     /// Raise the cluster's epoch to at least N.
     ///
-    /// The epoch keeps record versions and fencing tokens from repeating. By default, a backup of another
+    /// The epoch keeps versions and fencing tokens from repeating. By default, a backup of another
     /// cluster raises the epoch above the backup's epoch. Give this flag if the lost cluster went through a
     /// recovery or a restore after the backup: if it had reached epoch 2, give `--epoch 3`.
     #[arg(long, value_name = "N")]
@@ -196,6 +213,7 @@ impl RestoreFlags {
     pub(super) fn settings(self, options: RestoreOptions) -> RestoreSettings {
         let mut settings = self.numbers.settings(options);
         settings.dry_run = self.dry_run;
+        settings.no_expiry = self.expiry.no_expiry;
         settings.exact_definition = self.exact_definition;
         settings
     }
@@ -214,6 +232,7 @@ impl ExistingFlags {
     pub(super) fn choice(self) -> OnExisting {
         match self {
             Self { replace: true, .. } => OnExisting::Replace,
+            Self { only_absent: true, .. } => OnExisting::OnlyAbsent,
             Self { merge: true, .. } => OnExisting::Merge,
             _ => OnExisting::Refuse,
         }

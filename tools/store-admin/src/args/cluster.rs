@@ -5,7 +5,7 @@ use tabularaft::LocalData;
 use tabularaft::schema::NodeName;
 
 use super::JsonFlag;
-use super::backup::{CredentialsFlag, NumberFlags};
+use super::backup::{CredentialsFlag, NoExpiryFlag, NumberFlags};
 use super::values::{join_peer, seconds, until};
 
 /// Shows and changes who belongs to the cluster
@@ -230,6 +230,8 @@ pub struct FormArgs {
     pub(crate) s3: CredentialsFlag,
     #[command(flatten)]
     pub(crate) numbers: NumberFlags,
+    #[command(flatten)]
+    pub(crate) expiry: NoExpiryFlag,
     #[command(flatten)]
     pub(crate) output: JsonFlag,
 }

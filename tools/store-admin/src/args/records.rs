@@ -163,8 +163,8 @@ pub(crate) struct LoadArgs {
     /// their definitions, or not at all. It is refused if a table already has records, unless you give
     /// --replace, --merge or --into. `TMPDIR` needs room for a backup of the tables.
     ///
-    /// The flags --dry-run, --exact-definition, --skip-ids and --epoch also need --all, and treat the file as
-    /// the backup.
+    /// The flags --dry-run, --exact-definition, --no-expiry, --skip-ids and --epoch also need --all, and treat
+    /// the file as the backup.
     #[arg(long, value_name = "FILE.ndjson", conflicts_with = "table")]
     pub(crate) all: Option<PathBuf>,
     #[command(flatten)]
@@ -174,7 +174,7 @@ pub(crate) struct LoadArgs {
 /// What happens to tables that exist and hold records; without a flag the command is refused.
 #[derive(Debug, Args)]
 #[command(group(
-    ArgGroup::new("only_with_all").multiple(true).conflicts_with("table").args(["dry_run", "exact_definition", "skip_ids", "epoch"])
+    ArgGroup::new("only_with_all").multiple(true).conflicts_with("table").args(["dry_run", "exact_definition", "no_expiry", "skip_ids", "epoch"])
 ))]
 pub(crate) struct ExistingTables {
     /// With --all: replace an existing table, and lose its records
@@ -186,6 +186,9 @@ pub(crate) struct ExistingTables {
     /// gets the union of both. A merge is not atomic.
     #[arg(long, conflicts_with_all = ["table", "replace"])]
     pub(crate) merge: bool,
+    /// With --all: add only the records that an existing table lacks
+    #[arg(long, conflicts_with_all = ["table", "replace"])]
+    pub(crate) only_absent: bool,
     /// With --all: load table T under the name NEW; repeat for several
     #[arg(long = "into", value_name = "T=NEW", conflicts_with = "table")]
     pub(crate) into: Vec<IntoArg>,
@@ -198,7 +201,8 @@ pub(crate) struct ExistingTables {
 
 impl ExistingTables {
     pub(crate) fn settings(&self) -> RestoreSettings {
-        let existing = ExistingFlags { replace: self.replace, merge: self.merge };
+        let existing =
+            ExistingFlags { replace: self.replace, merge: self.merge, only_absent: self.only_absent };
         let (into, on_existing) = (names(&self.into), existing.choice());
         self.restoring.settings(RestoreOptions { tables: Vec::new(), into, on_existing })
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use super::backup::CredentialsFlag;
+use super::backup::{CredentialsFlag, NoExpiryFlag};
 use super::shards::slots;
 use super::values::until;
 
@@ -21,7 +21,8 @@ pub(crate) struct ShardsSourceArgs {
     /// Choose among the scheduled backups of this home cluster.
     ///
     /// Give the cluster's name, or the beginning of the id that the home had at the backup. The flag is
-    /// needed if `backup-list LOCATION --shards` shows several clusters.
+    /// needed if `backup-list LOCATION --shards` shows several clusters. Without the flag, `shards refill`
+    /// takes the present home's backups if there are any.
     #[arg(long, value_name = "NAME|ID")]
     pub(crate) cluster: Option<String>,
     /// Choose the newest scheduled backup up to this time.
@@ -47,6 +48,27 @@ pub(crate) struct ShardsRestoreArgs {
     /// newer.
     #[arg(long)]
     pub(crate) merge: bool,
+    /// Add only the records whose keys a table lacks.
+    ///
+    /// No present record is overwritten. Records that were deleted on purpose since the backup return too. A
+    /// bag gets the union of both.
+    #[arg(long)]
+    pub(crate) only_absent: bool,
+    /// Print what would be restored, with all warnings, and change nothing
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Also restore into a table that was contracted or has lost a field.
+    ///
+    /// Fields are matched by their names, as in `shards refill --convert`. No migration runs.
+    #[arg(long)]
+    pub(crate) convert: bool,
+    /// Create a dropped table with all expiry rules of the backup.
+    ///
+    /// By default, a dropped table returns only with a time to live that it still had at the drop.
+    #[arg(long)]
+    pub(crate) exact_definition: bool,
+    #[command(flatten)]
+    pub(crate) expiry: NoExpiryFlag,
 }
 
 #[derive(Debug, Args)]

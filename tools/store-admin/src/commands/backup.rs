@@ -134,7 +134,11 @@ pub(super) async fn list(args: &BackupListArgs) -> Outcome {
     let folder = Path::new(&args.location);
     let lacks_subfolder =
         args.shards && folder.is_dir() && matches!(folder.join("shards").try_exists(), Ok(false));
-    let backups = if lacks_subfolder { Vec::new() } else { location.list().await.map_err(Failure::new)? };
+    let backups = if lacks_subfolder {
+        Vec::new()
+    } else {
+        location.list_with_reasons().await.map_err(Failure::new)?
+    };
     if args.shards && !args.output.json && backups.is_empty() {
         return output::print("no scheduled backups of all shards\n");
     }

@@ -80,7 +80,11 @@ async fn status(global: &GlobalArgs, args: &StatusArgs) -> Outcome {
 async fn form(global: &GlobalArgs, args: FormArgs) -> Outcome {
     let numbers = args.numbers.settings(RestoreOptions::default());
     let Some(from) = args.from else {
-        if numbers.skip_ids > 0 || numbers.epoch.is_some() || args.s3.instance_credentials || args.output.json
+        if numbers.skip_ids > 0
+            || numbers.epoch.is_some()
+            || args.s3.instance_credentials
+            || args.expiry.no_expiry
+            || args.output.json
         {
             return Err(Failure::usage("these flags concern a restore; name the backup with --from"));
         }
@@ -95,6 +99,7 @@ async fn form(global: &GlobalArgs, args: FormArgs) -> Outcome {
     options.instance_credentials = args.s3.instance_credentials;
     options.skip_ids = numbers.skip_ids;
     options.epoch = numbers.epoch;
+    options.no_expiry = args.expiry.no_expiry;
 
     let client = connect(global).await?;
     let outcome = with_bar("form", global, async |_| client.form_cluster_from(options).await).await?;

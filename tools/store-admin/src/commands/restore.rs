@@ -17,7 +17,10 @@ use super::with_progress;
 pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {
     // Before a long download.
     let client = connect(global).await?;
-    let source = BackupSource::open(&args.source).await?;
+    let source = match BackupSource::open(&args.source).await {
+        Ok(source) => source,
+        Err(failure) => return Err(with_own_cluster_marked(failure, &client).await),
+    };
     source.warn_if_stale(&client).await;
 
     let mut settings = args.settings();
@@ -31,6 +34,14 @@ pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {
         Some(name) if !args.output.json => output::print(&format!("in {name}\n")),
         _ => Ok(()),
     }
+}
+
+/// A location may have the backups of the clusters before a recovery too, and an error then lists all ids.
+pub(super) async fn with_own_cluster_marked(failure: Failure, client: &AdminClient) -> Failure {
+    let Failure::Said(message) = &failure else { return failure };
+    let Ok(status) = client.status().await else { return failure };
+    let id = format!("{:032x}", status.position.cluster_id());
+    Failure::Said(message.replace(&format!("{id} ("), &format!("{id} (the running cluster ")))
 }
 
 pub(super) async fn from(

@@ -33,6 +33,13 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
             let like = OpenTable::open(global, like.as_ref().unwrap_or(&table)).await?;
             let fields: Vec<_> = partition_key.iter().map(String::as_str).collect();
             shards.define(&table, like.shape(), &fields, true).await?;
+            if !like.info.def.copy.is_on_disk() && like.info.copies.iter().any(|copy| copy.mode.is_on_disk())
+            {
+                output::warn(&format!(
+                    "the sharded table is a ram table on no disk, because it does not get the copy modes of single nodes; \
+                     to put the table on disk, run `store-admin table set {table}.sharded --copy disc`"
+                ));
+            }
             done(format!("the sharded table is {table}.sharded"))
         }
         Do::DropTable { table, confirmed } => {

@@ -2,13 +2,15 @@
 
 use std::path::Path;
 
-use tabularaft::{BackupLocation, ShardFiles};
-use tabularaft_shards::{RefillOptions, Shards, ShardsBackup, ShardsBackupReport};
+use tabularaft::{BackupLocation, ShardFiles, StoredBackup};
+use tabularaft_shards::{RefillOptions, Shards, ShardsBackup, ShardsBackupReport, ShardsRestoreOptions};
 
+use super::restore::with_own_cluster_marked;
 use crate::args::{GlobalArgs, RefillArgs, ShardsRestoreArgs, ShardsSourceArgs};
 use crate::failure::{Failure, Outcome};
 use crate::files::backup_source::is_url;
 use crate::output::{self, Bar};
+use crate::session::connect;
 
 pub(super) async fn backup(global: &GlobalArgs, shards: &Shards, folder: &Path) -> Outcome {
     let mut bar = Bar::new("backup", global.progress);
@@ -22,7 +24,10 @@ pub(super) async fn backup(global: &GlobalArgs, shards: &Shards, folder: &Path) 
 }
 
 pub(super) async fn restore(global: &GlobalArgs, shards: &Shards, args: &ShardsRestoreArgs) -> Outcome {
-    let mut backup = open(&args.source).await?;
+    let mut backup = match open(&args.source, None).await {
+        Ok(backup) => backup,
+        Err(failure) => return Err(with_own_cluster_marked(failure, &connect(global).await?).await),
+    };
     let wanted = tables_in(&backup, &args.tables)?;
     for table in backup.tables().clone() {
         if !wanted.is_empty() && !wanted.contains(&table) {
@@ -30,18 +35,35 @@ pub(super) async fn restore(global: &GlobalArgs, shards: &Shards, args: &ShardsR
         }
     }
 
+    let mut options = ShardsRestoreOptions::default();
+    options.merges = args.merge;
+    options.only_absent = args.only_absent;
+    options.converts = args.convert;
+    options.exact_definition = args.exact_definition;
+    options.no_expiry = args.expiry.no_expiry;
+    options.dry_run = args.dry_run;
+
     let mut bar = Bar::new("restore", global.progress);
-    let restored = shards.restore_from(&backup, args.merge, |amount| bar.show(amount)).await;
+    let restored = shards.restore_with(&backup, &options, |amount| bar.show(amount)).await;
     bar.finish();
     let report = restored.map_err(|error| {
-        let advice = if error.may_have_happened() { "; --merge completes the restore" } else { "" };
+        let advice = match error.may_have_happened() {
+            true if args.only_absent => "; the same command completes the restore",
+            true => "; --merge completes the restore",
+            false => "",
+        };
         Failure::new(format_args!("{error}{advice}"))
     })?;
-    tell("restored", &report, &backup)
+    tell(
+        if args.dry_run { "nothing was done; the command would restore" } else { "restored" },
+        &report,
+        &backup,
+    )
 }
 
 pub(super) async fn refill(global: &GlobalArgs, shards: &Shards, args: &RefillArgs) -> Outcome {
-    let mut backup = open(&args.source).await?;
+    let home_id = format!("{:032x}", connect(global).await?.status().await?.position.cluster_id());
+    let mut backup = open(&args.source, Some(&home_id)).await?;
     for table in tables_in(&backup, &args.skipped_tables)? {
         backup.leave_out(&table);
     }
@@ -61,7 +83,8 @@ pub(super) async fn refill(global: &GlobalArgs, shards: &Shards, args: &RefillAr
     tell(&format!("gave {} slots to shard {}, with", report.slots.len(), args.to), &report, &backup)
 }
 
-async fn open(source: &ShardsSourceArgs) -> Outcome<ShardsBackup> {
+/// Without --cluster, the backups of the home with `home_id` come before those of former homes.
+async fn open(source: &ShardsSourceArgs, home_id: Option<&str>) -> Outcome<ShardsBackup> {
     let path = &source.folder;
     if !is_url(path) && path.join(ShardFiles::MANIFEST).is_file() {
         if source.cluster.is_some() || source.at.is_some() {
@@ -86,9 +109,39 @@ async fn open(source: &ShardsSourceArgs) -> Outcome<ShardsBackup> {
 
     let location = BackupLocation::open(&path.to_string_lossy(), source.s3.instance_credentials)
         .map_err(|failure| Failure::of(&failure))?;
-    let backup = ShardsBackup::scheduled(&location, source.cluster.as_deref(), source.at).await?;
+    let own = match home_id {
+        Some(home_id) => newest_of_home(&location, home_id, source.at).await,
+        None => None,
+    };
+    let cluster = source.cluster.as_deref().or(own.as_ref().map(|own| own.cluster_id.as_str()));
+    let backup = ShardsBackup::scheduled(&location, cluster, source.at).await?;
+
+    // A refill cannot be repeated, so a stale backup would lose the later writes for good.
+    if let (Some(own), Some(chosen), None) = (&own, backup.chosen(), source.at)
+        && own.cluster_id != chosen.backup.cluster_id
+        && own.created_unix_ms > chosen.backup.created_unix_ms
+    {
+        return Err(Failure::new(format_args!(
+            "the present home has a newer backup, {}; leave out --cluster to take that backup, or choose the older backup \
+         with --at",
+            own.name
+        )));
+    }
     backup.chosen().iter().flat_map(|chosen| &chosen.warnings).for_each(|warning| output::warn(warning));
     Ok(backup)
+}
+
+async fn newest_of_home(
+    location: &BackupLocation,
+    home_id: &str,
+    until_unix_ms: Option<u64>,
+) -> Option<StoredBackup> {
+    let all = location.of_shards().ok()?.list().await.ok()?;
+    all.into_iter().rfind(|it| {
+        it.verified
+            && it.cluster_id == home_id
+            && until_unix_ms.is_none_or(|until| it.created_unix_ms <= until)
+    })
 }
 
 /// The names without `.sharded`. Fails for a table that the backup lacks.

@@ -32,7 +32,8 @@ pub(crate) fn stored_text(all: &[StoredBackup]) -> String {
     if all.is_empty() {
         return "no scheduled backups\n".to_owned();
     }
-    let mut lines = Columns::new(["TIME", "CLUSTER", "ID", "RECORDS", "SIZE", "VERIFIED"]).right(&[3, 4]);
+    let mut lines =
+        Columns::new(["TIME", "CLUSTER", "ID", "RECORDS", "SIZE", "VERIFIED", "KEPT BY"]).right(&[3, 4]);
     for it in all {
         lines.row([
             moment(it.created_unix_ms),
@@ -41,6 +42,7 @@ pub(crate) fn stored_text(all: &[StoredBackup]) -> String {
             count(it.records),
             bytes(it.bytes),
             if it.verified { "yes" } else { "not yet" }.to_owned(),
+            if it.kept_by.is_empty() { "-".to_owned() } else { it.kept_by.join(", ") },
         ]);
     }
     lines.text()

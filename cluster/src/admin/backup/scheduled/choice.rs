@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use super::emptied::EmptiedTable;
 use super::listing::Listing;
 use super::location::BackupLocation;
-use super::retention::EmptiedTable;
 use super::stored::{Scope, StoredBackup, plain, time_text};
 use super::verification::{is_damage, verify};
 use crate::admin::backup::BackupFailure;
@@ -159,7 +159,7 @@ impl BackupLocation {
         };
         let mut emptied = EmptiedTable::all_in(&history);
         emptied.retain(|it| it.warning(&history, &self.text).is_some());
-        let latest = EmptiedTable::once_each(&emptied);
+        let latest = EmptiedTable::once_each(emptied);
         latest.iter().filter_map(|it| it.warning(&history, &self.text)).take(EMPTIED_WARNINGS_MAX).collect()
     }
 }

@@ -1,8 +1,10 @@
 //! What a marker says about the tables of its backup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+
+use super::schedule::BackupSchedule;
 
 /// A table that shrinks by more than this factor from one backup to the next counts as emptied.
 const STEEP_FALL_FACTOR: u64 = 10;
@@ -12,6 +14,43 @@ const STEEP_FALL_FACTOR: u64 = 10;
 pub(super) struct BackupContents {
     /// The tables whose records a restore brings back.
     pub(super) tables: BTreeMap<String, TableContents>,
+    /// In a backup of all shards: what each shard has contributed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) shards: BTreeMap<String, ShardContents>,
+    /// The settings of the schedule that took the backup, for readers without a node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) retention: Option<RetentionSettings>,
+}
+
+#[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct ShardContents {
+    pub(super) slots: BTreeSet<u16>,
+    pub(super) tables: BTreeMap<String, TableContents>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RetentionSettings {
+    pub(super) keep: u32,
+    pub(super) keep_daily: u32,
+    pub(super) keep_weekly: u32,
+    pub(super) keep_emptied: u32,
+}
+
+impl From<&BackupSchedule> for RetentionSettings {
+    fn from(schedule: &BackupSchedule) -> Self {
+        let BackupSchedule { keep, keep_daily, keep_weekly, keep_emptied, .. } = *schedule;
+        Self { keep, keep_daily, keep_weekly, keep_emptied }
+    }
+}
+
+impl BackupContents {
+    /// A whole table, or one shard's part.
+    pub(super) fn table(&self, table: &str, shard: Option<&str>) -> Option<&TableContents> {
+        match shard {
+            Some(shard) => self.shards.get(shard)?.tables.get(table),
+            None => self.tables.get(table),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +59,9 @@ pub(super) struct TableContents {
     /// The versions of the records; 0 without records.
     pub(super) lowest_version: u64,
     pub(super) highest_version: u64,
+    /// The log index at which the table had last restarted empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) restarted_at: Option<u64>,
 }
 
 impl TableContents {
@@ -27,6 +69,12 @@ impl TableContents {
         self.lowest_version = if self.records == 0 { version } else { self.lowest_version.min(version) };
         self.highest_version = self.highest_version.max(version);
         self.records += 1;
+    }
+
+    /// Whether the cluster knows that these records were lost before a later backup.
+    pub(super) fn is_lost_in(&self, later: Option<&Self>) -> bool {
+        let restarted_at = later.and_then(|later| later.restarted_at);
+        self.records > 0 && restarted_at.is_some() && restarted_at != self.restarted_at
     }
 
     /// Whether the table has become empty before a later backup. A program may have begun to fill the table again, as after a
@@ -57,7 +105,10 @@ mod tests {
     #[test]
     fn the_text_of_a_marker_stays_readable() {
         let text = r#"{"tables":{"cart":{"records":3,"lowest_version":4,"highest_version":9}}}"#;
-        let contents = BackupContents { tables: [("cart".to_owned(), table(&[7, 4, 9]))].into() };
+        let contents = BackupContents {
+            tables: [("cart".to_owned(), table(&[7, 4, 9]))].into(),
+            ..BackupContents::default()
+        };
         assert_eq!(serde_json::to_string(&contents).unwrap(), text);
         assert_eq!(serde_json::from_str::<BackupContents>(text).unwrap(), contents);
     }

@@ -16,7 +16,7 @@ pub(crate) fn problem(node: &NodeShared, view: &View) -> Option<String> {
     scheduled_jobs(node, view).into_iter().find_map(|job| problem_of(job, node, view))
 }
 
-/// The problems, and tables that have become empty.
+/// The problems, and the known losses that a backup can make up.
 pub(crate) fn warnings(node: &NodeShared, view: &View) -> Vec<String> {
     let jobs = scheduled_jobs(node, view).into_iter();
     jobs.flat_map(|job| [problem_of(job, node, view), BackupRecord::emptied_warning(view, job)])

@@ -1,5 +1,6 @@
 //! The periodic jobs that take the backups: one for the cluster's tables, and in a home cluster one for all shards.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -28,6 +29,8 @@ use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::singletons::{Schedule, SingletonContext, SingletonHandle, clock};
 use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use crate::engine::system::op::SystemOp;
+use crate::engine::system::read;
+use crate::engine::system::table_facts::RestartedTable;
 use crate::engine::write::{Guard, Op, Request};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -38,6 +41,8 @@ const LOOK_INTERVAL: Duration = Duration::from_secs(60);
 /// The most attempts in one interval.
 const ATTEMPTS_MAX: u64 = 10;
 const CANDIDACY_INTERVAL: Duration = Duration::from_secs(1);
+/// A location that does not answer delays the report of a failed backup by this long.
+const EXPLAIN_WITHIN: Duration = Duration::from_secs(10);
 
 type TaskError = Box<dyn Error + Send + Sync>;
 /// Stores the files of all shards of this node's cluster, and returns their manifest.
@@ -66,7 +71,8 @@ impl Node {
         if self.inner.admin.backup_schedule.set(schedule.clone()).is_err() {
             return Err(BackupFailure::Setting("this node has a schedule for backups already".to_owned()));
         }
-        let job = Arc::new(Job { schedule, rotation: Rotation::new(location), take_shards: None });
+        let rotation = Rotation::new(location, (&schedule).into());
+        let job = Arc::new(Job { schedule, rotation, take_shards: None });
         self.inner.coordination.tasks.spawn("backups", job.offer(self.clone()));
         Ok(())
     }
@@ -136,7 +142,8 @@ impl Job {
         let schedule = node.admin.backup_schedule.get().filter(|_| is_home(node))?.clone();
         // The schedule was accepted with this location. If it fails now, the backups are reported as overdue.
         let location = BackupLocation::open(&schedule.to, schedule.instance_credentials).ok()?;
-        Some(Self { schedule, rotation: Rotation::new(location.of_shards().ok()?), take_shards: Some(take) })
+        let rotation = Rotation::new(location.of_shards().ok()?, (&schedule).into());
+        Some(Self { schedule, rotation, take_shards: Some(take) })
     }
 
     fn name(&self) -> &'static str {
@@ -197,9 +204,11 @@ impl Job {
         let backup = match taken {
             Ok(backup) => backup,
             Err(why) => {
-                let what = if self.take_shards.is_some() { "backup of all shards" } else { "backup" };
-                let problem =
-                    format!("the last scheduled {what} has failed on {}: {}", node.name, with_sources(&why));
+                let Some(problem) =
+                    runtime::unless(context.stopping(), self.describe_failure(node, &why)).await
+                else {
+                    return Ok(());
+                };
                 record.problem = Some(problem.clone());
                 write(&context, &record).await?;
                 return Err(problem.into());
@@ -213,7 +222,7 @@ impl Job {
 
         let former_ids: Vec<_> =
             store_view(node)?.system().recoveries.iter().map(|it| it.former_id).collect();
-        let pruning = self.rotation.prune(&backup, &former_ids, &self.schedule);
+        let pruning = self.rotation.prune(&backup, &former_ids);
         let pruned = runtime::unless(context.stopping(), pruning).await;
         record.good_unix_ms = Some(now_ms);
         record.problem = None;
@@ -226,6 +235,21 @@ impl Job {
         }
         write(&context, &record).await?;
         record.problem.map_or(Ok(()), |problem| Err(problem.into()))
+    }
+
+    async fn describe_failure(&self, node: &NodeShared, why: &BackupFailure) -> String {
+        let what = if self.take_shards.is_some() { "backup of all shards" } else { "backup" };
+        let problem = format!("the last scheduled {what} has failed on {}: {}", node.name, with_sources(why));
+        let (BackupFailure::File(_) | BackupFailure::Location(_), Ok(header)) = (why, home_header(node))
+        else {
+            return problem;
+        };
+
+        let failed = StoredBackup::new(&header, 0, 0);
+        match runtime::within(EXPLAIN_WITHIN, self.rotation.explain_failure(&failed)).await.flatten() {
+            Some(advice) => format!("{problem}; {advice}"),
+            None => problem,
+        }
     }
 
     async fn take(&self, node: &Node, now_ms: u64) -> Result<StoredBackup, BackupFailure> {
@@ -254,6 +278,7 @@ impl Job {
                 let backup = StoredBackup::of(Scope::Shards, &home, now_ms, manifest.records);
                 rotation.store_manifest(&before, backup, &manifest).await
             }
+            Err(why) if files.has_failed_write() => Err(BackupFailure::Location(why)),
             Err(why) => Err(AdminError::not_ready(why).into()),
         };
 
@@ -271,12 +296,20 @@ impl Job {
         let before = self.rotation.location.listing().await.unwrap_or_default();
         let (header, source) = source(node, &[], ReadMode::Linearizable).await?;
         let backup = StoredBackup::new(&header, now_ms, source.records_total());
+        let restarts = restarts(node);
         let next = |mut source: BackupSource| async move {
             blocking(move || Ok(source.next_part(PART_BYTES)?.map(|part| (part.bytes.into(), source))))
                 .await?
         };
-        self.rotation.store(&before, backup, &header, stream::try_unfold(source, next).boxed()).await
+        self.rotation
+            .store(&before, backup, &header, &restarts, stream::try_unfold(source, next).boxed())
+            .await
     }
+}
+
+fn restarts(node: &NodeShared) -> BTreeMap<String, u64> {
+    let rows = store_view(node).ok().and_then(|view| read::all::<RestartedTable>(&view).ok());
+    rows.into_iter().flatten().map(|row| (row.record.name, row.record.log_index)).collect()
 }
 
 /// What names and ranks a backup of all shards.

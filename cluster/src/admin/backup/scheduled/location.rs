@@ -11,7 +11,7 @@ use super::contents::BackupContents;
 use super::folder::Folder;
 use super::listing::{Listing, in_order};
 use super::place::Place;
-use super::retention::HistoryEntry;
+use super::retention::{HistoryEntry, Retention};
 use super::shard_files::ShardFiles;
 use super::storage::BackupStorage;
 use super::stored::{Scope, StoredBackup};
@@ -101,13 +101,53 @@ impl BackupLocation {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn list(&self) -> Result<Vec<StoredBackup>, BackupFailure> {
-        let mut backups = self.listing().await?.backups;
+        Ok(self.list_of(&self.listing().await?).await)
+    }
+
+    /// As [`list`](Self::list), and says why each backup is kept, by the settings with which its cluster took its last
+    /// backup. This reads the marker of each backup.
+    ///
+    /// # Errors
+    /// [`BackupFailure::Location`].
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn list_with_reasons(&self) -> Result<Vec<StoredBackup>, BackupFailure> {
+        let listing = self.listing().await?;
+        let mut backups = self.list_of(&listing).await;
+        let clusters: BTreeMap<_, _> = backups.iter().map(|it| ((&it.cluster, &it.cluster_id), it)).collect();
+        let mut reasons = BTreeMap::new();
+        for sample in clusters.into_values() {
+            reasons.extend(self.reasons_beside(&listing, sample).await.unwrap_or_default());
+        }
+
+        for backup in &mut backups {
+            backup.kept_by = reasons.remove(&backup.name).unwrap_or_default();
+        }
+        Ok(backups)
+    }
+
+    async fn list_of(&self, listing: &Listing) -> Vec<StoredBackup> {
+        let mut backups = listing.backups.clone();
         backups.retain(|backup| self.named.as_ref().is_none_or(|named| named.name == backup.name));
         for backup in &mut backups {
             // A backup that cannot be read is listed all the same, before the others of its cluster.
             let _ = self.read_rank(backup).await;
         }
-        Ok(in_order(backups))
+        in_order(backups)
+    }
+
+    /// By the names of the backups of the sample's cluster. `None` if the markers cannot be read, or lack the settings.
+    async fn reasons_beside(
+        &self,
+        listing: &Listing,
+        sample: &StoredBackup,
+    ) -> Option<Vec<(String, Vec<String>)>> {
+        let (last, _) = *listing.markers_beside(sample).last()?;
+        let (history, _) = self.history(listing, last, &[]).await.ok()?;
+        let settings = history.iter().rev().find_map(|entry| entry.contents.retention)?;
+        let kept = Retention::of(&history, settings).backups.into_iter();
+        kept.map(|(place, reasons)| Some((history.get(place)?.backup.name.clone(), reasons))).collect()
     }
 
     /// The folder that has this file.

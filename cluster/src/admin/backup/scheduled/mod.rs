@@ -8,6 +8,7 @@
 
 mod choice;
 mod contents;
+mod emptied;
 mod folder;
 pub(crate) mod health;
 mod job;

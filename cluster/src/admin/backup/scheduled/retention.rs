@@ -1,13 +1,15 @@
 //! Which verified backups of a cluster are kept. No rule asks what time it is, so a wrong clock deletes nothing.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::contents::BackupContents;
-use super::schedule::BackupSchedule;
-use super::stored::{Scope, StoredBackup, time_text};
+use super::contents::{BackupContents, RetentionSettings};
+use super::emptied::{EmptiedTable, Fall};
 
+use super::stored::{StoredBackup, time_text};
+
+const KEEP: &str = "keep";
 const DAY_MS: u64 = 86_400_000;
 /// 1970 began on a Thursday, and weeks begin on Monday.
 const DAYS_SINCE_MONDAY_IN_1970: u64 = 3;
@@ -23,102 +25,68 @@ pub(super) struct HistoryEntry {
     pub(super) contents: Arc<BackupContents>,
 }
 
-/// A table that has become empty or nearly empty after a backup.
-#[derive(Clone, Copy)]
-pub(super) struct EmptiedTable<'h> {
-    table: &'h str,
-    records: u64,
-    /// No former record is left. Otherwise the table has fallen steeply, as after a purge on purpose.
-    is_total: bool,
-    /// The last backup with the records, and its place in the history.
-    backup: &'h StoredBackup,
-    place: usize,
-}
-
-impl<'h> EmptiedTable<'h> {
-    /// The latest first.
-    pub(super) fn all_in(history: &'h [HistoryEntry]) -> Vec<Self> {
-        let mut all = Vec::new();
-        for (place, pair) in history.windows(2).enumerate().rev() {
-            let [before, after] = pair else { continue };
-            for (table, contents) in &before.contents.tables {
-                let later = after.contents.tables.get(table);
-                if before.is_present && contents.is_emptied_in(later) {
-                    let is_total = contents.has_no_record_in(later);
-                    all.push(Self {
-                        table,
-                        records: contents.records,
-                        is_total,
-                        backup: &before.backup,
-                        place,
-                    });
-                }
-            }
-        }
-        all
-    }
-
-    /// The first entry of each table.
-    pub(super) fn once_each(emptied: &[Self]) -> Vec<Self> {
-        let mut seen = BTreeSet::new();
-        emptied.iter().filter(|it| seen.insert(it.table)).copied().collect()
-    }
-
-    /// `None` if the table was dropped, or has half as many records again in a later backup.
-    pub(super) fn warning(&self, history: &[HistoryEntry], location: &str) -> Option<String> {
-        history.last()?.contents.tables.get(self.table)?;
-        let later =
-            history.iter().skip(self.place + 1).filter_map(|entry| entry.contents.tables.get(self.table));
-        let most = later.map(|contents| contents.records).max()?;
-        let Self { table, records, .. } = *self;
-        let cluster_id = &self.backup.cluster_id;
-        let time = time_text(self.backup.created_unix_ms);
-        let restore = match self.backup.scope() {
-            Scope::Cluster => "restore",
-            Scope::Shards => "shards restore",
-        };
-        (most < records.div_ceil(2)).then(|| {
-            format!(
-                "table {table} has become empty or nearly empty after the scheduled backup of {time}, which has {records} of its \
-                 records; `store-admin {restore} {location} --cluster {cluster_id} --at {time} --table {table}` reads that backup"
-            )
-        })
-    }
-}
-
 /// What is kept of a history, by places in the history.
-pub(super) struct Retention {
-    pub(super) backups: BTreeSet<usize>,
+#[derive(Default)]
+pub(super) struct Retention<'h> {
+    /// Each backup with the settings that keep it.
+    pub(super) backups: BTreeMap<usize, Vec<String>>,
     /// Also the marker after each backup that is kept for an emptied table: only that marker shows the loss.
     pub(super) markers: BTreeSet<usize>,
-    /// About the largest loss that is not made up yet.
-    pub(super) warning: Option<String>,
+    /// The known losses whose backups are kept and not too old for a warning, the largest first.
+    losses: Vec<EmptiedTable<'h>>,
 }
 
-impl Retention {
-    pub(super) fn of(history: &[HistoryEntry], schedule: &BackupSchedule) -> Self {
+impl<'h> Retention<'h> {
+    pub(super) fn of(history: &'h [HistoryEntry], settings: RetentionSettings) -> Self {
         let present = history.iter().enumerate().rev().filter(|(_, entry)| entry.is_present);
         let newest_first: Vec<_> = present.map(|(place, entry)| (place, &entry.backup)).collect();
-        let keep = schedule.keep as usize;
+        let keep = settings.keep as usize;
         let recent: BTreeSet<_> = newest_first.iter().take(keep).map(|(place, _)| *place).collect();
-
-        let mut backups = recent.clone();
         // A cluster of ram tables is empty after a restart, and keeps its id.
         let with_records = newest_first.iter().filter(|(_, backup)| backup.records > 0);
-        backups.extend(with_records.take(keep).map(|(place, _)| *place));
-        backups.extend(last_of_periods(&newest_first, 1, schedule.keep_daily));
-        backups.extend(last_of_periods(&newest_first, 7, schedule.keep_weekly));
+        let recent_with_records: BTreeSet<_> = with_records.take(keep).map(|(place, _)| *place).collect();
 
-        let mut emptied = kept_for_emptied_tables(history, &recent, schedule.keep_emptied);
-        backups.extend(emptied.iter().map(|it| it.place));
-        let mut markers = backups.clone();
-        markers.extend(emptied.iter().map(|it| it.place + 1));
+        let mut kept = Self::default();
+        kept.add(&recent | &recent_with_records, KEEP);
+        kept.add(last_of_periods(&newest_first, 1, settings.keep_daily), "keep_daily");
+        kept.add(last_of_periods(&newest_first, 7, settings.keep_weekly), "keep_weekly");
+
+        let mut all = EmptiedTable::all_in(history);
+        for emptied in kept_for_emptied_tables(all.clone(), &recent, settings.keep_emptied) {
+            kept.add([emptied.place], &format!("keep_emptied: {emptied}"));
+            kept.markers.insert(emptied.place + 1);
+        }
 
         let oldest_recent = recent.first().and_then(|place| history.get(*place));
         let recent_since_ms = oldest_recent.map_or(0, |entry| entry.backup.created_unix_ms);
-        emptied.retain(|it| recent_since_ms.saturating_sub(it.backup.created_unix_ms) <= WARN_FOR_MS);
-        emptied.sort_by_key(|it| Reverse(it.records));
-        Self { backups, markers, warning: emptied.iter().find_map(|it| it.warning(history, &schedule.to)) }
+        all.retain(|it| it.fall == Fall::Lost && kept.backups.contains_key(&it.place));
+        all.retain(|it| recent_since_ms.saturating_sub(it.backup.created_unix_ms) <= WARN_FOR_MS);
+        all.sort_by_key(|it| Reverse(it.records));
+        Self { losses: all, ..kept }
+    }
+
+    fn add(&mut self, places: impl IntoIterator<Item = usize>, reason: &str) {
+        for place in places {
+            self.markers.insert(place);
+            let reasons = self.backups.entry(place).or_default();
+            if !reasons.iter().any(|known| known == reason) {
+                reasons.push(reason.to_owned());
+            }
+        }
+    }
+
+    /// About the largest known loss that is not made up yet.
+    pub(super) fn warning(&self, history: &[HistoryEntry], location: &str) -> Option<String> {
+        self.losses.iter().find_map(|it| it.warning(history, location))
+    }
+
+    /// The backups that stay beyond `keep`, each as its time and its first reason.
+    pub(super) fn extra_backups(&self, history: &[HistoryEntry]) -> Vec<String> {
+        let described = self.backups.iter().filter_map(|(place, reasons)| {
+            let reason = reasons.first().filter(|reason| *reason != KEEP)?;
+            Some(format!("{} ({reason})", time_text(history.get(*place)?.backup.created_unix_ms)))
+        });
+        described.collect()
     }
 }
 
@@ -133,19 +101,19 @@ fn last_of_periods(newest_first: &[(usize, &StoredBackup)], days: u64, count: u3
 
 /// The losses for which backups beyond the recent backups are kept; they name at most `count` backups.
 ///
-/// The largest total losses, the latest losses and the largest steep falls take turns, and a table stands once in each of the
-/// three rows. So a queue that runs empty again and again displaces neither another table's backup nor its own fullest backup,
-/// and a purge that leaves records does not displace the backup from before a total loss.
+/// The largest known losses, the largest total falls, the latest falls and the largest steep falls take turns, and a table
+/// stands once in each of the four rows. So a queue that runs empty again and again displaces neither another table's backup
+/// nor its own fullest backup, and a purge that leaves records does not displace the backup from before a total loss.
 fn kept_for_emptied_tables<'h>(
-    history: &'h [HistoryEntry],
+    mut all: Vec<EmptiedTable<'h>>,
     recent: &BTreeSet<usize>,
     count: u32,
 ) -> Vec<EmptiedTable<'h>> {
-    let mut all = EmptiedTable::all_in(history);
-    let latest = EmptiedTable::once_each(&all);
+    let latest = EmptiedTable::once_each(all.clone());
     all.sort_by_key(|it| Reverse(it.records));
-    let (total, steep): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| it.is_total);
-    let rows = [EmptiedTable::once_each(&total), latest, EmptiedTable::once_each(&steep)];
+    let [lost, total, steep] = [Fall::Lost, Fall::Total, Fall::Steep]
+        .map(|fall| EmptiedTable::once_each(all.iter().copied().filter(|it| it.fall == fall)));
+    let rows = [lost, total, latest, steep];
 
     let turns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let in_turns = (0..turns).flat_map(|turn| rows.iter().filter_map(move |row| row.get(turn).copied()));
@@ -172,7 +140,9 @@ mod tests {
 
     /// Applies the retention after each backup, as the job does.
     struct Archive {
-        schedule: BackupSchedule,
+        schedule: RetentionSettings,
+        /// When `t0` has last restarted empty.
+        restarted_at: Option<u64>,
         history: Vec<HistoryEntry>,
         taken: u64,
     }
@@ -180,7 +150,8 @@ mod tests {
     impl Archive {
         fn new(keep: u32) -> Self {
             Self {
-                schedule: BackupSchedule { keep, ..BackupSchedule::new("") },
+                schedule: RetentionSettings { keep, keep_emptied: 10, ..RetentionSettings::default() },
+                restarted_at: None,
                 history: Vec::new(),
                 taken: 0,
             }
@@ -192,18 +163,23 @@ mod tests {
             backup.rank = Some(self.taken);
             self.taken += 1;
             let tables = records.iter().enumerate().map(|(number, records)| {
-                (format!("t{number}"), TableContents { records: *records, ..TableContents::default() })
+                let restarted_at = self.restarted_at.filter(|_| number == 0);
+                (
+                    format!("t{number}"),
+                    TableContents { records: *records, restarted_at, ..TableContents::default() },
+                )
             });
-            let contents = Arc::new(BackupContents { tables: tables.collect() });
+            let contents = Arc::new(BackupContents { tables: tables.collect(), ..BackupContents::default() });
             self.history.push(HistoryEntry { backup, is_present: true, contents });
 
-            let retention = Retention::of(&self.history, &self.schedule);
+            let retention = Retention::of(&self.history, self.schedule);
+            let warning = retention.warning(&self.history, "");
             let kept = retention.markers.iter().map(|place| HistoryEntry {
-                is_present: retention.backups.contains(place),
+                is_present: retention.backups.contains_key(place),
                 ..self.history[*place].clone()
             });
             self.history = kept.collect();
-            retention.warning
+            warning
         }
 
         /// The numbers of the backups that are there, from 0.
@@ -216,7 +192,8 @@ mod tests {
     fn the_backup_before_a_loss_outlasts_new_records_and_a_queue_that_runs_empty() {
         let mut archive = Archive::new(2);
         archive.take(0, &[1_000, 1, 0]);
-        assert_eq!(archive.take(1, &[0, 1, 0]), None);
+        archive.restarted_at = Some(1);
+        assert!(archive.take(1, &[0, 1, 0]).is_some());
         assert!(archive.take(2, &[0, 1, 0]).unwrap().contains("table t0"));
         for time in 3..100 {
             archive.take(time, &[time % 2, 1, time % 3 * 5_000]);
@@ -233,9 +210,9 @@ mod tests {
             let mut archive = Archive::new(1);
             archive.take(0, &[1_000, 1]);
             archive.take(1, &[left, 1]);
-            let warning = (2..10).filter_map(|time| archive.take(time, &[0, 1])).last().unwrap();
+            let warning = (2..10).find_map(|time| archive.take(time, &[0, 1]));
             assert_eq!(archive.kept(), kept);
-            assert_eq!(warning.contains("has 1000 of its records"), kept.contains(&0), "{warning}");
+            assert_eq!(warning, None, "the cluster knows of no loss");
         }
     }
 
@@ -244,6 +221,7 @@ mod tests {
         let mut archive = Archive::new(1);
         let mut warning = None;
         for (time, records) in (0..).zip([2_000, 100, 100, 1_100, 0, 0, 5, 0, 0]) {
+            archive.restarted_at = (time >= 4).then_some(4);
             warning = archive.take(time, &[records, 1]);
         }
 
@@ -255,6 +233,7 @@ mod tests {
     fn the_warning_ends_after_a_week_and_the_backup_stays() {
         let mut archive = Archive::new(1);
         archive.take(0, &[5, 1]);
+        archive.restarted_at = Some(1);
         assert!(archive.take(7 * DAY_MS, &[0, 1]).is_some());
         assert_eq!(archive.take(400 * DAY_MS, &[0, 1]), None);
         assert_eq!(archive.kept(), [0, 2]);
@@ -277,6 +256,26 @@ mod tests {
             archive.take(day * DAY_MS, &[1]);
         }
         assert!(!archive.kept().contains(&42));
+    }
+
+    #[test]
+    fn a_part_counts_as_emptied_only_while_its_shard_keeps_its_slots() {
+        let entry = |slots_of_b: &[u16], records_of_b: u64| {
+            let records = |records: u64| serde_json::json!({"t": {"records": records, "lowest_version": 0, "highest_version": 0}});
+            let marker = serde_json::json!({"tables": records(500), "shards": {"b": {"slots": slots_of_b, "tables": records(records_of_b)}}});
+            let backup = StoredBackup::new(&BackupHeader::default(), 0, 500);
+            HistoryEntry {
+                backup,
+                is_present: true,
+                contents: Arc::new(serde_json::from_value(marker).unwrap()),
+            }
+        };
+        let extra = |history: &[HistoryEntry]| {
+            Retention::of(history, Archive::new(1).schedule).extra_backups(history)
+        };
+
+        assert!(extra(&[entry(&[1, 2], 200), entry(&[1, 2, 3], 0)])[0].contains("empty in shard b"));
+        assert!(extra(&[entry(&[1, 2], 200), entry(&[1], 0)]).is_empty());
     }
 
     proptest! {

@@ -8,24 +8,27 @@ use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use tabularaft_store::{BackupError, BackupHeader};
 
+use super::contents::RetentionSettings;
 use super::listing::Listing;
 use super::location::BackupLocation;
 use super::retention::{HistoryEntry, Retention};
-use super::schedule::BackupSchedule;
 use super::shards_manifest::ShardsManifest;
 use super::storage::Pieces;
 use super::stored::{Scope, StoredBackup, stem_of};
 use super::verification::{VerifiedBackup, is_damage, verify};
 use crate::admin::backup::BackupFailure;
 use crate::base::runtime;
+use crate::base::text::joined;
 
 /// One file that cannot be read or deleted does not keep the others. A location that refuses everything is not asked for long.
 const FILE_FAILURES_MAX: usize = 3;
+const EXTRA_NAMED_MAX: usize = 10;
 /// A file that ends early, or a shard's file without a manifest, may be on its way in. It is deleted once it has not grown for this long.
 const COPY_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 pub(super) struct Rotation {
     pub(super) location: BackupLocation,
+    settings: RetentionSettings,
     /// As last read. Markers never change.
     history: Mutex<Vec<HistoryEntry>>,
     /// The files that may be on their way in, each with its size and since when it has had that size.
@@ -33,21 +36,23 @@ pub(super) struct Rotation {
 }
 
 impl Rotation {
-    pub(super) fn new(location: BackupLocation) -> Self {
-        Self { location, history: Mutex::default(), short_files: Mutex::default() }
+    pub(super) fn new(location: BackupLocation, settings: RetentionSettings) -> Self {
+        Self { location, settings, history: Mutex::default(), short_files: Mutex::default() }
     }
 
     /// Stores a backup, reads it back, and marks it. `before` is a listing from before the backup's view was taken.
+    /// `restarts` has the log index at which each table had last restarted empty.
     pub(super) async fn store(
         &self,
         before: &Listing,
         new: StoredBackup,
         header: &BackupHeader,
+        restarts: &BTreeMap<String, u64>,
         pieces: Pieces<'_>,
     ) -> Result<StoredBackup, BackupFailure> {
         // First, since what members have left when they died may have filled the volume.
         self.delete_unfinished(before, &new).await;
-        self.write_and_mark(before, new, header, pieces).await
+        self.write_and_mark(before, new, header, restarts, pieces).await
     }
 
     /// As [`store`](Self::store), for a backup of all shards whose other files are stored.
@@ -59,7 +64,7 @@ impl Rotation {
     ) -> Result<StoredBackup, BackupFailure> {
         let text = serde_json::to_vec(manifest).expect("JSON holds strings and numbers");
         let pieces = stream::iter([Ok(Bytes::from(text))]).boxed();
-        self.write_and_mark(before, new, &manifest.header(), pieces).await
+        self.write_and_mark(before, new, &manifest.header(), &BTreeMap::new(), pieces).await
     }
 
     /// Deletes the files of this backup's cluster that belong to no whole backup.
@@ -84,11 +89,12 @@ impl Rotation {
         before: &Listing,
         mut new: StoredBackup,
         header: &BackupHeader,
+        restarts: &BTreeMap<String, u64>,
         pieces: Pieces<'_>,
     ) -> Result<StoredBackup, BackupFailure> {
         let storage = &*self.location.storage;
         storage.write(&new.name, pieces).await?;
-        let read = match self.read_back(&new, header).await {
+        let mut read = match self.read_back(&new, header).await {
             Ok(read) => read,
             Err(failure) => {
                 // If this fails too, the upload stays without a marker, and a later `prune` deals with it.
@@ -96,6 +102,11 @@ impl Rotation {
                 return Err(failure);
             }
         };
+
+        read.contents.retention = Some(self.settings);
+        for (table, contents) in &mut read.contents.tables {
+            contents.restarted_at = restarts.get(table).copied();
+        }
 
         new.rank_by(header);
         let highest_rank = before.markers_beside(&new).last().and_then(|(last, _)| last.rank);
@@ -130,7 +141,6 @@ impl Rotation {
         &self,
         new: &StoredBackup,
         former_ids: &[u128],
-        schedule: &BackupSchedule,
     ) -> Result<Option<String>, BackupFailure> {
         let mut listing = self.location.listing().await?;
         let cached = std::mem::take(&mut *self.history.lock());
@@ -145,8 +155,45 @@ impl Rotation {
         // Before the retention, so that it sees the backups of release 0.1.2, and those whose markers were damaged.
         let unverifiable = self.verify_unmarked(&mut listing, new).await;
         let (history, _) = self.location.history(&listing, new, &known).await?;
-        let retention = Retention::of(&history, schedule);
+        let failures = self.delete_unkept(&history, new).await?;
 
+        // After the deletions: the backups of former ids count for the warning, and are never deleted.
+        let mut whole = self.former_history(&listing, former_ids, &cached).await?;
+        whole.extend(history);
+        let warning = Retention::of(&whole, self.settings).warning(&whole, &self.location.text);
+        *self.history.lock() = whole;
+        failures.into_iter().chain(unverifiable).next().map_or(Ok(warning), Err)
+    }
+
+    /// After a failed attempt to store `failed`: applies settings that were lowered to make room, and names the backups that
+    /// stay beyond `keep`. An S3 store has no common answer for a full bucket, so every failure of the location counts.
+    pub(super) async fn explain_failure(&self, failed: &StoredBackup) -> Option<String> {
+        let listing = self.location.listing().await.ok()?;
+        let (last, _) = *listing.markers_beside(failed).last()?;
+        let (history, damaged_markers) = self.location.history(&listing, last, &[]).await.ok()?;
+        if damaged_markers.is_empty() && history.last()?.contents.retention != Some(self.settings) {
+            self.delete_unkept(&history, last).await.ok()?;
+        }
+
+        let extra = Retention::of(&history, self.settings).extra_backups(&history);
+        (!extra.is_empty()).then(|| {
+        format!(
+            "if the location lacks room: {} backups stay beyond keep = {}, among them those of {}; lower keep_emptied, \
+             keep_daily or keep_weekly, or delete these backups; `store-admin backup-list` says why each backup is kept",
+            extra.len(),
+            self.settings.keep,
+            joined(extra.iter().take(EXTRA_NAMED_MAX), ", ")
+        )
+    })
+    }
+
+    /// Returns the failures of single files.
+    async fn delete_unkept(
+        &self,
+        history: &[HistoryEntry],
+        last: &StoredBackup,
+    ) -> Result<Vec<BackupFailure>, BackupFailure> {
+        let retention = Retention::of(history, self.settings);
         let mut failures = Vec::new();
         for (place, entry) in history.iter().enumerate() {
             if failures.len() < FILE_FAILURES_MAX {
@@ -154,19 +201,13 @@ impl Rotation {
             }
         }
 
-        if new.scope() == Scope::Shards {
+        if last.scope() == Scope::Shards {
             // The files of the shards follow their manifests.
             let present = history.iter().filter(|entry| entry.is_present);
             let stems: Vec<_> = present.map(|entry| stem_of(&entry.backup.name)).collect();
-            self.delete_remains(&self.location.listing().await?, new, &stems).await;
+            self.delete_remains(&self.location.listing().await?, last, &stems).await;
         }
-
-        // After the deletions: the backups of former ids count for the warning, and are never deleted.
-        let mut whole = self.former_history(&listing, former_ids, &cached).await?;
-        whole.extend(history);
-        let warning = Retention::of(&whole, schedule).warning;
-        *self.history.lock() = whole;
-        failures.into_iter().chain(unverifiable).next().map_or(Ok(warning), Err)
+        Ok(failures)
     }
 
     /// The histories of these cluster ids, one after the other.
@@ -240,10 +281,10 @@ impl Rotation {
         &self,
         entry: &HistoryEntry,
         place: usize,
-        retention: &Retention,
+        retention: &Retention<'_>,
     ) -> Result<(), BackupFailure> {
         // The backup goes first: left without its marker, it would be read and marked again.
-        if entry.is_present && !retention.backups.contains(&place) {
+        if entry.is_present && !retention.backups.contains_key(&place) {
             self.location.storage.delete(&entry.backup.name).await?;
         }
         if !retention.markers.contains(&place) {

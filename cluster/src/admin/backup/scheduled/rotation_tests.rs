@@ -83,16 +83,25 @@ impl Site {
             scope: Scope::Cluster,
             instance_credentials: false,
         };
-        Self { dir, storage, rotation: Rotation::new(location) }
+        Self {
+            dir,
+            storage,
+            rotation: Rotation::new(
+                location,
+                (&BackupSchedule { keep: 3, ..BackupSchedule::new("") }).into(),
+            ),
+        }
     }
 
     async fn take(&self, log_index: u64, unix_ms: u64, is_damaged: bool) -> Result<(), BackupFailure> {
         let header = header(log_index);
         let before = self.rotation.location.listing().await?;
         let pieces = stream::iter([Ok(Bytes::from(file(&header, is_damaged)))]).boxed();
-        let new =
-            self.rotation.store(&before, StoredBackup::new(&header, unix_ms, 1), &header, pieces).await?;
-        self.rotation.prune(&new, &[], &BackupSchedule { keep: 3, ..BackupSchedule::new("") }).await.map(drop)
+        let new = self
+            .rotation
+            .store(&before, StoredBackup::new(&header, unix_ms, 1), &header, &[].into(), pieces)
+            .await?;
+        self.rotation.prune(&new, &[]).await.map(drop)
     }
 
     /// As release 0.1.2 has stored a backup. Returns its name.
@@ -254,7 +263,10 @@ async fn a_damaged_marker_is_replaced_and_stops_no_pruning() {
     fs::write(&marker, b"{").unwrap();
 
     // Another member, which has not read the marker before.
-    site.rotation = Rotation::new(site.rotation.location.clone());
+    site.rotation = Rotation::new(
+        site.rotation.location.clone(),
+        (&BackupSchedule { keep: 3, ..BackupSchedule::new("") }).into(),
+    );
     site.take(4, 4, false).await.unwrap();
     assert_eq!(site.times().await, [2, 3, 4]);
     assert_eq!(fs::read(marker).unwrap(), br#"{"tables":{}}"#);
@@ -271,4 +283,18 @@ async fn a_file_that_ends_early_is_deleted_only_after_it_has_stopped_growing() {
         assert_eq!(path.try_exists().unwrap(), stays);
         tokio::time::advance(std::time::Duration::from_secs(3_601)).await;
     }
+}
+
+#[tokio::test]
+async fn a_failure_names_the_extra_backups_and_a_lower_setting_makes_room_without_a_new_backup() {
+    let site = Site::new();
+    for year in 1..=3 {
+        site.take(year, year * YEAR_MS, false).await.unwrap();
+    }
+
+    let settings = BackupSchedule { keep: 1, keep_daily: 2, ..BackupSchedule::new("") };
+    let lowered = Rotation::new(site.rotation.location.clone(), (&settings).into());
+    let advice = lowered.explain_failure(&StoredBackup::new(&header(4), 0, 0)).await.unwrap();
+    assert!(advice.contains("1972-01-01T00:00:00.000Z (keep_daily)"), "{advice}");
+    assert_eq!(lowered.location.list().await.unwrap().len(), 2);
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -28,6 +29,7 @@ pub struct ShardFiles {
     storage: Arc<dyn BackupStorage>,
     /// `None` in a folder that has only this backup.
     scheduled: Option<StoredBackup>,
+    has_failed_write: AtomicBool,
 }
 impl_debug!(ShardFiles, scheduled);
 
@@ -37,11 +39,11 @@ impl ShardFiles {
 
     /// The files in a folder that has only this backup.
     pub fn in_folder(folder: &Path) -> Self {
-        Self { storage: Arc::new(Folder(folder.to_owned())), scheduled: None }
+        Self { storage: Arc::new(Folder(folder.to_owned())), scheduled: None, has_failed_write: false.into() }
     }
 
     pub(super) fn scheduled(storage: &Arc<dyn BackupStorage>, backup: &StoredBackup) -> Self {
-        Self { storage: Arc::clone(storage), scheduled: Some(backup.clone()) }
+        Self { storage: Arc::clone(storage), scheduled: Some(backup.clone()), has_failed_write: false.into() }
     }
 
     /// The name of the file that the manifest knows by this key.
@@ -82,7 +84,15 @@ impl ShardFiles {
         let pieces: Pieces<'_> = stream::try_unfold(download, Download::next_piece).boxed();
         let stored = self.storage.write(name, pieces).await;
         pull.end().await;
+        if matches!(stored, Err(BackupFailure::File(_) | BackupFailure::Location(_))) {
+            self.has_failed_write.store(true, Ordering::Relaxed);
+        }
         stored
+    }
+
+    /// Whether the location, and not a shard, has kept a file from being stored.
+    pub(super) fn has_failed_write(&self) -> bool {
+        self.has_failed_write.load(Ordering::Relaxed)
     }
 
     /// Begins to read a file.

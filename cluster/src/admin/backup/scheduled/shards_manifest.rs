@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_store::{BackupError, BackupHeader, LogIndex};
 
-use super::contents::{BackupContents, TableContents};
+use super::contents::BackupContents;
 use crate::admin::backup::BackupFailure;
 
 /// Persistent: the number of slots of every set of shards.
@@ -43,6 +43,9 @@ pub struct FileShare {
     pub records: BTreeMap<String, u64>,
     /// The slots that are restored from this file.
     pub slots: Vec<u16>,
+    /// The log index at which each part had last restarted empty.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub restarted_at: BTreeMap<String, u64>,
 }
 
 impl ShardsManifest {
@@ -89,10 +92,19 @@ impl ShardsManifest {
 
     /// Without versions: those of two shards have no order, and a move changes them.
     pub(super) fn contents(&self) -> BackupContents {
-        let mut tables = BTreeMap::<String, TableContents>::new();
-        for (table, records) in self.files.values().flat_map(|file| &file.records) {
-            tables.entry(table.clone()).or_default().records += records;
+        let mut contents = BackupContents::default();
+        for (key, file) in &self.files {
+            let name = key.split_once('.').map_or(key.as_str(), |(name, _)| name);
+            let shard = contents.shards.entry(name.to_owned()).or_default();
+            shard.slots.extend(&file.slots);
+
+            for (table, records) in &file.records {
+                contents.tables.entry(table.clone()).or_default().records += records;
+                let part = shard.tables.entry(table.clone()).or_default();
+                part.records += records;
+                part.restarted_at = file.restarted_at.get(table).copied();
+            }
         }
-        BackupContents { tables }
+        contents
     }
 }

@@ -48,6 +48,9 @@ pub struct StoredBackup {
     pub bytes: u64,
     /// Whether a marker says that the backup was read back whole. Release 0.1.2 wrote no markers.
     pub verified: bool,
+    /// The settings that keep this backup, such as `keep_daily`. Only
+    /// [`list_with_reasons`](super::BackupLocation::list_with_reasons) fills this list.
+    pub kept_by: Vec<String>,
     /// Orders the backups of one cluster. It is the log index, unless the log has gone back, as with a volume's snapshot: then
     /// it continues above the earlier backups. `None` until the marker's name or the header has been read.
     #[serde(skip)]
@@ -75,6 +78,7 @@ impl StoredBackup {
             records,
             bytes: 0,
             verified: false,
+            kept_by: Vec::new(),
             rank: None,
             epoch: 0,
         }

@@ -120,6 +120,10 @@ impl Verifier {
         let restorable =
             self.tables.iter().filter(|(table, _)| table.has_records && !table.def.options.owned);
         let tables = restorable.map(|(table, contents)| (table.def.name.to_string(), *contents)).collect();
-        Ok(VerifiedBackup { header: self.header, contents: BackupContents { tables }, bytes: self.bytes })
+        Ok(VerifiedBackup {
+            header: self.header,
+            contents: BackupContents { tables, ..BackupContents::default() },
+            bytes: self.bytes,
+        })
     }
 }

@@ -1,0 +1,125 @@
+//! What a restore reports.
+
+use tabularaft_store::feature_level::STORED_INDEXES;
+
+use super::Restore;
+use crate::admin::AdminError;
+use crate::admin::backup::error::BackupFailure;
+use crate::admin::backup::load::Received;
+use crate::admin::backup::plan::{How, Planned};
+use crate::admin::backup::report::{RestoreOutcome, RestoreReport, Restored, RestoredTable};
+use crate::admin::backup::warnings;
+
+impl Restore<'_> {
+    pub(super) fn outcome(&self) -> RestoreOutcome {
+        let Self { destination, header, .. } = self;
+        let settings = self.task.settings;
+        let counters = self.overview.counters.as_ref();
+        let mut warnings = warnings::of_cluster(destination, self.epoch);
+        warnings.extend(warnings::of_sequences(counters, settings.skip_ids, destination.is_origin));
+        warnings.extend(self.slot_warnings.iter().cloned());
+        for table in self.new_tables.values() {
+            warnings.extend(warnings::of_table(table, destination));
+        }
+        warnings.extend(self.lost_stored_indexes());
+        warnings.extend(self.planned.iter().filter_map(|planned| self.warning_of_no_disk(planned)));
+        for planned in self.merged() {
+            warnings.extend(warnings::of_merge(&planned.def.name, destination));
+            if settings.dry_run {
+                warnings.extend(warnings::of_unchecked_merge(&planned.def.name, destination));
+            }
+        }
+
+        if settings.dry_run && self.is_only_absent() && self.merged().next().is_some() {
+            warnings.push(warnings::ABSENT_ARE_UNCOUNTED.to_owned());
+        }
+
+        let report = RestoreReport {
+            cluster: header.cluster_name.clone(),
+            log_index: header.log_index.0,
+            dry_run: settings.dry_run,
+            tables: self.planned.iter().filter_map(|planned| self.restored(planned)).collect(),
+        };
+        RestoreOutcome { report, warnings }
+    }
+
+    /// A warning for each table that is restored without its option `stored_indexes`.
+    fn lost_stored_indexes(&self) -> impl Iterator<Item = String> {
+        let is_refused = self.destination.refuses_stored_indexes();
+        let created = self.planned.iter().filter(|planned| self.new_tables.contains_key(&planned.position));
+
+        created.filter(move |planned| is_refused && planned.layout.stores_indexes()).map(|planned| {
+            let table = &planned.def.name;
+            format!(
+                "table {table}: the option stored_indexes needs feature level {STORED_INDEXES}, so the restored table holds \
+                 its indexes in memory; run `store-admin cluster upgrade` before the restore, or afterwards together with \
+                 `store-admin table set {table} --stored-indexes on`"
+            )
+        })
+    }
+
+    /// A backup does not say that `copy-table` had put a ram table on disk. A table with records has its modes already.
+    fn warning_of_no_disk(&self, planned: &Planned) -> Option<String> {
+        let table = self.new_tables.get(&planned.position)?;
+        let saved_name = &self.saved.get(planned.position)?.def.name;
+        let own_modes = self.destination.own_modes(saved_name, table).into_values().flatten();
+        let is_on_disk = own_modes.chain([table.result.def.copy]).any(|mode| mode.is_on_disk());
+
+        let is_new =
+            self.destination.tables.get(&planned.def.name).is_none_or(|live| live.records == Some(0));
+        let has_records = planned.how.loads() && self.summaries.get(&planned.position)?.content.records > 0;
+        (is_new && has_records && !is_on_disk)
+            .then(|| warnings::of_ram_table(&planned.def.name, &self.destination))
+    }
+
+    fn restored(&self, planned: &Planned) -> Option<RestoredTable> {
+        let outcome = match planned.how {
+            How::Load { replaces: None } | How::Raise { exists: false } => Restored::Created,
+            How::Load { replaces: Some(_) } | How::LoadIfEmpty { .. } => Restored::Replaced,
+            How::Merge { .. } if self.is_only_absent() => Restored::Completed,
+            How::Merge { .. } => Restored::Merged,
+            How::Raise { exists: true } => Restored::Raised,
+            How::DefinitionOnly { exists: false } => Restored::DefinitionOnly,
+            How::DefinitionOnly { exists: true } | How::KeepOwnership => Restored::Kept,
+        };
+        let has_records = !matches!(outcome, Restored::DefinitionOnly | Restored::Kept);
+        let is_as_saved =
+            planned.how.loads() || (outcome == Restored::Created && self.task.settings.skip_ids == 0);
+        let content = self.summaries.get(&planned.position).map(|summary| summary.content);
+        let saved_records = content.filter(|_| has_records).map_or(0, |content| content.records);
+        let written = self.received.get(&planned.def.name).filter(|_| outcome == Restored::Completed);
+        Some(RestoredTable {
+            table: self.saved.get(planned.position)?.def.name.clone(),
+            into: planned.def.name.clone(),
+            outcome,
+            records: written.map_or(saved_records, |written| written.records),
+            content: content.filter(|_| is_as_saved).map(|content| content.to_string()),
+        })
+    }
+
+    /// Adds to a failure what a merge has written.
+    pub(super) fn with_merged(&self, cause: BackupFailure) -> BackupFailure {
+        let mut written = Vec::new();
+        for planned in self.merged() {
+            let table = &planned.def.name;
+            match self.received.get(table) {
+                Some(Received { records, is_uncertain: true }) => {
+                    written.push(format!("at least {records} records to table {table}"));
+                }
+                Some(Received { records: records @ 1.., .. }) => {
+                    written.push(format!("{records} records to table {table}"));
+                }
+                _ => {}
+            }
+        }
+        match cause {
+            cause if !written.is_empty() => {
+                BackupFailure::PartlyMerged { cause: Box::new(cause), written: written.join(" and ") }
+            }
+            BackupFailure::Node(error) if self.merged().next().is_some() => {
+                AdminError::new(error.kind, format!("{error}; no record was merged")).into()
+            }
+            cause => cause,
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! The rules of a restore, for `tabularaft-shards`, which writes the records itself. Not public API.
+
+use std::collections::BTreeMap;
+
+use tabularaft_schema::TableName;
+
+use super::endpoint::unexpected;
+use super::expiry_rules::ExpiryRules;
+pub use super::expiry_rules::FullDefinition;
+use super::new_table::NewTable;
+use super::warnings;
+pub use super::warnings::ABSENT_ARE_UNCOUNTED;
+pub use crate::admin::protocol::restore_request::TableFacts;
+use crate::admin::protocol::{AdminReply, AdminRequest, RestoreRequest};
+use crate::admin::{AdminClient, AdminError, is_unknown_request};
+
+/// Which expiry rules a table gets that a restore creates.
+#[derive(Debug, Clone, Copy)]
+pub enum RestoredExpiry {
+    /// The rules of the backup.
+    AsSaved,
+    /// No rule.
+    None,
+    /// The backup's table was dropped, and had this `ttl` then, if that is known.
+    AfterDrop(Option<u64>),
+}
+
+/// The definition in which a missing table is created, with the warnings about its expiry.
+#[must_use]
+pub fn created_table(saved: FullDefinition, expiry: RestoredExpiry) -> (FullDefinition, Vec<String>) {
+    let rules = match expiry {
+        RestoredExpiry::AsSaved => None,
+        RestoredExpiry::None => Some(ExpiryRules::none(&saved)),
+        RestoredExpiry::AfterDrop(ttl_ms) => Some(ExpiryRules::without_table(&saved, &[], ttl_ms)),
+    };
+    let table = NewTable::new(saved, rules, &[], 0);
+    let warnings = warnings::of_created_table(&table);
+    (table.result, warnings)
+}
+
+/// The warnings about the expiry of records that are written to an existing table. Fails if that expiry is not wanted.
+pub fn existing_table(live: &FullDefinition, no_expiry: bool) -> Result<Vec<String>, AdminError> {
+    if no_expiry {
+        live.require_no_expiry()?;
+    }
+    Ok(warnings::rules_in_force(live, "table's"))
+}
+
+/// Empty if the node runs a release up to 0.1.3.
+///
+/// # Cancel safety
+/// Safe: dropping the future changes nothing.
+pub async fn table_facts(
+    client: &AdminClient,
+    tables: Vec<TableName>,
+) -> Result<BTreeMap<TableName, TableFacts>, AdminError> {
+    match client.ask(&AdminRequest::Restore(RestoreRequest::Facts(tables))).await {
+        Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
+        Ok(other) => Err(unexpected(&other)),
+        Err(error) if is_unknown_request(&error) => Ok(BTreeMap::new()),
+        Err(error) => Err(error),
+    }
+}
