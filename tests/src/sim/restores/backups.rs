@@ -30,6 +30,7 @@ impl Operator {
         }
 
         self.audit_at(0)?;
+        self.drilled.push((file.clone(), [before.clone(), self.seen.clone()]));
         if before.stamps == self.seen.stamps && before.rules == self.seen.rules {
             self.site.note(format!("backup {number} is taken"));
             let ids = self.site.outside.lock().ledger.history.ids.clone();
@@ -42,6 +43,10 @@ impl Operator {
         let Some(backup) = self.site.random.pick(&self.backups).cloned() else { return Ok(()) };
         let settings = self.settings(on_existing);
         let host = self.site.any_host();
+        if on_existing == OnExisting::OnlyAbsent {
+            // The ledger must know which keys are absent.
+            self.audit()?;
+        }
         self.site.maybe_disturb(host);
         let is_done = self.restore(host, &backup, settings)?;
         if !is_done || on_existing != OnExisting::Replace {
@@ -150,8 +155,11 @@ impl Operator {
             history.ids.extend(&backup.ids);
         }
 
-        let kind =
-            if on_existing == OnExisting::Merge { "restores that merged" } else { "restores that replaced" };
+        let kind = match on_existing {
+            OnExisting::Merge => "restores that merged",
+            OnExisting::OnlyAbsent => "restores of the absent records",
+            _ => "restores that replaced",
+        };
         self.note_outcome(kind, what, outcome);
         Ok(is_done)
     }
@@ -165,8 +173,14 @@ impl Operator {
         let now_ms = self.site.world.now_ms();
         let ledger = &mut self.site.outside.lock().ledger;
         let request = ledger.next_request();
+        let never_acknowledged = ledger.next_request();
+        let may_expire = self.seen.rules.ttl_ms.is_some() || self.seen.rules.by_field;
         for (key, stamp) in &backup.seen.stamps {
-            ledger.history.send(request, *key, Some(*stamp), now_ms);
+            if on_existing != OnExisting::OnlyAbsent || !self.seen.stamps.contains_key(key) {
+                ledger.history.send(request, *key, Some(*stamp), now_ms);
+            } else if may_expire {
+                ledger.history.send(never_acknowledged, *key, Some(*stamp), now_ms);
+            }
         }
         if on_existing == OnExisting::Replace {
             ledger.history.send_replacement(request, now_ms);

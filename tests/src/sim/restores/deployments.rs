@@ -1,10 +1,10 @@
 //! The events that change the running builds, the table's definition or the feature level.
 
-use tabularaft::schema::TableOption;
+use tabularaft::schema::{CopyMode, IndexDef, TableOption};
 
 use super::builds::{BUILDS, Build, CENTS, CORRECTIONS, NEWEST, UNMIGRATED};
 use super::history::Rules;
-use super::operator::{LEVEL_WITH_EPOCHS, Operator};
+use super::operator::{LEVEL_WITH_EPOCHS, Operator, STAMP_INDEX};
 use super::program::{Declare, table_name};
 use super::site::admin_client;
 use crate::sim::driver::Simulation as _;
@@ -118,6 +118,34 @@ impl Operator {
             self.site.outside.lock().ledger.history.end_rules(self.site.world.now_ms());
         }
         self.note_outcome("changes of the ttl", format!("set the ttl to {ttl_ms:?} ms"), outcome);
+        Ok(())
+    }
+
+    pub(super) fn toggle_index(&mut self) -> Result<(), String> {
+        let has_index = self.seen.has_stamp_index;
+        let host = self.site.any_host();
+        let outcome = self.site.try_run(host, |node| async move {
+            match has_index {
+                true => node.drop_index(&table_name(), STAMP_INDEX).await.map(drop),
+                false => node.add_index(&table_name(), IndexDef::on_field(STAMP_INDEX)).await,
+            }
+        })?;
+        self.note_outcome(
+            "changes of an index",
+            format!("toggle the index, which exists: {has_index}"),
+            outcome,
+        );
+        Ok(())
+    }
+
+    /// Gives one node a mode of its own.
+    pub(super) fn copy_table(&mut self) -> Result<(), String> {
+        let mode = if self.site.random.once_in(2) { CopyMode::Disc } else { CopyMode::DiscOnly };
+        let host = self.site.any_host();
+        let outcome = self.site.try_run(host, |node| async move {
+            node.copy_table(&table_name(), node.name(), mode).await.map(drop)
+        })?;
+        self.note_outcome("changes of a copy mode", format!("machine {host} gets a {mode} copy"), outcome);
         Ok(())
     }
 

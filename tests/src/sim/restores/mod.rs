@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `trial.rs` | one run: the choice of events, and the tests |
 //! | `deployments.rs`, `backups.rs`, `foundings.rs`, `recoveries.rs` | the operator's events |
+//! | `drill.rs` | the restore of every backup at the end of a run |
 //! | `operator.rs` | what the operator knows, and the audit after each event |
 //! | `site.rs` | the machines, their programs and their crashes |
 //! | `builds.rs`, `program.rs` | the builds of the application, and their calls of the store |
@@ -16,6 +17,7 @@ mod backups;
 mod builds;
 mod clients;
 mod deployments;
+mod drill;
 mod foundings;
 pub(super) mod history;
 mod ledger;

@@ -22,12 +22,16 @@ pub(super) const LEVEL_WITH_EPOCHS: u8 = 4;
 /// How often a read is tried, 50 ms apart, before its build counts as unable to use the table.
 const READS_MAX: usize = 8;
 
+/// The index that the operator adds and drops.
+pub(super) const STAMP_INDEX: &str = "stamp";
+
 /// What the last audit has seen.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Seen {
     pub(super) stamps: BTreeMap<u64, Stamp>,
     pub(super) rules: Rules,
     pub(super) record_version: u32,
+    pub(super) has_stamp_index: bool,
     /// Whether the table is expanded to the version of the migration by a build without the migration.
     pub(super) lacks_migration: bool,
     pub(super) level: u8,
@@ -55,6 +59,8 @@ pub(super) struct Operator {
     pub(super) seen: Seen,
     pub(super) highest_epoch: u16,
     pub(super) backups: Vec<Backup>,
+    /// Every backup that has succeeded, with the audits before and after the backup.
+    pub(super) drilled: Vec<(PathBuf, [Seen; 2])>,
     pub(super) backup_dir: TempDir,
     pub(super) spare: Option<SpareSurvivor>,
     /// Whether a build with the migration was ever started.
@@ -69,6 +75,7 @@ impl Operator {
             seen: Seen::default(),
             highest_epoch: 0,
             backups: Vec::new(),
+            drilled: Vec::new(),
             backup_dir: TempDir::new().expect("a temporary folder can be made"),
             spare: None,
             has_tried_cents: false,
@@ -278,6 +285,7 @@ async fn read_all(node: Node, build: Build, cache: Option<Cache>) -> Result<(Rea
             is_ram: table.def.copy == CopyMode::Ram,
         },
         record_version: layout.version(),
+        has_stamp_index: table.def.index(STAMP_INDEX).is_some(),
         lacks_migration: false,
         level: view.system().feature_level(),
         epoch: reading.fresh.position.recoveries(),

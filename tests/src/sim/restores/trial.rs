@@ -32,9 +32,12 @@ enum Event {
     Transform,
     ContractToRunning,
     SetTtl,
+    ToggleIndex,
+    CopyTable,
     Upgrade,
     Replace,
     Merge,
+    OnlyAbsent,
     NewCluster,
     FoundFromBackup,
     Recover,
@@ -42,7 +45,7 @@ enum Event {
 }
 
 impl Event {
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 17] = [
         Self::Deploy,
         Self::CorrectMistake,
         Self::ForgetMigration,
@@ -50,6 +53,9 @@ impl Event {
         Self::Transform,
         Self::ContractToRunning,
         Self::SetTtl,
+        Self::ToggleIndex,
+        Self::CopyTable,
+        Self::OnlyAbsent,
         Self::Upgrade,
         Self::Replace,
         Self::Merge,
@@ -69,7 +75,8 @@ impl Event {
             Self::ForgetMigration => &[Self::Deploy],
             Self::Contract | Self::Transform | Self::ContractToRunning => &[Self::Deploy, Self::Replace],
             Self::SetTtl => &[Self::SetTtl, Self::Replace, Self::ContractToRunning],
-            Self::Upgrade | Self::Replace | Self::Merge => {
+            Self::ToggleIndex | Self::CopyTable => &[Self::Replace, Self::OnlyAbsent],
+            Self::OnlyAbsent | Self::Upgrade | Self::Replace | Self::Merge => {
                 &[Self::Deploy, Self::Replace, Self::NewCluster, Self::FoundFromBackup]
             }
             Self::NewCluster | Self::FoundFromBackup => {
@@ -148,7 +155,10 @@ impl Operator {
         }
 
         // Only later writes show the numbers that the last event has left.
-        self.write_and_audit()
+        self.write_and_audit()?;
+
+        self.back_up()?;
+        self.drill()
     }
 
     fn carry_out(&mut self, event: Event) -> Result<(), String> {
@@ -161,6 +171,9 @@ impl Operator {
             Event::Transform => self.reshape(Declare::Transform),
             Event::ContractToRunning => self.contract_to_running(),
             Event::SetTtl => self.set_ttl(),
+            Event::ToggleIndex => self.toggle_index(),
+            Event::CopyTable => self.copy_table(),
+            Event::OnlyAbsent => self.restore_in_place(OnExisting::OnlyAbsent),
             Event::Upgrade if self.seen.level < LEVEL_WITH_EPOCHS => self.upgrade(),
             Event::Upgrade => self.deploy_any(),
             Event::Replace => self.restore_in_place(OnExisting::Replace),

@@ -1,7 +1,7 @@
 //! The events that change the tables: new fields, a new table, and `table set`.
 
 use tabularaft::Node;
-use tabularaft::schema::{CopyMode, TableOption};
+use tabularaft::schema::{CopyMode, IndexDef, IndexOn, TableOption};
 
 use super::inspection::rules_of;
 use super::ledger::Table;
@@ -14,6 +14,7 @@ use crate::sim::restores::history::Rules;
 /// How long the operator watches a move before repeating a change of the tables.
 const REPEAT_EVERY_MS: u64 = 1_500;
 const REPETITIONS_MAX: usize = 10;
+pub(super) const STAMP_INDEX: &str = "one_stamp";
 
 impl Operator {
     /// Adds a field, and moves the largest key of the bag while the key's records are rewritten.
@@ -72,10 +73,38 @@ impl Operator {
         let name = self.server_of(0)?;
         self.set_rules(name)?;
         self.audit_records()?;
+        self.back_up_all_shards()?;
         let target = self.other_shard(name);
         self.attempt_move_to(target)?;
         self.audit_records()?;
         self.set_rules_everywhere()
+    }
+
+    /// Backs up while some shards have an index, as after an interrupted `index add`.
+    pub(super) fn index_some_shards(&mut self) -> Result<(), String> {
+        let mut indexed = self.running_shards();
+        indexed
+            .retain(|name| self.site.view(name).is_some_and(|view| rules_of(&view, Table::Item).is_some()));
+        indexed.retain(|_| !self.site.random.once_in(3));
+
+        for name in &indexed {
+            self.set_index(name, true)?;
+        }
+        self.back_up_all_shards()?;
+        indexed.iter().try_for_each(|name| self.set_index(name, false))
+    }
+
+    fn set_index(&mut self, name: Name, is_wanted: bool) -> Result<(), String> {
+        let host = self.site.any_host(name);
+        let changed = self.site.run(host, "index", |node| async move {
+            let part = part_name(Table::Item);
+            let on = IndexOn::Fields(vec!["owner".to_owned(), "stamp".to_owned()]);
+            match is_wanted {
+                true => node.add_index(&part, IndexDef::new(STAMP_INDEX, on).unique()).await,
+                false => node.drop_index(&part, STAMP_INDEX).await.map(drop),
+            }
+        })?;
+        changed.map_err(|error| format!("shard {name} refuses a change of an index: {error}"))
     }
 
     fn set_rules_everywhere(&mut self) -> Result<(), String> {

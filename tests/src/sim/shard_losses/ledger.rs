@@ -33,7 +33,7 @@ pub(super) struct Place {
 pub(super) struct Histories(BTreeMap<(u64, Table), History>);
 
 impl Histories {
-    fn of(&mut self, owner: u64, table: Table) -> &mut History {
+    pub(super) fn of(&mut self, owner: u64, table: Table) -> &mut History {
         self.0.entry((owner, table)).or_default()
     }
 

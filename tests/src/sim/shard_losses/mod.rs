@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `trial.rs` | one run: the choice of events, and the tests |
 //! | `moves.rs`, `definitions.rs`, `losses.rs`, `drills.rs` | the operator's events |
+//! | `restores.rs` | the restore of every backup of all shards at the end of a run |
 //! | `operator.rs` | the operator's commands, and the audit after each event |
 //! | `archive.rs` | the backups and the survivors' disks |
 //! | `site.rs`, `inspection.rs` | the machines and their crashes; what their stores hold |
@@ -24,6 +25,7 @@ mod moves;
 mod operator;
 mod ownership;
 mod records;
+mod restores;
 mod site;
 mod trial;
 

@@ -19,6 +19,7 @@ enum Event {
     AddShard,
     ChangeStructs,
     SetTable,
+    IndexSomeShards,
     RestoreStrays,
     FillVolume,
     Drill,
@@ -28,13 +29,14 @@ enum Event {
 
 impl Event {
     /// Each as often as it is listed.
-    const CHOICES: [Self; 14] = [
+    const CHOICES: [Self; 15] = [
         Self::DisturbMove,
         Self::DisturbMove,
         Self::AddShard,
         Self::ChangeStructs,
         Self::ChangeStructs,
         Self::SetTable,
+        Self::IndexSomeShards,
         Self::RestoreStrays,
         Self::FillVolume,
         Self::Drill,
@@ -94,7 +96,9 @@ impl Operator {
             self.carry_out(event)?;
             self.audit()?;
         }
-        Ok(())
+
+        self.back_up_all_shards()?;
+        self.restore_every_backup()
     }
 
     fn carry_out(&mut self, event: Event) -> Result<(), String> {
@@ -103,6 +107,7 @@ impl Operator {
             Event::AddShard | Event::DisturbMove => self.disturb_move(),
             Event::ChangeStructs => self.change_structs(),
             Event::SetTable => self.set_table(),
+            Event::IndexSomeShards => self.index_some_shards(),
             Event::RestoreStrays => self.restore_strays(),
             Event::FillVolume => self.fill_volume(),
             Event::Drill => self.drill(),
