@@ -170,12 +170,12 @@ impl Run<'_> {
             match self.submit(&replica, lease.map(|lease| (lease, left)), state).await? {
                 Verdict::Accepted(index) => {
                     if let Some(bypass) = bypass {
-                        bypass.was_alone();
+                        bypass.note_no_meeting();
                     }
                     return abort.map_or(Ok(Some(index)), Err);
                 }
                 Verdict::Conflict(conflict) => {
-                    self.keys.extend(bypass.map(Bypass::has_met).unwrap_or_default());
+                    self.keys.extend(bypass.map(Bypass::note_meeting).unwrap_or_default());
                     Box::pin(self.after(&replica, conflict, &scanned)).await?;
                 }
                 Verdict::TooEarly(_) if runtime::now() + LAST_ATTEMPT < self.deadline => {

@@ -1,5 +1,17 @@
-//! Which records are worth a lease. A lease costs an additional round trip to the leader. On records with little
-//! contention it is cheaper to go without, and to run again after a conflict.
+//! Which records are worth a lease. A lease costs an additional round trip to the leader. On records with
+//! little contention it is cheaper to go without, and to run again after a conflict.
+//!
+//! A transaction *meets* another if it finds a record in another bypass, or if its own bypass ends in a
+//! conflict. Meetings heat the record:
+//!
+//! ```text
+//! event                           heat  the next transaction gets
+//! three meetings                  6     a bypass
+//! a bypass ends without conflict  5     a bypass
+//! two meetings                    9     a lease: the record is hot from 8 on
+//! a second passes                 4     a bypass, since leases hide whether the contention lasts
+//! two meetings                    8     a lease
+//! ```
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -11,15 +23,16 @@ use parking_lot::Mutex;
 use crate::base::runtime;
 use crate::engine::write::RecordKey;
 
-/// What meeting another transaction on a record adds to its heat; a transaction that meets none subtracts one. So
-/// a record warms up if more than one in three transactions meets another: about where leases begin to cost less.
-const MET: u32 = 2;
+/// What meeting another transaction on a record adds to its heat; a transaction that meets none subtracts
+/// one. So a record warms up if more than one in three transactions meets another: about where leases begin
+/// to cost less.
+const MEETING_HEAT: u32 = 2;
 /// From this heat on a record is worth leases.
 const HOT: u32 = 8;
 /// After this time a hot record is tested for contention again.
 const HOT_FOR: Duration = Duration::from_secs(1);
 /// The heat of a record that is tested again: two meetings make it hot.
-const TRIED_AGAIN: u32 = HOT - 2 * MET;
+const RETEST_HEAT: u32 = HOT - 2 * MEETING_HEAT;
 /// The number of records that are tracked.
 const WARM_MAX: usize = 4_096;
 
@@ -54,7 +67,7 @@ pub(crate) struct Bypass {
 }
 
 impl Contention {
-    /// Permission to go without a lease; `None`: another transaction has it for one of the records, or one is hot.
+    /// Permission to go without a lease; `None`: one of the records is hot, or is in another bypass.
     pub(super) fn bypass(self: &Arc<Self>, keys: BTreeSet<RecordKey>) -> Option<Bypass> {
         let hashes: Vec<u64> = keys.iter().map(hash).collect();
         let is_free = self.records.lock().bypass(&hashes, runtime::now());
@@ -86,11 +99,13 @@ impl Records {
         if hashes.iter().any(|hash| self.is_hot(*hash, now)) {
             return false;
         }
+
         let met: Vec<u64> = hashes.iter().copied().filter(|hash| self.bypassed.contains(hash)).collect();
         if !met.is_empty() {
-            met.into_iter().for_each(|hash| self.met(hash, now));
+            met.into_iter().for_each(|hash| self.warm_up(hash, now));
             return false;
         }
+
         self.bypassed.extend(hashes);
         true
     }
@@ -98,24 +113,25 @@ impl Records {
     fn is_hot(&mut self, hash: u64, now: Instant) -> bool {
         let Some(warm) = self.warm.get_mut(&hash) else { return false };
         if warm.hot_since.is_some_and(|since| now.saturating_duration_since(since) >= HOT_FOR) {
-            *warm = Warm { heat: TRIED_AGAIN, hot_since: None };
+            *warm = Warm { heat: RETEST_HEAT, hot_since: None };
         }
         warm.hot_since.is_some()
     }
 
-    fn met(&mut self, hash: u64, now: Instant) {
+    fn warm_up(&mut self, hash: u64, now: Instant) {
         if self.warm.len() >= WARM_MAX && !self.warm.contains_key(&hash) {
             // A record that is never used again never cools. The contended records warm up again at once.
             self.warm.clear();
         }
+
         let warm = self.warm.entry(hash).or_insert(Warm { heat: 0, hot_since: None });
-        warm.heat += MET;
+        warm.heat += MEETING_HEAT;
         if warm.heat >= HOT && warm.hot_since.is_none() {
             warm.hot_since = Some(now);
         }
     }
 
-    fn alone(&mut self, hash: u64) {
+    fn cool_down(&mut self, hash: u64) {
         let Some(warm) = self.warm.get_mut(&hash) else { return };
         warm.heat = warm.heat.saturating_sub(1);
         if warm.heat == 0 {
@@ -126,16 +142,16 @@ impl Records {
 
 impl Bypass {
     /// No other transaction has changed the records in between.
-    pub(crate) fn was_alone(self) {
+    pub(crate) fn note_no_meeting(self) {
         let mut records = self.contention.records.lock();
-        self.hashes.iter().for_each(|hash| records.alone(*hash));
+        self.hashes.iter().for_each(|hash| records.cool_down(*hash));
     }
 
     /// Another transaction has changed a record first. Returns the records, for leases.
-    pub(crate) fn has_met(mut self) -> BTreeSet<RecordKey> {
+    pub(crate) fn note_meeting(mut self) -> BTreeSet<RecordKey> {
         let now = runtime::now();
         let mut records = self.contention.records.lock();
-        self.hashes.iter().for_each(|hash| records.met(*hash, now));
+        self.hashes.iter().for_each(|hash| records.warm_up(*hash, now));
         std::mem::take(&mut self.keys)
     }
 }
@@ -173,37 +189,39 @@ mod tests {
         let first = contention.bypass(record_keys("a b")).unwrap();
         assert!(contention.bypass(record_keys("b c")).is_none());
         let elsewhere = contention.bypass(record_keys("c")).unwrap();
-        first.was_alone();
+        first.note_no_meeting();
         assert!(contention.bypass(record_keys("b")).is_some());
-        assert_eq!(elsewhere.has_met(), record_keys("c"));
+        assert_eq!(elsewhere.note_meeting(), record_keys("c"));
     }
 
     #[test]
     fn a_record_is_hot_after_some_meetings_and_is_tried_again_later() {
-        let (mut records, mut now) = (Records::default(), crate::base::runtime::now());
+        let mut records = Records::default();
+        let mut now = runtime::now();
         let is_free = |records: &mut Records, now| {
             let is_free = records.bypass(&[7], now);
             records.bypassed.clear();
             is_free
         };
-        for _ in 0..HOT / MET {
+        for _ in 0..HOT / MEETING_HEAT {
             assert!(is_free(&mut records, now));
-            records.met(7, now);
+            records.warm_up(7, now);
         }
         assert!(!is_free(&mut records, now));
         now += HOT_FOR;
         assert!(is_free(&mut records, now));
-        records.met(7, now);
-        records.met(7, now);
+        records.warm_up(7, now);
+        records.warm_up(7, now);
         assert!(!is_free(&mut records, now), "it is hot still");
     }
 
     #[test]
     fn who_is_mostly_alone_never_needs_a_lease_and_is_forgotten() {
-        let (mut records, now) = (Records::default(), crate::base::runtime::now());
+        let mut records = Records::default();
+        let now = runtime::now();
         for _ in 0..100 {
-            records.met(7, now);
-            (0..MET).for_each(|_| records.alone(7));
+            records.warm_up(7, now);
+            (0..MEETING_HEAT).for_each(|_| records.cool_down(7));
             assert!(records.bypass(&[7], now));
             records.bypassed.clear();
         }
@@ -212,8 +230,9 @@ mod tests {
 
     #[test]
     fn more_records_than_are_remembered_are_just_not_remembered() {
-        let (mut records, now) = (Records::default(), crate::base::runtime::now());
-        (0..2 * WARM_MAX as u64).for_each(|hash| records.met(hash, now));
+        let mut records = Records::default();
+        let now = runtime::now();
+        (0..2 * WARM_MAX as u64).for_each(|hash| records.warm_up(hash, now));
         assert_eq!(records.warm.len(), WARM_MAX);
     }
 }

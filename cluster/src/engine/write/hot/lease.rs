@@ -14,9 +14,9 @@ use crate::base::{handover, runtime};
 use crate::engine::write::{LockAnswer, LockClient, LockId, RecordKey};
 
 /// Calls to the leader that may wait; each group has at most two.
-const REQUESTS_MAX: usize = 4_096;
-/// How long a group asks for its lock before its members continue without one.
-const ASK_TIMEOUT: Duration = Duration::from_secs(5);
+const CALLS_MAX: usize = 4_096;
+/// How long a group asks for its lock before its waiters continue without one.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The hot records of one node, and the transactions that wait to change them.
 pub(crate) struct HotRecords {
@@ -27,19 +27,20 @@ pub(crate) struct HotRecords {
 
 /// A call to the leader.
 enum LockCall {
-    Ask { group: u64, keys: Vec<RecordKey> },
+    Lock { group: u64, keys: Vec<RecordKey> },
     Unlock(LockId),
 }
 
-/// A lease: no other transaction gets one for these records until it is passed on or dropped.
+/// One transaction's use of its group's lock. The next waiter runs when the lease is passed on or dropped.
 pub(crate) struct Lease {
-    records: Arc<HotRecords>,
+    hot: Arc<HotRecords>,
     group: u64,
     lock: LockId,
     is_last: bool,
-    /// The records that the member asked for, as the members before it leave them.
+    /// The records that the transaction asked for, as the earlier leases leave them.
     pub(crate) contents: Contents,
-    /// For a lease on a scan or a turn: a view with this version has all that was decided before the lock was granted.
+    /// For a lease on a scan or a turn: a view with this version has all that was decided before the lock was
+    /// granted.
     pub(crate) current_from: Option<u64>,
     is_over: bool,
 }
@@ -47,23 +48,23 @@ pub(crate) struct Lease {
 impl HotRecords {
     /// The handle, and the task that its owner runs.
     pub(crate) fn new(client: LockClient) -> (Arc<Self>, impl Future<Output = ()> + Send) {
-        let (calls, waiting) = mpsc::channel(REQUESTS_MAX);
-        let records = Arc::new(Self { groups: Mutex::default(), contention: Arc::default(), calls });
-        let closing = Closing(Arc::clone(&records));
-        (records, run_calls(closing, client, waiting))
+        let (calls, waiting) = mpsc::channel(CALLS_MAX);
+        let hot = Arc::new(Self { groups: Mutex::default(), contention: Arc::default(), calls });
+        let owner = DissolveOnDrop(Arc::clone(&hot));
+        (hot, run_calls(owner, client, waiting))
     }
 
-    /// Permission to change these records without a lease, if one is hardly worth its cost.
+    /// Permission to change these records without a lease, if a lease is hardly worth its cost.
     pub(crate) fn bypass(&self, keys: &BTreeSet<RecordKey>) -> Option<Bypass> {
         let bypass = self.contention.bypass(keys.clone())?;
-        if self.groups.lock().concern(keys) { None } else { Some(bypass) }
+        if self.groups.lock().wants_any(keys) { None } else { Some(bypass) }
     }
 
     /// Waits for a lease on all of these records. `None`: the leader grants none, or not before the deadline.
     ///
     /// # Cancel safety
     ///
-    /// If the future is dropped, the lease passes to the next member.
+    /// If the future is dropped, the lease passes to the next waiter.
     pub(crate) async fn take(
         self: &Arc<Self>,
         keys: BTreeSet<RecordKey>,
@@ -74,47 +75,50 @@ impl HotRecords {
         if let Some(step) = step {
             self.run_steps(vec![step]);
         }
+
         runtime::until(deadline, lease).await?.ok()
     }
 
-    /// Runs the steps, and those that follow if a member no longer waits for its lease.
+    /// Runs the steps, and the steps that follow if a waiter has given up.
     fn run_steps(self: &Arc<Self>, steps: Vec<Step<oneshot::Sender<Lease>>>) {
         let mut steps = std::collections::VecDeque::from(steps);
         while let Some(step) = steps.pop_front() {
             match step {
-                Step::Ask { group, keys } => {
-                    if self.calls.try_send(LockCall::Ask { group, keys }).is_err() {
-                        self.unavailable(group);
+                Step::Lock { group, keys } => {
+                    if self.calls.try_send(LockCall::Lock { group, keys }).is_err() {
+                        self.dissolve(group);
                     }
                 }
-                // If it cannot be released, it expires.
+                // A lock that cannot be released expires.
                 Step::Unlock(lock) => drop(self.calls.try_send(LockCall::Unlock(lock))),
-                Step::Run { group, wake, lock, contents, is_last } => {
-                    let records = Arc::clone(self);
+                Step::Lease { group, wake, lock, contents, is_last } => {
+                    let hot = Arc::clone(self);
                     let (marked, contents): (Contents, Contents) =
                         contents.into_iter().partition(|(key, _)| marks::is_mark(key));
                     let current_from =
                         marked.into_values().flatten().find_map(|content| marks::last_version(&content));
-                    let lease =
-                        Lease { records, group, lock, is_last, contents, current_from, is_over: false };
+                    let lease = Lease { hot, group, lock, is_last, contents, current_from, is_over: false };
+
                     if let Err(mut lease) = wake.send(lease) {
+                        // Otherwise dropping the lease would recurse, once for each waiter that has given up.
                         lease.is_over = true;
-                        steps.extend(self.groups.lock().ended(group, None));
+                        steps.extend(self.groups.lock().end_lease(group, None));
                     }
                 }
             }
         }
     }
 
-    fn granted(self: &Arc<Self>, group: u64, lock: LockId, contents: Contents) {
-        let steps = self.groups.lock().granted(group, lock, contents);
+    fn begin_leases(self: &Arc<Self>, group: u64, lock: LockId, contents: Contents) {
+        // The mutex is released before the steps run, because a step may take the mutex again.
+        let steps = self.groups.lock().begin_leases(group, lock, contents);
         self.run_steps(steps);
     }
 
-    /// Closes the channels of all waiting members, which then continue without a lease.
-    fn unavailable(&self, group: u64) {
-        let waiting = self.groups.lock().unavailable(group);
-        drop(waiting);
+    /// Closes the channels of the group's waiters, which then continue without a lease.
+    fn dissolve(&self, group: u64) {
+        let waiters = self.groups.lock().dissolve(group);
+        drop(waiters);
     }
 }
 
@@ -124,16 +128,17 @@ impl Lease {
         self.is_last.then_some(self.lock)
     }
 
-    /// Ends the lease after its request was submitted. The next member runs on the records that this one leaves.
-    pub(crate) fn pass_on(mut self, left: Contents) {
-        let steps = self.end(Some(left));
-        self.records.run_steps(steps);
+    /// Ends the lease, whose changes the next waiter sees. The request must be submitted first, so that the
+    /// proposer gets the requests in the order of their leases.
+    pub(crate) fn pass_on(mut self, changes: Contents) {
+        let steps = self.end(Some(changes));
+        self.hot.run_steps(steps);
     }
 
-    fn end(&mut self, left: Option<Contents>) -> Vec<Step<oneshot::Sender<Lease>>> {
+    fn end(&mut self, changes: Option<Contents>) -> Vec<Step<oneshot::Sender<Lease>>> {
         match std::mem::replace(&mut self.is_over, true) {
             true => Vec::new(),
-            false => self.records.groups.lock().ended(self.group, left),
+            false => self.hot.groups.lock().end_lease(self.group, changes),
         }
     }
 }
@@ -141,33 +146,34 @@ impl Lease {
 impl Drop for Lease {
     fn drop(&mut self) {
         let steps = self.end(None);
-        self.records.run_steps(steps);
+        self.hot.run_steps(steps);
     }
 }
 
-/// Closes all groups when the task that gets the leases ends, so that no member keeps waiting.
-struct Closing(Arc<HotRecords>);
+/// Dissolves all groups when the task that gets the leases ends, so that no transaction keeps waiting.
+struct DissolveOnDrop(Arc<HotRecords>);
 
-impl Drop for Closing {
+impl Drop for DissolveOnDrop {
     fn drop(&mut self) {
-        let waiting = self.0.groups.lock().close();
-        drop(waiting);
+        let waiters = self.0.groups.lock().dissolve_all();
+        drop(waiters);
     }
 }
 
-async fn run_calls(closing: Closing, client: LockClient, waiting: mpsc::Receiver<LockCall>) {
-    handover::for_each_concurrent(waiting, |call| run(&closing.0, &client, call)).await;
+async fn run_calls(owner: DissolveOnDrop, client: LockClient, waiting: mpsc::Receiver<LockCall>) {
+    handover::for_each_concurrent(waiting, |call| call_leader(&owner.0, &client, call)).await;
 }
 
-async fn run(hot: &Arc<HotRecords>, client: &LockClient, call: LockCall) {
+async fn call_leader(hot: &Arc<HotRecords>, client: &LockClient, call: LockCall) {
     let (group, keys) = match call {
-        LockCall::Ask { group, keys } => (group, keys),
+        LockCall::Lock { group, keys } => (group, keys),
         LockCall::Unlock(lock) => return client.unlock(lock).await,
     };
-    match client.lock(keys.clone(), runtime::now() + ASK_TIMEOUT).await {
+
+    match client.lock(keys.clone(), runtime::now() + LOCK_TIMEOUT).await {
         LockAnswer::Granted { lock, records } if records.len() == keys.len() => {
-            hot.granted(group, lock, keys.into_iter().zip(records).collect());
+            hot.begin_leases(group, lock, keys.into_iter().zip(records).collect());
         }
-        _ => hot.unavailable(group),
+        _ => hot.dissolve(group),
     }
 }

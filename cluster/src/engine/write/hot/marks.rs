@@ -1,7 +1,7 @@
-//! Lock keys that name no record, but a scan or a turn.
+//! Marks: keys of locks that name no record, but a scan or a turn.
 //!
-//! Wire format. A leader of release 0.1.1 takes them for the keys of absent records. Later ones answer with the last version
-//! that they have decided, so that the holder can wait for a view that is current.
+//! Wire format. A leader of release 0.1.1 takes marks for the keys of absent records. Later releases answer
+//! with the last version that they have decided, so that the holder can wait for a view that is current.
 
 use std::ops::Bound;
 
@@ -11,7 +11,7 @@ use tabularaft_schema::TableId;
 use super::row_lock_table::RecordKey;
 use crate::engine::write::guard::Space;
 
-/// Locks are advisory, so a record whose key begins with this only goes without one.
+/// Locks are advisory, so a record whose key begins with this prefix only goes without a lock.
 const PREFIX: &[u8] = b"\xff\xff\0tabularaft\0";
 
 /// The holder of this lock has the table's [turn](super::turns).

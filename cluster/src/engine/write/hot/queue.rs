@@ -1,4 +1,20 @@
 //! Groups of transactions that share a lock: the core, without any waiting.
+//!
+//! A group's keys are fixed when the group asks for its lock. A transaction that wants further keys, finds
+//! the group full or comes during the last lease is *deferred* to the next group:
+//!
+//! ```text
+//! event                waiters  deferred  step
+//! A wants x            A                  lock x
+//! B wants x            A B
+//! C wants x and y      A B      C
+//! the lock is granted  B        C         lease for A
+//! A submits                     C         last lease, for B
+//! D wants x                     C D
+//! B submits            C D                lock x and y, for the next group
+//! ```
+//!
+//! If B submits nothing, no request releases the lock, and a step to unlock comes before the next lock.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,30 +29,30 @@ const LEASES_MAX: usize = 32;
 /// What records hold; `None`: there is none.
 pub(super) type Contents = BTreeMap<RecordKey, Option<Bytes>>;
 
-/// The groups of one node. `W` notifies a member.
+/// The groups of one node. `W` notifies a waiter.
 #[derive(Debug)]
 pub(super) struct Groups<W> {
     groups: BTreeMap<u64, Group<W>>,
-    next: u64,
+    last_number: u64,
 }
 
 #[derive(Debug)]
 struct Group<W> {
     keys: BTreeSet<RecordKey>,
-    /// Members that wait for their lease.
-    members: VecDeque<Member<W>>,
-    /// How many members may still join.
-    room: usize,
+    /// In the order in which they get their leases.
+    waiters: VecDeque<Waiter<W>>,
+    /// How many waiters may still join.
+    free_places: usize,
     lock: Option<LockId>,
     contents: Contents,
-    /// Whether the member that has the lease releases the lock with its request.
-    at_last: bool,
-    /// Transactions that want some of the records too: the next group.
-    followers: Vec<Member<W>>,
+    /// Whether the holder of the present lease releases the lock with its request.
+    is_at_last_lease: bool,
+    /// Waiters that want some of the records, but have no place in this group. They form the next group.
+    deferred: Vec<Waiter<W>>,
 }
 
 #[derive(Debug)]
-struct Member<W> {
+struct Waiter<W> {
     keys: BTreeSet<RecordKey>,
     wake: W,
 }
@@ -44,115 +60,132 @@ struct Member<W> {
 /// What is to be done next.
 #[derive(Debug)]
 pub(super) enum Step<W> {
-    /// Ask the leader for these records.
-    Ask { group: u64, keys: Vec<RecordKey> },
-    /// This member has the lease now.
-    Run { group: u64, wake: W, lock: LockId, contents: Contents, is_last: bool },
+    /// Ask the leader for a lock on these records.
+    Lock { group: u64, keys: Vec<RecordKey> },
+    /// This waiter has the lease now.
+    Lease { group: u64, wake: W, lock: LockId, contents: Contents, is_last: bool },
     /// Release the lock.
     Unlock(LockId),
 }
 
 impl<W> Group<W> {
-    fn takes(&self, member: &Member<W>) -> bool {
-        // The holders of a scan or a turn each wait for a commit, so late members would keep other nodes waiting for long.
-        let is_too_late = self.at_last || (self.lock.is_some() && self.keys.iter().any(marks::is_mark));
-        self.room > 0 && !is_too_late && self.keys.is_superset(&member.keys)
+    fn has_place_for(&self, waiter: &Waiter<W>) -> bool {
+        // Each lease on a mark waits for a commit, so late waiters would hold up other nodes for long.
+        let is_too_late =
+            self.is_at_last_lease || (self.lock.is_some() && self.keys.iter().any(marks::is_mark));
+        self.free_places > 0 && !is_too_late && self.keys.is_superset(&waiter.keys)
+    }
+
+    fn contents_of(&self, keys: BTreeSet<RecordKey>) -> Contents {
+        keys.into_iter()
+            .filter_map(|key| self.contents.get(&key).cloned().map(|content| (key, content)))
+            .collect()
     }
 }
 
 impl<W> Default for Groups<W> {
     fn default() -> Self {
-        Self { groups: BTreeMap::new(), next: 0 }
+        Self { groups: BTreeMap::new(), last_number: 0 }
     }
 }
 
 impl<W> Groups<W> {
     /// Adds a transaction that wants these records.
     pub(super) fn join(&mut self, keys: BTreeSet<RecordKey>, wake: W) -> Option<Step<W>> {
-        let member = Member { keys, wake };
-        let met = self.groups.values_mut().find(|group| !group.keys.is_disjoint(&member.keys));
-        match met {
-            Some(group) if group.takes(&member) => {
-                group.room -= 1;
-                group.members.push_back(member);
+        let waiter = Waiter { keys, wake };
+        let overlapping = self.groups.values_mut().find(|group| !group.keys.is_disjoint(&waiter.keys));
+        match overlapping {
+            Some(group) if group.has_place_for(&waiter) => {
+                group.free_places -= 1;
+                group.waiters.push_back(waiter);
                 None
             }
             Some(group) => {
-                group.followers.push(member);
+                group.deferred.push(waiter);
                 None
             }
-            None => Some(self.open(vec![member])),
+            None => Some(self.open_group(vec![waiter])),
         }
     }
 
-    /// Whether a transaction has a lease on one of these records, or waits for one.
-    pub(super) fn concern(&self, keys: &BTreeSet<RecordKey>) -> bool {
+    /// Whether a transaction has a lease on one of these records, or waits for such a lease.
+    pub(super) fn wants_any(&self, keys: &BTreeSet<RecordKey>) -> bool {
         self.groups.values().any(|group| !group.keys.is_disjoint(keys))
     }
 
-    fn open(&mut self, mut members: Vec<Member<W>>) -> Step<W> {
-        let followers = members.split_off(members.len().min(LEASES_MAX));
-        let keys: BTreeSet<RecordKey> = members.iter().flat_map(|member| &member.keys).cloned().collect();
-        self.next += 1;
+    fn open_group(&mut self, mut waiters: Vec<Waiter<W>>) -> Step<W> {
+        let deferred = waiters.split_off(waiters.len().min(LEASES_MAX));
+        let keys: BTreeSet<RecordKey> = waiters.iter().flat_map(|waiter| &waiter.keys).cloned().collect();
+
+        self.last_number += 1;
         let group = Group {
             keys: keys.clone(),
-            room: LEASES_MAX - members.len(),
-            members: members.into(),
+            free_places: LEASES_MAX - waiters.len(),
+            waiters: waiters.into(),
             lock: None,
             contents: Contents::new(),
-            at_last: false,
-            followers,
+            is_at_last_lease: false,
+            deferred,
         };
-        self.groups.insert(self.next, group);
-        Step::Ask { group: self.next, keys: keys.into_iter().collect() }
+        self.groups.insert(self.last_number, group);
+        Step::Lock { group: self.last_number, keys: keys.into_iter().collect() }
     }
 
     /// The leader has granted a group's records.
-    pub(super) fn granted(&mut self, group: u64, lock: LockId, contents: Contents) -> Vec<Step<W>> {
+    pub(super) fn begin_leases(&mut self, group: u64, lock: LockId, contents: Contents) -> Vec<Step<W>> {
         if let Some(group) = self.groups.get_mut(&group) {
-            (group.lock, group.contents) = (Some(lock), contents);
+            group.lock = Some(lock);
+            group.contents = contents;
         }
-        self.next_lease(group)
+        self.advance(group)
     }
 
-    /// The leader cannot grant a group's records. Returns all waiting members, which continue without a lease.
-    pub(super) fn unavailable(&mut self, group: u64) -> Vec<W> {
+    /// The leader cannot grant a group's records. Returns all waiters, which continue without a lease.
+    pub(super) fn dissolve(&mut self, group: u64) -> Vec<W> {
         let Some(group) = self.groups.remove(&group) else { return Vec::new() };
-        group.members.into_iter().chain(group.followers).map(|member| member.wake).collect()
+        group.waiters.into_iter().chain(group.deferred).map(|waiter| waiter.wake).collect()
     }
 
-    /// Ends all groups. Returns all waiting members, which continue without a lease.
-    pub(super) fn close(&mut self) -> Vec<W> {
+    /// Ends all groups. Returns all waiters, which continue without a lease.
+    pub(super) fn dissolve_all(&mut self) -> Vec<W> {
         let groups: Vec<u64> = self.groups.keys().copied().collect();
-        groups.into_iter().flat_map(|group| self.unavailable(group)).collect()
+        groups.into_iter().flat_map(|group| self.dissolve(group)).collect()
     }
 
-    /// A lease is over. `left`: what a submitted request leaves of the records that it changes; `None`: nothing was
-    /// submitted.
-    pub(super) fn ended(&mut self, group: u64, left: Option<Contents>) -> Vec<Step<W>> {
-        let Some(entry) = self.groups.get_mut(&group) else { return Vec::new() };
-        if entry.at_last && left.is_some() {
-            entry.lock = None;
+    /// `changes` holds the records as the submitted request leaves them; `None`: nothing was submitted.
+    pub(super) fn end_lease(&mut self, number: u64, changes: Option<Contents>) -> Vec<Step<W>> {
+        let Some(group) = self.groups.get_mut(&number) else { return Vec::new() };
+        if group.is_at_last_lease && changes.is_some() {
+            // The submitted request releases the lock.
+            group.lock = None;
         }
-        entry.contents.extend(left.into_iter().flatten());
-        self.next_lease(group)
+
+        // Before the next lease, which must show these changes.
+        group.contents.extend(changes.into_iter().flatten());
+        self.advance(number)
     }
 
-    fn next_lease(&mut self, number: u64) -> Vec<Step<W>> {
+    /// Gives the next waiter its lease, or ends the group and opens a group for the deferred waiters.
+    fn advance(&mut self, number: u64) -> Vec<Step<W>> {
         let Some(group) = self.groups.get_mut(&number) else { return Vec::new() };
         if let Some(lock) = group.lock
-            && let Some(member) = group.members.pop_front()
+            && let Some(Waiter { keys, wake }) = group.waiters.pop_front()
         {
-            let Member { keys, wake } = member;
-            let content = |key| group.contents.get(&key).cloned().map(|content| (key, content));
-            let contents = keys.into_iter().filter_map(content).collect();
-            group.at_last = group.members.is_empty();
-            return vec![Step::Run { group: number, wake, lock, contents, is_last: group.at_last }];
+            let contents = group.contents_of(keys);
+            group.is_at_last_lease = group.waiters.is_empty();
+            return vec![Step::Lease {
+                group: number,
+                wake,
+                lock,
+                contents,
+                is_last: group.is_at_last_lease,
+            }];
         }
+
         let Some(group) = self.groups.remove(&number) else { return Vec::new() };
         let unlock = group.lock.map(Step::Unlock);
-        let ask = (!group.followers.is_empty()).then(|| self.open(group.followers));
-        unlock.into_iter().chain(ask).collect()
+        let next_lock = (!group.deferred.is_empty()).then(|| self.open_group(group.deferred));
+        unlock.into_iter().chain(next_lock).collect()
     }
 }
 
@@ -176,35 +209,41 @@ mod tests {
         record_keys(keys).into_iter().map(|key| (key, Some(Bytes::from_static(content.as_bytes())))).collect()
     }
 
-    /// The member that runs, its records, and whether it is the last one.
+    /// The transaction that runs, its records, and whether it is the last one.
     fn run(steps: Vec<Step<&'static str>>) -> (&'static str, Contents, bool) {
         match steps.into_iter().next().unwrap() {
-            Step::Run { wake, contents, is_last, .. } => (wake, contents, is_last),
+            Step::Lease { wake, contents, is_last, .. } => (wake, contents, is_last),
             step => panic!("{step:?}"),
         }
     }
 
     fn asked(step: Option<Step<&'static str>>) -> (u64, BTreeSet<RecordKey>) {
         match step.unwrap() {
-            Step::Ask { group, keys } => (group, keys.into_iter().collect()),
+            Step::Lock { group, keys } => (group, keys.into_iter().collect()),
             step => panic!("{step:?}"),
         }
     }
 
     #[test]
-    fn members_run_one_after_the_other_each_on_what_the_one_before_it_leaves() {
+    fn transactions_run_one_after_the_other_each_on_what_the_one_before_it_leaves() {
         let mut groups = Groups::default();
         let (group, all) = asked(groups.join(record_keys("a b"), "first"));
         assert_eq!(all, record_keys("a b"));
         assert!(groups.join(record_keys("a"), "second").is_none());
         assert_eq!(
-            run(groups.granted(group, LOCK, contents("a b", "0"))),
+            run(groups.begin_leases(group, LOCK, contents("a b", "0"))),
             ("first", contents("a b", "0"), false)
         );
         assert!(groups.join(record_keys("b"), "third").is_none());
-        assert_eq!(run(groups.ended(group, Some(contents("a", "1")))), ("second", contents("a", "1"), false));
-        assert_eq!(run(groups.ended(group, None)), ("third", contents("b", "0"), true));
-        assert!(groups.ended(group, Some(contents("b", "2"))).is_empty(), "its request gives the lock back");
+        assert_eq!(
+            run(groups.end_lease(group, Some(contents("a", "1")))),
+            ("second", contents("a", "1"), false)
+        );
+        assert_eq!(run(groups.end_lease(group, None)), ("third", contents("b", "0"), true));
+        assert!(
+            groups.end_lease(group, Some(contents("b", "2"))).is_empty(),
+            "its request gives the lock back"
+        );
         assert!(groups.groups.is_empty());
     }
 
@@ -213,23 +252,23 @@ mod tests {
         let mut groups = Groups::default();
         let (group, _) = asked(groups.join(record_keys("a"), "first"));
         assert!(groups.join(record_keys("a b"), "wants more").is_none());
-        assert!(run(groups.granted(group, LOCK, contents("a", "0"))).2);
+        assert!(run(groups.begin_leases(group, LOCK, contents("a", "0"))).2);
         assert!(groups.join(record_keys("a"), "too late").is_none());
         let (other, _) = asked(groups.join(record_keys("z"), "elsewhere"));
-        let mut steps = groups.ended(group, Some(Contents::new())).into_iter();
+        let mut steps = groups.end_lease(group, Some(Contents::new())).into_iter();
         let (next, all) = asked(steps.next());
         assert_eq!(all, record_keys("a b"));
         assert!(steps.next().is_none() && next != other);
-        assert_eq!(run(groups.granted(next, LOCK, contents("a b", "1"))).0, "wants more");
-        assert_eq!(run(groups.ended(next, None)).0, "too late");
+        assert_eq!(run(groups.begin_leases(next, LOCK, contents("a b", "1"))).0, "wants more");
+        assert_eq!(run(groups.end_lease(next, None)).0, "too late");
     }
 
     #[test]
     fn a_lock_is_given_back_when_the_last_one_submits_nothing() {
         let mut groups = Groups::default();
         let (group, _) = asked(groups.join(record_keys("a"), "only"));
-        assert!(run(groups.granted(group, LOCK, contents("a", "0"))).2);
-        assert!(matches!(groups.ended(group, None)[..], [Step::Unlock(LOCK)]));
+        assert!(run(groups.begin_leases(group, LOCK, contents("a", "0"))).2);
+        assert!(matches!(groups.end_lease(group, None)[..], [Step::Unlock(LOCK)]));
     }
 
     #[test]
@@ -237,24 +276,24 @@ mod tests {
         let mut groups = Groups::default();
         let (group, _) = asked(groups.join(record_keys("a"), "first"));
         groups.join(record_keys("a"), "second");
-        groups.join(record_keys("a b"), "follower");
-        assert_eq!(groups.unavailable(group), ["first", "second", "follower"]);
-        assert!(groups.granted(group, LOCK, Contents::new()).is_empty());
+        groups.join(record_keys("a b"), "deferred");
+        assert_eq!(groups.dissolve(group), ["first", "second", "deferred"]);
+        assert!(groups.begin_leases(group, LOCK, Contents::new()).is_empty());
     }
 
     #[test]
     fn a_group_ends_after_its_last_lease_and_the_rest_asks_again() {
         let mut groups = Groups::default();
-        let (group, _) = asked(groups.join(record_keys("a"), "member"));
-        (1..LEASES_MAX + 5).for_each(|_| drop(groups.join(record_keys("a"), "member")));
-        let mut steps = groups.granted(group, LOCK, contents("a", "0"));
+        let (group, _) = asked(groups.join(record_keys("a"), "waiter"));
+        (1..LEASES_MAX + 5).for_each(|_| drop(groups.join(record_keys("a"), "waiter")));
+        let mut steps = groups.begin_leases(group, LOCK, contents("a", "0"));
         let mut leases = 0;
-        while let Some(Step::Run { .. }) = steps.first() {
+        while let Some(Step::Lease { .. }) = steps.first() {
             leases += 1;
-            steps = groups.ended(group, Some(Contents::new()));
+            steps = groups.end_lease(group, Some(Contents::new()));
         }
         assert_eq!(leases, LEASES_MAX);
         asked(steps.into_iter().next());
-        assert_eq!(groups.groups.values().next().unwrap().members.len(), 5);
+        assert_eq!(groups.groups.values().next().unwrap().waiters.len(), 5);
     }
 }

@@ -1,8 +1,15 @@
-//! Queues for hot records at the leader, so that transactions wait for each other once instead of retrying.
+//! The leader's queue of locks. Locks are advisory: a lock delays other locks, and only a turn delays writes.
 //!
-//! Locks are advisory. Only a turn delays other writers, and none protects anything: the leader validates what a transaction has
-//! read when it decides it, locked or not. So a lock may expire, or be lost when leadership changes, at no risk. A
-//! request takes all its locks at once, and requests are served in their order, so there are no deadlocks.
+//! A lock gets all its keys at once, so there are no deadlocks. A lock never overtakes an older lock that
+//! wants one of its keys, so a lock with many keys does not starve:
+//!
+//! ```text
+//! lock  keys  at first                      after 1 is released  after 2 is released
+//! 1     a b   granted
+//! 2     b c   waits for b                   granted
+//! 3     c     waits, because 2 wants c too  waits for c          granted
+//! 4     d     granted
+//! ```
 
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::time::Instant;
@@ -23,28 +30,28 @@ pub(crate) struct LockId {
     pub(crate) number: u64,
 }
 
-/// The answer to a request for locks.
+/// The answer to a call for a lock.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) enum LockAnswer {
-    /// All are granted. `records` holds them in the order of the request (`None`: there is none), as everything
-    /// decided so far leaves them. These changes may never be committed, so a transaction that is based on them
-    /// must guard their content, not their versions: a new leader may use those again.
+    /// `records` holds the locked records in the order of their keys in the call (`None`: there is none), as
+    /// everything decided so far leaves them. These changes may never be committed, so a transaction that is
+    /// based on them must guard their content, not their versions: a new leader may use those again.
     Granted { lock: LockId, records: Vec<Option<Bytes>> },
-    /// This node does not lead, or too many requests wait.
+    /// This node does not lead, or too many locks wait.
     Unavailable,
     /// A record cannot be locked.
     Refused(Rejection),
 }
 
-/// The locks of one term, as a core: requests, releases and expiry go in, grants come out.
+/// The locks of one session, as a core: calls, releases and expiry go in, grants come out.
 #[derive(Debug, Default)]
 pub(crate) struct LockTable {
     /// Invariant: no key is in two grants.
     grants: BTreeMap<u64, Grant>,
-    held: HashSet<RecordKey>,
-    /// In the order of the requests.
+    locked_keys: HashSet<RecordKey>,
+    /// In the order of arrival.
     waiting: VecDeque<(u64, Vec<RecordKey>)>,
-    next: u64,
+    last_number: u64,
 }
 
 #[derive(Debug)]
@@ -56,41 +63,42 @@ struct Grant {
 
 impl LockTable {
     /// Asks for all of these records at once. Returns the number of the lock; see [`LockTable::grant`].
-    pub(crate) fn ask(&mut self, keys: Vec<RecordKey>) -> u64 {
-        self.next += 1;
-        self.waiting.push_back((self.next, keys));
-        self.next
+    pub(crate) fn enqueue(&mut self, keys: Vec<RecordKey>) -> u64 {
+        self.last_number += 1;
+        self.waiting.push_back((self.last_number, keys));
+        self.last_number
     }
 
-    /// Releases a lock, or withdraws the request for it.
+    /// Releases a lock, or withdraws a lock that still waits.
     pub(crate) fn release(&mut self, lock: u64) {
         self.waiting.retain(|(waiting, _)| *waiting != lock);
         if let Some(grant) = self.grants.remove(&lock) {
             for key in &grant.keys {
-                self.held.remove(key);
+                self.locked_keys.remove(key);
             }
         }
     }
 
     /// Releases the locks that have expired.
     pub(crate) fn expire(&mut self, now: Instant) {
-        let over: Vec<u64> =
+        let expired: Vec<u64> =
             self.grants.iter().filter(|(_, grant)| grant.until <= now).map(|(lock, _)| *lock).collect();
-        over.into_iter().for_each(|lock| self.release(lock));
+        expired.into_iter().for_each(|lock| self.release(lock));
     }
 
-    /// Grants each waiting request whose records are all free and not wanted by an older waiting request. The
+    /// Grants each waiting lock whose records are all free and not wanted by an older waiting lock. The
     /// locks expire at `until`.
     pub(crate) fn grant(&mut self, until: Instant) -> Vec<(u64, Vec<RecordKey>)> {
         let mut granted = Vec::new();
         let mut wanted: HashSet<RecordKey> = HashSet::new();
         for (lock, keys) in std::mem::take(&mut self.waiting) {
-            if keys.iter().any(|key| self.held.contains(key) || wanted.contains(key)) {
+            if keys.iter().any(|key| self.locked_keys.contains(key) || wanted.contains(key)) {
                 wanted.extend(keys.iter().cloned());
                 self.waiting.push_back((lock, keys));
                 continue;
             }
-            self.held.extend(keys.iter().cloned());
+
+            self.locked_keys.extend(keys.iter().cloned());
             self.grants.insert(lock, Grant { keys: keys.clone(), until });
             granted.push((lock, keys));
         }
@@ -102,8 +110,8 @@ impl LockTable {
         self.grants.values().map(|grant| grant.until).min()
     }
 
-    /// How many requests wait.
-    pub(crate) fn waiting(&self) -> usize {
+    /// How many locks wait.
+    pub(crate) fn waiting_count(&self) -> usize {
         self.waiting.len()
     }
 }
@@ -128,10 +136,10 @@ mod tests {
     #[test]
     fn locks_are_granted_in_the_order_of_asking_and_all_at_once() {
         let mut table = LockTable::default();
-        let ab = table.ask(record_keys(b"ab"));
-        let bc = table.ask(record_keys(b"bc"));
-        let c = table.ask(record_keys(b"c"));
-        let d = table.ask(record_keys(b"d"));
+        let ab = table.enqueue(record_keys(b"ab"));
+        let bc = table.enqueue(record_keys(b"bc"));
+        let c = table.enqueue(record_keys(b"c"));
+        let d = table.enqueue(record_keys(b"d"));
         assert_eq!(granted(&mut table), [ab, d], "c waits behind the one who asked before it");
         table.release(ab);
         assert_eq!(granted(&mut table), [bc]);
@@ -142,9 +150,9 @@ mod tests {
     #[test]
     fn who_stops_asking_is_in_nobodys_way() {
         let mut table = LockTable::default();
-        let first = table.ask(record_keys(b"a"));
-        let second = table.ask(record_keys(b"ab"));
-        let third = table.ask(record_keys(b"b"));
+        let first = table.enqueue(record_keys(b"a"));
+        let second = table.enqueue(record_keys(b"ab"));
+        let third = table.enqueue(record_keys(b"b"));
         assert_eq!(granted(&mut table), [first]);
         table.release(second);
         assert_eq!(granted(&mut table), [third]);
@@ -154,8 +162,8 @@ mod tests {
     fn a_lock_that_is_held_too_long_is_taken_back() {
         let mut table = LockTable::default();
         let now = runtime::now();
-        table.ask(record_keys(b"a"));
-        let second = table.ask(record_keys(b"a"));
+        table.enqueue(record_keys(b"a"));
+        let second = table.enqueue(record_keys(b"a"));
         table.grant(now + Duration::from_secs(1));
         table.expire(now);
         assert!(granted(&mut table).is_empty());
@@ -166,25 +174,25 @@ mod tests {
 
     proptest! {
         #[test]
-        fn nothing_is_held_twice_and_everybody_gets_a_turn(
+        fn nothing_is_held_twice_and_every_lock_is_granted(
             asked in prop::collection::vec(prop::collection::btree_set(0u8..6, 1..4), 1..40),
         ) {
             let mut table = LockTable::default();
             for keys in &asked {
-                table.ask(record_keys(&keys.iter().copied().collect::<Vec<_>>()));
+                table.enqueue(record_keys(&keys.iter().copied().collect::<Vec<_>>()));
             }
-            let mut turns = 0;
-            while turns < asked.len() {
+            let mut served = 0;
+            while served < asked.len() {
                 granted(&mut table);
-                let held: usize = table.grants.values().map(|grant| grant.keys.len()).sum();
-                prop_assert_eq!(held, table.held.len(), "a record is locked twice");
+                let locked_keys: usize = table.grants.values().map(|grant| grant.keys.len()).sum();
+                prop_assert_eq!(locked_keys, table.locked_keys.len(), "a record is locked twice");
                 let oldest = table.grants.keys().next().copied();
                 prop_assert!(oldest.is_some(), "nobody holds anything, and somebody waits");
                 oldest.into_iter().for_each(|lock| table.release(lock));
-                turns += 1;
+                served += 1;
             }
-            prop_assert_eq!(table.waiting(), 0);
-            prop_assert!(table.held.is_empty());
+            prop_assert_eq!(table.waiting_count(), 0);
+            prop_assert!(table.locked_keys.is_empty());
         }
     }
 }

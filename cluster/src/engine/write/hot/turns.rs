@@ -1,7 +1,16 @@
 //! Turns for transactions that keep losing to writers which are closer to the leader. A pure core.
 //!
-//! During a turn the leader holds back what other nodes write to its tables. To these nodes that is a slow network, so no
-//! guarantee depends on it.
+//! During a turn the leader holds back what other nodes write to the turn's tables. To these nodes that is a
+//! slow network, so no guarantee depends on a turn. Here a transaction on node F keeps losing to node N:
+//!
+//! ```text
+//! event                                    the leader
+//! F locks the turn's mark of table t       begins the turn, and tells F the last decided version
+//! N sends a batch that writes t            holds the batch back
+//! N sends a batch that writes table u      holds the batch back too, to keep N's order
+//! F applies that version, runs, submits    decides F's request, which ends the turn
+//!                                          decides N's batches, and then releases the lock
+//! ```
 
 use std::time::{Duration, Instant};
 
@@ -14,7 +23,7 @@ const REST: Duration = Duration::from_secs(1);
 
 /// `W` is a batch of writes.
 pub(super) struct Turns<W> {
-    open: Vec<Turn<W>>,
+    running: Vec<Turn<W>>,
     resting: Vec<(NodeId, Instant)>,
 }
 
@@ -23,24 +32,24 @@ struct Turn<W> {
     node: NodeId,
     tables: Vec<TableId>,
     until: Instant,
-    /// In the order of their arrival, with their senders. Invariant: all of one sender are in one turn.
-    held: Vec<(NodeId, W)>,
+    /// In the order of their arrival, with their senders. Invariant: all batches of a sender are in one turn.
+    held_back: Vec<(NodeId, W)>,
 }
 
 impl<W> Turns<W> {
     pub(super) fn new() -> Self {
-        Self { open: Vec::new(), resting: Vec::new() }
+        Self { running: Vec::new(), resting: Vec::new() }
     }
 
     pub(super) fn begin(&mut self, lock: u64, node: NodeId, tables: Vec<TableId>, now: Instant) {
         self.resting.retain(|(_, until)| now < *until);
         if self.resting.iter().all(|(resting, _)| *resting != node) {
-            self.open.push(Turn {
+            self.running.push(Turn {
                 lock,
                 node,
                 tables,
                 until: now + Duration::from_millis(TURN_MS_MAX),
-                held: Vec::new(),
+                held_back: Vec::new(),
             });
         }
     }
@@ -52,36 +61,40 @@ impl<W> Turns<W> {
         batch: W,
         writes: impl Fn(&W, &[TableId]) -> bool,
     ) -> Option<W> {
-        let behind_its_own =
-            self.open.iter().position(|turn| turn.held.iter().any(|(node, _)| *node == from));
+        // A batch waits behind the earlier batches of its sender, whichever tables the batch writes.
+        let holding_sender =
+            self.running.iter().position(|turn| turn.held_back.iter().any(|(node, _)| *node == from));
+
         // Two nodes that have turns would otherwise wait for each other.
-        let has_turn = self.open.iter().any(|turn| turn.node == from);
-        let disturbed = || self.open.iter().position(|turn| !has_turn && writes(&batch, &turn.tables));
-        let Some(turn) = behind_its_own.or_else(disturbed).and_then(|place| self.open.get_mut(place)) else {
+        let has_turn = self.running.iter().any(|turn| turn.node == from);
+        let disturbed = || self.running.iter().position(|turn| !has_turn && writes(&batch, &turn.tables));
+        let Some(turn) = holding_sender.or_else(disturbed).and_then(|place| self.running.get_mut(place))
+        else {
             return Some(batch);
         };
-        turn.held.push((from, batch));
+
+        turn.held_back.push((from, batch));
         None
     }
 
     /// Ends the turn of this lock, if it has one, and returns what was held back.
     pub(super) fn end(&mut self, lock: u64) -> Vec<W> {
-        let ended = self.open.extract_if(.., |turn| turn.lock == lock);
-        ended.flat_map(|turn| turn.held).map(|(_, batch)| batch).collect()
+        let ended = self.running.extract_if(.., |turn| turn.lock == lock);
+        ended.flat_map(|turn| turn.held_back).map(|(_, batch)| batch).collect()
     }
 
     /// Ends the turns that have run out, and returns what they held back.
     pub(super) fn expire(&mut self, now: Instant) -> Vec<W> {
-        let mut held = Vec::new();
-        for turn in self.open.extract_if(.., |turn| turn.until <= now) {
+        let mut held_back = Vec::new();
+        for turn in self.running.extract_if(.., |turn| turn.until <= now) {
             self.resting.push((turn.node, now + REST));
-            held.extend(turn.held.into_iter().map(|(_, batch)| batch));
+            held_back.extend(turn.held_back.into_iter().map(|(_, batch)| batch));
         }
-        held
+        held_back
     }
 
     pub(super) fn next_expiry(&self) -> Option<Instant> {
-        self.open.first().map(|turn| turn.until)
+        self.running.first().map(|turn| turn.until)
     }
 }
 
