@@ -134,12 +134,12 @@ pub(crate) fn carry_out<'a>(
             .await?;
 
         let target = CopyTarget::new(&replica, member, table, plan.mode, on_phase);
-        let copy = target.completed(Awaited::RecordsAndIndexes).await?;
+        let copy = target.wait_until_complete(Awaited::RecordsAndIndexes).await?;
         on_phase("comparing", Progress::default());
         let comparison = target.through_outage(|| target.compare(copy.held_bytes)).await?;
 
         // The comparison may have taken long, in which the target may have restarted, or the copy been cancelled.
-        target.loaded(Awaited::RecordsAndIndexes).await?;
+        target.wait_until_loaded(Awaited::RecordsAndIndexes).await?;
         if let CopyOrder::Move { table, from, to } = order {
             check_move(&replica, table, from, to).await?;
             target.check_ordered()?;
@@ -245,7 +245,7 @@ pub(crate) async fn await_holders(
         }
 
         let target = CopyTarget::new(replica, holder, Arc::clone(&table), mode, on_phase);
-        match target.completed(Awaited::Records).await {
+        match target.wait_until_complete(Awaited::Records).await {
             // Below feature level 4, a learner gives a new table up shortly after its creation.
             Err(_) if has_given_up(replica, &target.member, table.id) => {}
             copy => on_phase("copied", whole(&copy?)),

@@ -72,9 +72,9 @@ impl<'a> CopyTarget<'a> {
     }
 
     /// Waits until the copy is loaded, and is on disk if its mode says so.
-    pub(super) async fn completed(&self, awaited: Awaited) -> Result<ReportedCopy, TableError> {
+    pub(super) async fn wait_until_complete(&self, awaited: Awaited) -> Result<ReportedCopy, TableError> {
         loop {
-            let copy = self.loaded(awaited).await?;
+            let copy = self.wait_until_loaded(awaited).await?;
             if !self.mode.is_on_disk() {
                 return Ok(copy);
             }
@@ -90,7 +90,7 @@ impl<'a> CopyTarget<'a> {
         }
     }
 
-    pub(super) async fn loaded(&self, awaited: Awaited) -> Result<ReportedCopy, TableError> {
+    pub(super) async fn wait_until_loaded(&self, awaited: Awaited) -> Result<ReportedCopy, TableError> {
         let mut failures_before = u64::MAX;
         let mut snapshots_before = u64::MAX;
         loop {

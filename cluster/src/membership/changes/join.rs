@@ -244,7 +244,7 @@ async fn join_as_learner(
     };
     node.lifecycle.emit(Lifecycle::Admitted { node: id });
     let entered = async {
-        let replica = copied(node, joining, id, at, &sources).await?;
+        let replica = assign_identity_and_copy_tables(node, joining, id, at, &sources).await?;
         node.set_replica(&replica);
         node.start_raft(&replica, true).await.map_err(|error| rolled_back("starting raft", &error))?;
         node.lifecycle.emit(Lifecycle::CatchingUp);
@@ -395,7 +395,7 @@ async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<(Answ
 }
 
 /// Writes the new identity, and copies all tables as of one log index.
-async fn copied(
+async fn assign_identity_and_copy_tables(
     node: &Arc<NodeShared>,
     joining: &Joining,
     id: NodeId,
