@@ -7,7 +7,8 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 
 use super::failure::{Failure, TAKES_NO_CLIENTS};
-use super::message::{Ask, Head, Reply, Seen};
+use super::message::{Ask, Head, Reply};
+use super::seen::Seen;
 use super::tunnel;
 use crate::admin::handlers::response::with_sources;
 use crate::admin::protocol::{ADMIN_VERSION, AdminReply, AdminRequest};

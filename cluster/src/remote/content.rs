@@ -77,7 +77,7 @@ impl Source {
             _ => return Err(Failure::unexpected().into()),
         };
         let shape = fetched.table.shape.clone();
-        Ok(Content { records, sum, bytes, shape, at: ClusterPosition::from_parts(fetched.at) })
+        Ok(Content { records, sum, bytes, shape, at: fetched.at.to_position() })
     }
 }
 

@@ -8,12 +8,12 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tabularaft_store::Position;
 
 use super::carrier::{ATTEMPT, Carrier, Tunnel, most_telling, silent};
 use super::failure::Failure;
-use super::message::{Ask, Head, Outcome, Reply, Seen};
+use super::message::{Ask, Head, Outcome, Reply};
 use super::seeds::choose_cluster;
+use super::seen::Seen;
 use super::server;
 use super::state::SharedSeen;
 use super::watcher::Watcher;
@@ -86,12 +86,12 @@ impl Link {
         config: TransportConfig,
         cluster: Option<u128>,
     ) -> Arc<Self> {
-        let seen = Arc::new(Mutex::new(cluster.map(|cluster| (0, Position::default(), cluster))));
+        let seen = Arc::new(Mutex::new(cluster.map(Seen::start_of)));
         Self::watched(seeds, config, seen, false)
     }
 
     pub(super) fn pinned(seeds: Vec<Arc<str>>, config: TransportConfig, cluster: u128) -> Arc<Self> {
-        let seen = Arc::new(Mutex::new(Some((0, Position::default(), cluster))));
+        let seen = Arc::new(Mutex::new(Some(Seen::start_of(cluster))));
         Self::watched(seeds, config, seen, true)
     }
 
@@ -344,7 +344,7 @@ impl Link {
                 // A member has seen all that it has applied, and may have joined another cluster.
                 let own = node.replica_guard().as_ref().map(|replica| server::seen(&replica.store.read()));
                 let mut seen = self.seen.lock();
-                seen.take_if(|seen| own.is_some_and(|own| own.2 != seen.2));
+                seen.take_if(|seen| own.is_some_and(|own| own.cluster != seen.cluster));
                 Head::new(own.max(*seen), false, until)
             }
             Route::Watched(watcher) => {
@@ -358,7 +358,7 @@ impl Link {
     fn take(&self, Reply { at, outcome, .. }: Reply) -> Answered {
         let mut seen = self.seen.lock();
         let is_lost = matches!(outcome, Err(Failure::Remote(RemoteError::PositionLost)));
-        if self.is_pinned && is_lost && at.zip(*seen).is_some_and(|(at, seen)| at.2 != seen.2) {
+        if self.is_pinned && is_lost && at.zip(*seen).is_some_and(|(at, seen)| at.cluster != seen.cluster) {
             return Err(Failure::Remote(RemoteError::OtherCluster));
         }
 

@@ -5,17 +5,15 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{TableId, TableName};
-use tabularaft_store::{ContentDigest, IndexBounds, Position};
+use tabularaft_store::{ContentDigest, IndexBounds};
 
 use super::failure::Failure;
+use super::seen::Seen;
 use super::selection::Selection;
 use super::shape::{Known, Shape};
 use crate::admin::protocol::{WatchCursor, WatchedKind};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::engine::write::{Committed, Guard, Op, Request};
-
-/// The parts of a [`ClusterPosition`](crate::ClusterPosition).
-pub(super) type Seen = (u16, Position, u128);
 
 /// What comes before each [`Ask`].
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]

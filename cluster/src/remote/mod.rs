@@ -19,6 +19,7 @@ mod query;
 pub mod raw;
 mod reader;
 mod seeds;
+mod seen;
 mod selection;
 mod server;
 mod shape;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::client::{Client, addresses};
 use super::link::{Link, Route};
 use super::message::Ask;
+use super::seen::Seen;
 use super::server;
 use crate::admin::AdminClient;
 use crate::admin::client::link::Direct;
@@ -36,7 +37,7 @@ impl Client {
     /// The newest state that an answer has shown.
     #[doc(hidden)]
     pub fn position(&self) -> Option<ClusterPosition> {
-        self.link.newest_seen().map(ClusterPosition::from_parts)
+        self.link.newest_seen().map(Seen::to_position)
     }
 
     /// The addresses of the voters that serve, as of a recent request. Empty for a client with a URL.
@@ -60,7 +61,7 @@ impl Client {
     pub async fn admin(&self) -> Result<AdminClient, ReadError> {
         let config = self.transport()?;
         let (_, at) = self.link.ask(&Ask::Greet, runtime::after(self.timeout)).await?;
-        let cluster = ClusterPosition::from_parts(at).cluster_id();
+        let cluster = at.cluster;
         let candidates: Vec<Arc<str>> = match &self.link.route {
             Route::Watched(watcher) => watcher.health().answering(false),
             Route::Member(_) | Route::Url { .. } => self.voters().into_iter().map(Arc::from).collect(),

@@ -70,7 +70,8 @@ pub fn fence<R: Record>(table: &RemoteTable<R>, key: impl KeyFor<R::Key>, versio
 /// # Cancel safety
 /// Safe: dropping the future changes nothing.
 pub async fn linearize(client: &Client) -> Result<ClusterPosition, ReadError> {
-    Ok(ClusterPosition::from_parts(client.link.ask(&Ask::Linearize, runtime::after(client.timeout)).await?.1))
+    let (_, at) = client.link.ask(&Ask::Linearize, runtime::after(client.timeout)).await?;
+    Ok(at.to_position())
 }
 
 /// Creates a table with exactly this shape, unless it exists so.
@@ -230,10 +231,7 @@ impl RawTable {
             shape: page.table.shape.clone(),
         };
         let rows = page.found.records.into_iter().map(row).collect();
-        Ok((
-            Rows { rows, next: page.found.next.map(|cursor| cursor.key) },
-            ClusterPosition::from_parts(page.at),
-        ))
+        Ok((Rows { rows, next: page.found.next.map(|cursor| cursor.key) }, page.at.to_position()))
     }
 
     /// The size of the selected records, in requests of bounded work.

@@ -14,6 +14,7 @@ use futures::stream::FuturesUnordered;
 use super::carrier::{ATTEMPT, Carrier, most_telling, silent};
 use super::failure::Failure;
 use super::message::{Ask, Head, Reply};
+use super::seen::Seen;
 use crate::admin::ClusterStatus;
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
@@ -141,7 +142,7 @@ impl Survey {
         for (address, end) in seeds.iter().cloned().zip(ends) {
             match end {
                 Err(failure) | Ok(Reply { outcome: Err(failure), .. }) => survey.failures.push(failure),
-                Ok(reply @ Reply { at: Some((_, _, cluster)), .. }) => {
+                Ok(reply @ Reply { at: Some(Seen { cluster, .. }), .. }) => {
                     survey.greeted.push(GreetedSeed { address, reply, cluster, status: None });
                 }
                 Ok(_) => survey.failures.push(Failure::unexpected()),

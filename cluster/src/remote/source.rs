@@ -14,7 +14,8 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 use super::attempt::Attempt;
 use super::failure::Failure;
 use super::link::{Link, Route};
-use super::message::{Ask, Fence, Found, Opened, Outcome, Read, Seen, What};
+use super::message::{Ask, Fence, Found, Opened, Outcome, Read, What};
+use super::seen::Seen;
 use super::selection::Selection;
 use super::shape::Shape;
 use crate::admin::protocol::{PAGE_RECORDS_MAX, WatchCursor};
@@ -165,7 +166,7 @@ impl Source {
             return failure;
         }
         let Ok((_, present)) = self.link.ask(&Ask::Greet, self.deadline()).await else { return failure };
-        let present = ClusterPosition::from_parts(present);
+        let present = present.to_position();
         if present.cluster_id() == position.cluster_id() {
             return failure;
         }

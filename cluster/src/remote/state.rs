@@ -4,10 +4,11 @@ use std::any::Any;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use tabularaft_store::Position;
 
-/// The newest state that an answer has shown, as the parts of a [`ClusterPosition`](crate::ClusterPosition).
-pub(super) type SharedSeen = Arc<Mutex<Option<(u16, Position, u128)>>>;
+use super::seen::Seen;
+
+/// The newest state that an answer has shown.
+pub(super) type SharedSeen = Arc<Mutex<Option<Seen>>>;
 
 /// It outlives the handles, so that a read through a new handle is no older than the reads before.
 #[derive(Default)]

@@ -96,12 +96,7 @@ impl<R: Record> RemoteTable<R> {
     pub async fn changes(&self) -> Result<RemoteSubscription<R>, SubscribeError> {
         // No record has the empty key.
         let now = self.source.rows(&[bytes::Bytes::new()]).await?;
-        Ok(RemoteSubscription::new(
-            &self.source,
-            &now.table,
-            IndexBounds::ALL,
-            ClusterPosition::from_parts(now.at),
-        ))
+        Ok(RemoteSubscription::new(&self.source, &now.table, IndexBounds::ALL, now.at.to_position()))
     }
 
     pub(super) async fn follow(&self, keys: IndexBounds) -> Subscribed<R> {
@@ -120,8 +115,7 @@ impl<R: Record> RemoteTable<R> {
         if page.table.shape.def.options.local_content {
             return Err(SubscribeError::LocalContent(self.name().clone()));
         }
-        let mut changes =
-            RemoteSubscription::new(&self.source, &page.table, keys, ClusterPosition::from_parts(page.at));
+        let mut changes = RemoteSubscription::new(&self.source, &page.table, keys, page.at.to_position());
         let is_bag = page.table.shape.def.kind == TableKind::Bag;
         let mut records = BTreeMap::new();
         loop {
@@ -135,7 +129,7 @@ impl<R: Record> RemoteTable<R> {
             }
         }
         // The pages are of several views. The changes since the first one bring all of them to the last.
-        while changes.cursor.position < ClusterPosition::from_parts(page.at) || changes.cursor.given > 0 {
+        while changes.cursor.position < page.at.to_position() || changes.cursor.given > 0 {
             let fetched = changes.fetch(false).await?;
             changes.take(fetched);
             while let Some(stored) = changes.waiting.pop_front() {
@@ -301,7 +295,7 @@ impl<R: Record> RemoteSubscription<R> {
         if let Some(shape) = shape {
             self.shape = shape;
         }
-        self.position = ClusterPosition::from_parts(position);
+        self.position = position.to_position();
         self.has_ended = kind == WatchedKind::Dropped;
         let kind = match kind {
             WatchedKind::Put => ChangeKind::Put,

@@ -18,7 +18,6 @@ use super::transaction::{RemoteTx, Run};
 use super::tx_table::RemoteTxTable;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
-use crate::data::events::ClusterPosition;
 use crate::data::table::bulk::{STEP_RECORDS_MAX, next_step};
 use crate::data::table::changes::{call, checker, failed_change, returned, typed};
 use crate::data::table::requests::{self, Encoded, ForTable};
@@ -105,7 +104,7 @@ impl<R: Record> RemoteTable<R> {
     /// Safe: dropping the future changes nothing.
     pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
         let (_, at) = self.source.link.ask(&Ask::Linearize, self.source.deadline()).await?;
-        Ok(ClusterPosition::from_parts(at).index())
+        Ok(at.to_position().index())
     }
 
     /// Inserts the record, replacing the record under its key, and returns the new version.

@@ -19,7 +19,8 @@ use crate::engine::replica::Replica;
 use crate::engine::rpc::message::Answer;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
-use crate::remote::message::{Ask, Head, Outcome, Reply, Seen};
+use crate::remote::message::{Ask, Head, Outcome, Reply};
+use crate::remote::seen::Seen;
 
 /// How long a node tries to reach the sender's position, before the sender tries another.
 const CATCH_UP_WAIT: Duration = Duration::from_millis(500);
@@ -193,7 +194,8 @@ impl<'a> Serving<'a> {
         let is_fit = self.has_leader() && !node.lifecycle.is_draining() && !node.is_stopping();
 
         // Only a holder of the secret can dial the voters.
-        let wants_voters = head.wants_voters || head.after.is_some_and(|after| after.1.term < at.1.term);
+        let wants_voters =
+            head.wants_voters || head.after.is_some_and(|after| after.applied.term < at.applied.term);
         let tells_voters = wants_voters && !matches!(self.sender, Some(Sender::Tunnel(_)));
         let voters = if tells_voters { voters(node, replica) } else { Vec::new() };
         Reply { at: Some(at), is_fit, voters, outcome }
@@ -224,11 +226,11 @@ pub(crate) fn voters(node: &NodeShared, replica: &Replica) -> Vec<String> {
 
 /// Waits until this node has applied what the sender has seen.
 async fn reach(replica: &Replica, after: Option<Seen>) -> Result<(), Failure> {
-    let (_, applied, own_cluster) = seen(&replica.store.read());
+    let Seen { applied, cluster: own_cluster, .. } = seen(&replica.store.read());
     if own_cluster == 0 || replica.removal().is_some() {
         return Err(Failure::unavailable("the node is in no cluster"));
     }
-    let Some((_, wanted, cluster)) = after else { return Ok(()) };
+    let Some(Seen { applied: wanted, cluster, .. }) = after else { return Ok(()) };
     if cluster != own_cluster {
         let is_recovered = replica.store.read().system().was(cluster);
         return Err(Failure::Remote(if is_recovered {

@@ -20,6 +20,7 @@ use crate::engine::replica::readable::ready;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Changes, Fence, Outcome, StoredChange};
+use crate::remote::seen::Seen;
 use crate::remote::shape::{Known, Shape};
 
 /// How long a poll waits for a change, at least and at most.
@@ -121,7 +122,7 @@ fn stored(
         (key, ..) => key.cloned(),
     };
     Ok(StoredChange {
-        position: position.to_parts(),
+        position: Seen::from_position(position),
         index: index.0,
         more,
         kind: watched_kind(kind).0,

@@ -8,7 +8,8 @@ use tabularaft_store::View;
 use crate::data::events::ClusterPosition;
 use crate::engine::replica::Replica;
 use crate::remote::failure::Failure;
-use crate::remote::message::{Opened, Outcome, Seen};
+use crate::remote::message::{Opened, Outcome};
+use crate::remote::seen::Seen;
 use crate::remote::shape::{Known, Shape};
 
 /// Where a request comes from.
@@ -19,7 +20,7 @@ pub(crate) enum Origin {
 }
 
 pub(in crate::remote) fn seen(view: &View) -> Seen {
-    ClusterPosition::new(view.system(), view.applied()).to_parts()
+    Seen::from_position(ClusterPosition::new(view.system(), view.applied()))
 }
 
 /// The table, if it has the shape in which the sender knows it.
@@ -39,14 +40,15 @@ pub(super) fn table_of(view: &View, known: Known, origin: Origin) -> Result<&Arc
 }
 
 fn known_as(view: &View, table: &Table) -> Known {
-    Known { cluster: seen(view).2, id: table.id, version: table.def.shape.version }
+    Known { cluster: seen(view).cluster, id: table.id, version: table.def.shape.version }
 }
 
 /// The table that was known, or else the table of this name.
 pub(super) fn to_open<'v>(view: &'v View, name: &TableName, known: Option<Known>) -> Option<&'v Arc<Table>> {
     let schema = view.schema();
-    let same =
-        known.filter(|known| known.cluster == seen(view).2).and_then(|known| schema.table_by_id(known.id));
+    let same = known
+        .filter(|known| known.cluster == seen(view).cluster)
+        .and_then(|known| schema.table_by_id(known.id));
     same.or_else(|| schema.table(name.as_str()))
 }
 

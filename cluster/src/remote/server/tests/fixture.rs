@@ -11,7 +11,6 @@ use crate::admin::TokenRole;
 use crate::admin::auth::tokens;
 use crate::admin::gateway::{Body, Part, Session};
 use crate::admin::protocol::{AdminReply, TokenRequest, TokenScope, WatchCursor};
-use crate::data::events::ClusterPosition;
 use crate::engine::error::RemoteError;
 use crate::engine::rpc::message::Answer;
 use crate::engine::write::{Guard, Op, Request};
@@ -108,7 +107,7 @@ impl Fixture {
     pub(super) fn known(&self, table: &str) -> Known {
         let view = self.view();
         let table = view.schema().table(table).unwrap();
-        Known { cluster: seen(&view).2, id: table.id, version: table.def.shape.version }
+        Known { cluster: seen(&view).cluster, id: table.id, version: table.def.shape.version }
     }
 
     /// The version of a record; 0 if there is none.
@@ -147,7 +146,7 @@ impl Fixture {
 
     /// A poll for the changes from now on.
     pub(super) fn watch(&self, table: &str, waits: bool) -> Ask {
-        let after = WatchCursor { position: ClusterPosition::from_parts(seen(&self.view())), given: 0 };
+        let after = WatchCursor { position: seen(&self.view()).to_position(), given: 0 };
         Ask::Watch { table: self.known(table), keys: IndexBounds::ALL, after, waits, fence: None }
     }
 
