@@ -12,6 +12,7 @@ pub(crate) mod handover;
 pub(crate) mod host;
 pub(crate) mod memory_limit;
 pub(crate) mod progress;
+pub(crate) mod progress_deadline;
 pub(crate) mod quickest;
 mod relief;
 pub(crate) mod runtime;

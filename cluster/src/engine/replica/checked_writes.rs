@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::handle::Replica;
+use crate::base::progress_deadline::ProgressDeadline;
 use crate::base::runtime;
 use crate::engine::error::WriteError;
 use crate::engine::write::{Committed, Rejection, Request, as_checked};
@@ -17,15 +18,12 @@ impl Replica {
     /// applies to each attempt.
     pub(crate) async fn write_when_checked(&self, request: Request) -> Result<Committed, WriteError> {
         let timeout = self.config.write_timeout();
-        let mut waits_until = runtime::after(timeout);
+        let mut deadline = ProgressDeadline::after(timeout);
         let mut pause = PAUSE_MIN;
         loop {
             match self.write(request.clone(), runtime::after(timeout)).await {
-                Err(WriteError::Rejected(Rejection::IndexBuilding { .. })) => {
-                    waits_until = runtime::after(timeout)
-                }
-                Err(WriteError::Rejected(why))
-                    if why.is_leader_preparing() && runtime::now() < waits_until => {}
+                Err(WriteError::Rejected(Rejection::IndexBuilding { .. })) => deadline.renew(),
+                Err(WriteError::Rejected(why)) if why.is_leader_preparing() && !deadline.has_passed() => {}
                 outcome => return outcome,
             }
 

@@ -17,6 +17,7 @@ use super::join_peer::JoinPeer;
 use super::join_request::{Welcome, check};
 use super::last_copy;
 use super::local_records::{self, GivenUp};
+use crate::base::progress_deadline::ProgressDeadline;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::base::text::duration_text;
@@ -300,11 +301,11 @@ async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) 
 
 /// Returns when no leader was heard, and none of the members has led, for [`LEADERLESS_TIMEOUT`].
 async fn until_leaderless(replica: &Replica, members: &[String]) {
-    let mut deadline = runtime::after(LEADERLESS_TIMEOUT);
-    while runtime::now() < deadline {
+    let mut deadline = ProgressDeadline::after(LEADERLESS_TIMEOUT);
+    while !deadline.has_passed() {
         runtime::sleep(runtime::ms(LEADER_SEARCH_MS)).await;
         if has_leader(replica, members).await {
-            deadline = runtime::after(LEADERLESS_TIMEOUT);
+            deadline.renew();
         }
     }
 }

@@ -8,6 +8,7 @@ use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LogIndex, Staging, StoreError};
 
 use crate::base::backoff::Backoff;
+use crate::base::progress_deadline::ProgressDeadline;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::Peers;
@@ -37,7 +38,7 @@ pub(super) async fn fetch(
     };
 
     let patience = replica.config.patience(GIVE_UP_AFTER);
-    let mut give_up_at = runtime::after(patience);
+    let mut deadline = ProgressDeadline::after(patience);
     let mut limit = runtime::ms(replica.config.patience_ms(ANSWER_MS));
     let mut backoff = Backoff::new(runtime::ms(100), runtime::ms(1_000));
     let mut broken = 0;
@@ -53,20 +54,20 @@ pub(super) async fn fetch(
                     if broken == BROKEN_MAX || is_own_fault(&error) {
                         return Err(error);
                     }
-                    give_up_at = runtime::after(patience);
+                    deadline.renew();
                     tracing::warn!(address, %error, "the tables were not copied from this member");
                     error
                 }
                 Err(error) => error,
             };
             if matches!(&error, CopyError::Failed { why, .. } if why == BUSY) {
-                give_up_at = runtime::after(patience);
+                deadline.renew();
             }
             errors.push(error);
         }
         let lasts =
             |error: &CopyError| matches!(error, CopyError::WouldLoseCopy { .. } | CopyError::Store(_));
-        if errors.iter().all(lasts) || runtime::now() >= give_up_at {
+        if errors.iter().all(lasts) || deadline.has_passed() {
             return Err(errors.swap_remove(0));
         }
         if errors
