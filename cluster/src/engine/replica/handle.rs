@@ -73,7 +73,7 @@ pub(crate) struct Replica {
     pub(crate) peers: Arc<Peers>,
     pub(crate) sources: Arc<ViewLeases>,
     pub(crate) held_views: HeldViews,
-    /// See `members::details::drain_order`.
+    /// See `drain_order` in `membership/roster/details.rs`.
     pub(crate) drained_at: Mutex<Option<u64>>,
     /// Tells the sequencer how much it may accept for the disk.
     pub(crate) voter_space: SharedVoterSpace,
@@ -90,9 +90,9 @@ pub(crate) struct Replica {
     /// See [`AppliedSignals::system`].
     pub(crate) system_applied: watch::Receiver<u64>,
     pub(crate) scope_signals: ScopeSignals,
-    /// The leader whose entries contradict what this node has applied; see `raft/divergence.rs`.
+    /// The leader whose entries contradict what this node has applied; see `engine/raft/divergence.rs`.
     pub(crate) contradicted_by: watch::Receiver<Option<NodeId>>,
-    /// Empty while the node must not vote, see `membership/crash_rejoin.rs`.
+    /// Empty while the node must not vote, see `membership/changes/crash_rejoin.rs`.
     raft: OnceLock<(RaftHandle, ReadIndex)>,
     /// What [`Replica::start_raft`] starts Raft with; taken once.
     idle: Mutex<Option<Idle>>,
