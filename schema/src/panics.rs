@@ -1,4 +1,9 @@
 //! The application's code, called where a panic would end a task or a thread of the node.
+//!
+//! # Invariants
+//!
+//! A panic of the application's code fails at most the write that has called that code. This file catches the
+//! panic, and `cluster/src/engine/write/quota.rs` rejects a record at which an index function fails.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

@@ -1,4 +1,9 @@
 //! A view: all tables and what belongs to them at one log index.
+//!
+//! # Invariants
+//!
+//! A view never changes, and keeps at most one old copy of each page. The copy-on-write maps in `maps/`
+//! ensure both (decision 0003).
 
 use std::sync::{Arc, Weak};
 

@@ -3,6 +3,10 @@
 //! Such a change takes no lock, so an interrupted one leaves nothing to clean up. It begins only while no slots move, and no slots
 //! begin to move between shards whose definitions differ. A move that begins all the same can create a part with the former
 //! definition, or carry records past a `clear`. Each move takes an epoch, so the change finds that out at its end, and fails.
+//!
+//! # Invariants
+//!
+//! A change of a sharded table's definition begins only after all shards have been checked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

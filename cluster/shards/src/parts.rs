@@ -1,4 +1,9 @@
 //! A sharded table without its record type: it finds the shard of a key, and merges the pages of all shards.
+//!
+//! # Invariants
+//!
+//! A page covers each slot exactly once. A request goes to another shard only if the request has certainly
+//! not happened (`setback.rs`).
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,4 +1,9 @@
 //! Which shard serves a slot, as far as this client knows. What it knows is only a hint: each request carries the fence of its shard.
+//!
+//! # Invariants
+//!
+//! Every connection to a shard checks the cluster's id (`cluster/src/remote/operating.rs`). A shard that a
+//! later home has taken over refuses the former home.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

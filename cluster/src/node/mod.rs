@@ -1,5 +1,10 @@
 //! A node: the parts that outlive the incarnations of its data, and the handle `Node`. It imports from `engine` and the layers
 //! below it. Higher layers add their own methods to `Node`.
+//!
+//! # Invariants
+//!
+//! A member's connection reaches only the cluster for which the connection was opened. A node that has left
+//! is in another cluster, where the same ids denote other nodes (`NodeShared::replica_for` in `shared.rs`).
 
 pub(crate) mod any_record;
 mod ballast;

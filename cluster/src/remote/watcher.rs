@@ -1,6 +1,11 @@
 //! The task that greets the nodes of a client, so that requests go only to nodes that answer.
 //!
 //! Requests alone cannot tell that: a caller may drop a request before it fails, and should not wait for a silent address.
+//!
+//! # Invariants
+//!
+//! A client binds to one cluster, which `seeds.rs` chooses from the answers of all seeds. `health.rs` decides
+//! which nodes of that cluster count as answering (decision 0046).
 
 use std::future::pending;
 use std::sync::Arc;

@@ -1,4 +1,13 @@
 //! All tables of a cluster with a version, and the changes that lead from one version to the next.
+//!
+//! # Invariants
+//!
+//! - What a program declares takes effect (`declared.rs`), or the program is told of the difference
+//!   (`drift.rs`). `cluster/src/data/ddl/renewal.rs` repeats the declaration for a table that has been
+//!   replaced.
+//! - A contraction, a transformation or `table set` loses only what a running program declares or what the
+//!   operator has seen (`losses.rs`, `planned.rs`). The change commits only on the definition that was
+//!   checked (`cluster/src/data/ddl/checked.rs`, `cluster/src/engine/write/as_checked.rs`).
 
 pub(crate) mod alter_table;
 pub(crate) mod change;

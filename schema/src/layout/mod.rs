@@ -1,4 +1,12 @@
 //! Layouts: the logical types of a table's fields, and the paths, keys and records that they describe.
+//!
+//! # Invariants
+//!
+//! - No write commits that the table's layout or the writer's type cannot read back. A reader converts a
+//!   record or fails, and never decodes bytes of another layout. `cluster/src/engine/write/record_version.rs`
+//!   checks writes against the layouts, and `cluster/src/engine/replica/readable.rs` checks reads.
+//! - No program uses records that are known to have skipped one of the program's migrations
+//!   (`unmigrated.rs`).
 
 mod details;
 pub(crate) mod expiry;

@@ -2,6 +2,12 @@
 //!
 //! All functions here take and return stored [`Value`](crate::record::value::Value)s. A nested struct is stored as
 //! bytes, and is taken apart only when something looks into it.
+//!
+//! # Invariants
+//!
+//! A write changes only what its writer has changed, or the write is refused. For example, an older program's
+//! write keeps a field that only a newer program knows. Only a contraction or a transformation removes a
+//! field (`merge.rs`, `overwrite.rs`, `items.rs`; decision 0037).
 
 pub(crate) mod convert;
 pub(crate) mod deserializer;

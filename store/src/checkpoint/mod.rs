@@ -3,6 +3,20 @@
 //! Durability comes from the log. From time to time, all changes since the last checkpoint are frozen and written
 //! in one transaction, together with the log position that they reach. The log may then be purged up to there;
 //! recovery opens the file and applies the rest of the log again.
+//!
+//! # Invariants
+//!
+//! - A damaged page is not served, decides no write, and gets no new checksum (`backend.rs`, `verifier.rs`,
+//!   `integrity.rs`; decision 0013).
+//! - A tree is swept only if the last commit does not name the tree, and no `Generation` or lease holds the
+//!   tree. The sweep works in slices (`sweep.rs`, `generation_holds.rs`).
+//! - A lease reads the records of one log index, and keeps each overwritten row once. When the volume fills
+//!   up, the lease fails before writes fail (`store/src/lease.rs`, `leased_tree.rs`, `lease_list.rs`,
+//!   `undo_writer.rs`; decision 0050).
+//! - Changes of records are spread over checkpoints that fit on the volume (`space.rs`). The leader rejects a
+//!   request for which no majority of the voters has room (`cluster/src/engine/write/disk_space.rs`).
+//! - A failed write to the file ends no read, and no view keeps the files of a closed store open
+//!   (`detachable.rs`).
 
 mod backend;
 mod background_writes;

@@ -8,6 +8,11 @@
 //! ```
 //!
 //! The log finds its own missing segments, and the checkpoint names the file of the local tables.
+//!
+//! # Invariants
+//!
+//! A node does not start without a file that the node is known to have had. `table/local_file.rs` applies the
+//! same rule to the file of the tables with local content.
 
 use std::path::PathBuf;
 

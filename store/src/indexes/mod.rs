@@ -4,6 +4,16 @@
 //! in memory, unless a disc-only copy stores it in the checkpoint (`place`, `stored_entries`). Indexes are derived from the
 //! records, so neither the log nor table copies contain them. They are built in the background (`build`), while reads and
 //! writes of the records continue.
+//!
+//! # Invariants
+//!
+//! - A stored index commits together with its records and a stamp. A start uses no stored entry that the
+//!   application's code has computed (`place.rs`, `secondary_index.rs`, `stored_build.rs`; decision 0048).
+//! - An index stays readable while the index moves between memory and disk, and a failed read of an index is
+//!   an error (`content.rs`, `scan.rs`). `tests/src/sim/operator/index_oracle.rs` checks the entries.
+//! - The build of a stored index holds no table in memory (`disk_build.rs`, `build_scan.rs`), and revives no
+//!   removed entry (`checkpoint/entry_fill.rs`). The build waits while its volume is too full
+//!   (`build_room.rs`).
 
 mod build;
 mod build_progress;

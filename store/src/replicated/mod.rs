@@ -1,4 +1,9 @@
 //! The replicated state beside the tables: members, schema, time, and which requests have been answered.
+//!
+//! # Invariants
+//!
+//! The status of an incarnation changes only as the transition table in `member.rs` allows. The status `down`
+//! is final for an incarnation.
 
 pub(crate) mod cluster_state;
 pub(crate) mod dedup_window;

@@ -13,6 +13,13 @@
 //! | `attempt.rs` | what an attempt does to the records of the two shards |
 //! | `copy.rs`, `importer.rs` | copying under writes |
 //! | `proof.rs` | comparing both sides |
+//!
+//! # Invariants
+//!
+//! - At most one shard serves a slot, and that shard has every acknowledged write of the slot (`attempt.rs`,
+//!   and the fence in `cluster/src/remote/`).
+//! - The source of a move seals its slots only after both shards have hashed their records without the copy's
+//!   cursor (`proof.rs`).
 
 mod attempt;
 mod checks;

@@ -8,6 +8,11 @@
 //! ```
 //!
 //! All that a repetition needs is in the shards' own records: a shard that may be outdated has sealed its slots.
+//!
+//! # Invariants
+//!
+//! A cluster with a new id serves no slot and moves no slot until a reconciliation (`home.rs`). Records are
+//! exported before they are given up (`export.rs`).
 
 mod api;
 mod decision;

@@ -4,6 +4,13 @@
 //! writers. A restore fills tables of hidden names through the log, compares their content with the backup, has the
 //! running programs migrate them, and gives them their names in one step at one log index. Both use administrative requests,
 //! whether they run in the node's process or in an operator's tool.
+//!
+//! # Invariants
+//!
+//! - A restore lowers no sequence (`counters.rs`), and revives no expiry rule (`expiry_rules.rs`). A restored
+//!   table takes its name only after its migration (`hidden_table.rs`; decision 0011).
+//! - Restores, recoveries and rollbacks, in any order, repeat no number, skip no migration, and activate no
+//!   withdrawn expiry rule. `tests/src/sim/restores/` checks this rule.
 
 mod api;
 mod counters;

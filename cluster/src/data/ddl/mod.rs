@@ -1,4 +1,9 @@
 //! Changes of whole tables: creation, copies, options, layouts, transformations and verification.
+//!
+//! # Invariants
+//!
+//! A command reports a new copy only once that copy is loaded, indexed, saved and compared. Only then does a
+//! move delete the former copy (`copies.rs`, `copy_target.rs`, `copy_comparison.rs`).
 
 // The API pages list methods in this order. The empty lines keep rustfmt from sorting.
 pub(crate) mod api;

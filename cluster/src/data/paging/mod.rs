@@ -9,6 +9,11 @@
 //! | `pager.rs` | which records belong to a page, and when to stop reading |
 //! | `sources.rs` | reading keys and indexes from the cursor on |
 //! | `resume.rs` | the place in a cursor, and what a struct change does to the places of a bag |
+//!
+//! # Invariants
+//!
+//! A paged read neither omits nor repeats an unchanged record, whichever protocol the reader uses
+//! (`pager.rs`, `resume.rs`).
 
 mod pager;
 mod resume;

@@ -1,4 +1,23 @@
 //! The adapter to openraft; no other module names an openraft type.
+//!
+//! # Invariants
+//!
+//! - A linearizable read is confirmed only by a majority's answers to appends that were sent after the read
+//!   began. openraft's read index enforces this rule, and `tests/src/sim/scenarios/paused_leader.rs` checks
+//!   the rule.
+//! - A working leader is not deposed. Elections start with a pre-vote (`start.rs`), and a leader whose
+//!   process seems dead is replaced only when a majority finds the leader dead
+//!   (`engine/replica/failover.rs`).
+//! - A leader that no majority answers for `election_ms` steps down, so that another node can be elected
+//!   (`step_down.rs`; decision 0022).
+//! - A leader whose work makes no progress gives way to a voter that can work, and a stalled node is not
+//!   ready (`stall.rs`, `give_way.rs`; decision 0022).
+//! - Only learners are paced, and pacing invents no answer (`pacing.rs`; decision 0044).
+//! - No follower holds back a purge of the log for more than a second, unless the follower is catching up
+//!   after a copy (`RaftHandle::purge_behind` in `handle.rs`).
+//! - A learner that has applied entries which the voters have lost copies its tables again. A learner serves
+//!   no copies until it has an entry of the current leader (`divergence.rs`,
+//!   `membership/changes/diverged_copy.rs`; decision 0010).
 
 mod abstention;
 mod applied;

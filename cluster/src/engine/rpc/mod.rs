@@ -1,4 +1,10 @@
 //! Calls between nodes: messages, the client with its connections, and where the nodes are.
+//!
+//! # Invariants
+//!
+//! Nodes find each other after their addresses have changed. Each authenticated handshake carries an address,
+//! and the address of the newest incarnation counts (`learned_addresses.rs`,
+//! `membership/changes/address_exchange.rs`).
 
 pub(crate) mod client;
 pub(crate) mod error;

@@ -2,6 +2,11 @@
 //!
 //! The receiver pulls, so a broken connection resumes at the last chunk that arrived, and a slow receiver is never
 //! overrun. Joins, snapshots for followers far behind, and the loading of ram tables all use this.
+//!
+//! # Invariants
+//!
+//! No copy begins that cannot fit on its volume (`room.rs`). `data/ddl/copy_room.rs` makes the same check
+//! before a command changes the schema.
 
 mod digests;
 mod message;

@@ -4,6 +4,38 @@
 //! ```text
 //! caller -> proposer (any node, batches) -> leader's sequencer -> Raft log -> apply -> publish view -> wake the caller
 //! ```
+//!
+//! # Invariants
+//!
+//! - A caller's thread only queues a write, and no write is sent for the first time after its deadline
+//!   (`submission.rs`, `outcome_slot.rs`, `proposer.rs`).
+//! - A leader decides requests only after the leader has applied the first entry of its term
+//!   (`sequencer.rs`).
+//! - Once an entry is lost, the sequencer decides nothing until it knows of every earlier proposal whether
+//!   that proposal was applied (`in_flight.rs`).
+//! - A rejected request is never applied. A leader ignores an attempt of a request if the leader has seen a
+//!   later attempt, or if the attempt was meant for another term (`send_attempts.rs`).
+//! - What a transaction has read is unchanged when its writes are decided. That includes ranges and absent
+//!   records. `data/transaction/reads.rs` collects the reads, and `guard_check.rs` and `recent_changes.rs`
+//!   check the reads (decision 0012).
+//! - A transaction that keeps losing to other nodes gets a turn. The turn delays the writes of those nodes,
+//!   and rejects no write (`hot/turns.rs`).
+//! - No log entry is too large to be sent. An entry is closed when its effects reach a size limit, and a
+//!   deletion holds only the keys of its records (`size.rs`; decision 0024).
+//! - A write to a disc table that did not wait for a sync is followed by a synced entry about 200 ms later
+//!   (`durability.rs`; decision 0042).
+//! - Every accepted write restarts the record's age and makes the writer the record's owner, even if the
+//!   bytes are unchanged (`operations.rs`). `tests/tests/data/remote/model/` checks this rule.
+//! - No write to a bag replaces a record of a former record version that merely has the same bytes. That
+//!   record moves first (`bag_moves.rs`).
+//! - A change that all records must fit, such as a contraction, is logged right after the check of the
+//!   records that were written last. No write waits for the scan of the other records (`open_checks.rs`;
+//!   decision 0014).
+//! - A learner's copies follow its `hold_only` list in the same entry that names a table or stores the list.
+//!   The learner keeps a copy that may be the last copy on a disk (`held_copies.rs`).
+//! - At each log index, a unique name has at most one holder, and a lock has at most one valid token. Only
+//!   the store writes the tables of names and locks (`system_ops.rs`, `engine/system/lock_queue.rs`;
+//!   decision 0033).
 
 mod activation_check;
 pub(crate) mod as_checked;

@@ -8,6 +8,20 @@
 //!
 //! From the prepare hooks on, a change runs in a task of the node: dropping the caller's future does not stop it
 //! half-way. After any failure the node runs again, with its former or its new data; see `former_state`.
+//!
+//! # Invariants
+//!
+//! - A node's former data is retired, not deleted, until the join that replaces the data is decided
+//!   (`join.rs`).
+//! - A change is completed or undone even if another node goes away, and no node stays without a replica
+//!   (`vote_changes.rs`, `node/running.rs`; decision 0027).
+//! - No node gets a vote before the node has loaded every table (`able.rs`, `engine/write/copy_rules.rs`).
+//! - A cluster with disc tables gives up its last disk, or its last voter with a disk, only by a forced
+//!   removal (`departure_check.rs`, `engine/copy_safety.rs`; decision 0049).
+//! - A start on a restored or copied data directory is another incarnation
+//!   (`store/src/data_dir/incarnation.rs`). That incarnation never receives the outcomes of the original's
+//!   requests, and is refused or rejoins (`incarnation_check.rs`, `engine/raft/restored_log.rs`;
+//!   decision 0025).
 
 mod able;
 pub(crate) mod address_exchange;

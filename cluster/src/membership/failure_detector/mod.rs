@@ -4,6 +4,11 @@
 //! prober ── answers ──▶ detector ── own report ──▶ matrix ── who is unreachable ──▶ reachability ──▶ subscribers
 //!    └────────── the reports of other observers ────▲
 //! ```
+//!
+//! # Invariants
+//!
+//! No single observer makes a member unreachable, because the reports of all observers count
+//! (`engine/rpc/matrix.rs`; decision 0032).
 
 mod detector;
 pub(crate) mod prober;

@@ -1,4 +1,9 @@
 //! Discovery, and who forms a cluster. Its public names are those of `tabularaft::discovery`.
+//!
+//! # Invariants
+//!
+//! A node forms a cluster only after every known peer has replied that it is in no cluster. A former member
+//! never forms a cluster (`decision.rs`; decision 0031).
 
 mod api;
 pub(crate) mod autocluster;

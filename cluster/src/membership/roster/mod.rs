@@ -1,4 +1,9 @@
 //! The members as the log records them: their status and labels, subscriptions, and the tasks that change them.
+//!
+//! # Invariants
+//!
+//! A leader that lacks a needed function gives way to a voter that has the function. No two voters pass the
+//! leadership back and forth (`succession.rs`, `needed_functions.rs`; decision 0029).
 
 mod api;
 pub(crate) mod autopilot;

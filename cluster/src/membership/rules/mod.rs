@@ -9,6 +9,10 @@
 //! | What should the operator do next? | `advising` | `admin/advice/` |
 //!
 //! `check` tries the rules in every state of a small cluster. Change a rule here, instead of adding a case to its caller.
+//!
+//! # Invariants
+//!
+//! If just one of two nodes has a disk, only that node keeps a vote (`voting.rs`; decision 0006).
 
 pub(crate) mod advising;
 #[cfg(test)]

@@ -1,4 +1,12 @@
 //! The node's side of the requests of remote tables.
+//!
+//! # Invariants
+//!
+//! - No node answers from a state that is older than what the client has seen (`answer.rs`).
+//! - A remote write that may have arrived does not arrive twice, because the client does not send that write
+//!   again (`remote/link.rs`).
+//! - A client with a token commits no record that the table cannot read, and no record under another record's
+//!   key (`validation.rs`).
 
 mod access;
 mod answer;

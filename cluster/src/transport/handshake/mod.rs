@@ -1,4 +1,8 @@
 //! Who may talk to whom, and the keys of a connection.
+//!
+//! # Invariants
+//!
+//! A peer without the secret gets no further than the handshake (`steps.rs`, `noise.rs`; decision 0004).
 
 pub(crate) mod admission;
 pub(crate) mod hello;

@@ -2,6 +2,14 @@
 //!
 //! A rule gets the whole [`Tree`] and returns its violations. Each has tests in which it rejects a bad sample: a
 //! rule that has never failed may not work.
+//!
+//! # Invariants
+//!
+//! - Only `cluster/src/engine/raft/` names the Raft library (`raft_adapter.rs`; decision 0001).
+//! - Every queue has a limit. Time and randomness come through `cluster/src/base/runtime.rs`, and tasks
+//!   through `cluster/src/base/executor.rs`. Clippy checks these rules with `cluster/clippy.toml`.
+//! - There is no unsafe code. The lints in the workspace's `Cargo.toml` check this rule.
+//! - The links of the book work (`book/links.rs`), and the published packages are complete (`package.rs`).
 
 mod cancel;
 mod circles;

@@ -5,6 +5,12 @@
 //!
 //! The home of shards keeps a second series in the subfolder `shards`: backups of all shards. There the named file is a manifest,
 //! which is written after the shards' files and deleted before them. One marker vouches for all files.
+//!
+//! # Invariants
+//!
+//! A cluster deletes only its own scheduled backups, and only after the cluster has read a newer backup back
+//! (`rotation.rs`). Only verified backups count or are chosen, in an order that no clock decides
+//! (`retention.rs`, `choice.rs`).
 
 mod choice;
 mod contents;
