@@ -1,21 +1,22 @@
 //! The guide, with one module for each chapter.
 //!
-//! The guide is part of the Tabularaft book, which also has the reference, working links between its pages, and a
-//! search. Run `cargo xtask book` in a checkout to build the book. Each module here shows the Markdown text of one
-//! chapter. Begin with the [`introduction`] or the [`tutorial`].
+//! Begin with the [`introduction`] or the [`tutorial`]. The [`reference`](mod@reference) has the commands, the settings, the
+//! errors and the limits. `cargo xtask book` in a checkout builds the same pages as a book with a full-text search.
 
-/// Declares the module of a page in `docs/guide/`, to which the package's folder `guide` is a symbolic link.
+/// Declares the module of a page. The package's folders `guide` and `reference` are symbolic links into `docs/`.
 ///
-/// The documentation tests get the page as Markdown, and run its programs. Readers get the page as preformatted text,
-/// because its relative links lead to files, and rustdoc would render each of them as a broken link.
+/// Readers get the page with links to the other modules. The documentation tests get the guide as it is, and run its programs.
 macro_rules! chapter {
     ($module:ident, $page:literal, $summary:literal) => {
-        #[cfg_attr(doctest, doc = include_str!(concat!("../guide/", $page)))]
-        #[cfg_attr(not(doctest), doc = concat!(
-            $summary,
-            "\n\nThis is the text of `docs/guide/", $page, "`. The [book](crate::guide) renders it with its links.",
-            "\n\n~~~~~~text\n", include_str!(concat!("../guide/", $page)), "\n~~~~~~",
-        ))]
+        chapter!(
+            #[cfg_attr(doctest, doc = include_str!(concat!("../guide/", $page)))]
+            $module in "guide", $page, $summary
+        );
+    };
+    ($(#[$tested:meta])? $module:ident in $folder:literal, $page:literal, $summary:literal) => {
+        $(#[$tested])?
+        #[cfg_attr(not(doctest), doc = concat!($summary, "\n\n"))]
+        #[cfg_attr(all(doc, not(doctest)), doc = tabularaft_schema::__private::book_page!($folder, $page))]
         pub mod $module {}
     };
 }
@@ -114,3 +115,15 @@ chapter!(shards, "shards.md", "Spread a table over several clusters.");
 // The crate `tabularaft-testing` runs the programs of this chapter.
 #[cfg(not(doctest))]
 chapter!(testing, "testing.md", "Test your program with one node or with a simulated cluster.");
+
+/// The commands, the settings, the errors and the limits.
+pub mod reference {
+    chapter!(command_line in "reference", "command-line.md", "Each command and flag of `store-admin`.");
+    chapter!(compatibility in "reference", "compatibility.md", "What each release promises, and how to upgrade.");
+    chapter!(configuration in "reference", "configuration.md", "Each setting of a node.");
+    chapter!(errors in "reference", "errors.md", "Each error, and what to do about it.");
+    chapter!(limits in "reference", "limits.md", "The limits of sizes and numbers.");
+    chapter!(metrics in "reference", "metrics.md", "Each metric of a node.");
+    chapter!(migrating_from_bfaa1c0 in "reference", "migrating-from-bfaa1c0.md", "Migrate data from before 0.1.0.");
+    chapter!(records in "reference", "records.md", "The attributes and the field types of a record.");
+}

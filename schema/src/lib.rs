@@ -85,6 +85,8 @@ pub type NodeId = u64;
 /// For the macros of this crate, and for the other crates of the store. Not public API.
 #[doc(hidden)]
 pub mod __private {
+    pub use tabularaft_derive::book_page;
+
     pub use crate::catalog::layout_change::LayoutChange;
     pub use crate::catalog::losses::{Definition, Loss, LossKind, losses};
     pub use crate::catalog::planned::PlannedTable;

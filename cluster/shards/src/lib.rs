@@ -11,12 +11,9 @@
 //! | find out what is wrong | [`Shards::status`], [`Shards::verify`] |
 //! | continue after a restore, or after the loss of a shard or the home | [`Shards::reconcile`], [`Shards::refill`], [`Shards::rebuild`] |
 //!
-//! # The guide's chapter
-//!
-//! This is the text of `docs/guide/shards.md`. The Tabularaft book renders it with its links; run `cargo xtask book` in a
-//! checkout to build the book.
-//!
-#![cfg_attr(doc, doc = concat!("~~~~~~text\n", include_str!("../guide.md"), "\n~~~~~~"))]
+//! The guide explains how to [use shards](tabularaft::guide::shards), how to
+//! [operate them](tabularaft::guide::operating_shards), and what to do [after a loss](tabularaft::guide::shard_failures).
+
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
 /// The programs of the guide's chapter run. `guide.md` is a symbolic link to that chapter.

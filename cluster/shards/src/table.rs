@@ -20,6 +20,29 @@ use crate::setback::Setback;
 use crate::version::Version;
 
 /// A table whose records are spread over shards, with the verbs and the errors of a [`RemoteTable`]. Clones are cheap.
+///
+/// ```
+/// # use serde::{Deserialize, Serialize};
+/// # use tabularaft::{Node, Record};
+/// # use tabularaft_shards::Shards;
+/// #[derive(Record, Serialize, Deserialize)]
+/// #[record(table = "cart", kind = "ordered-set", copy = "ram")]
+/// struct CartLine { #[key] customer: u64, #[key] item: u64, amount: u32 }
+///
+/// # #[tokio::main] async fn main() -> Result<(), tabularaft::Error> {
+/// # let node = Node::builder("a@localhost").diskless().listen("127.0.0.1:0").start().await?;
+/// # let shards = Shards::create(&node.client(), [("a", vec![node.listen_address().to_string()])]).await?;
+/// // The partition key keeps all lines of one customer on one shard.
+/// shards.create_table::<CartLine>(&["customer"]).await?;
+/// let lines = shards.table::<CartLine>().await?;
+/// lines.insert(&CartLine { customer: 7, item: 1, amount: 2 }).await?;
+/// lines.insert(&CartLine { customer: 8, item: 1, amount: 5 }).await?;
+///
+/// // The first read asks one shard, and the second read asks all shards.
+/// assert_eq!(lines.under((7,)).records().await?.len(), 1);
+/// assert_eq!(lines.count().await?, 2);
+/// # node.shutdown().await; Ok(()) }
+/// ```
 pub struct ShardedTable<R> {
     pub(crate) parts: Arc<Parts>,
     record: PhantomData<fn() -> R>,

@@ -4,6 +4,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
 mod attributes;
+mod book_page;
 mod expand;
 mod name;
 mod shape;
@@ -11,7 +12,8 @@ mod tagged;
 mod types;
 
 use proc_macro::TokenStream;
-use syn::{DeriveInput, parse_macro_input};
+use syn::punctuated::Punctuated;
+use syn::{DeriveInput, LitStr, Token, parse_macro_input};
 
 /// Makes a struct with named fields the record of a table. See the trait of the same name for the attributes.
 ///
@@ -34,4 +36,16 @@ pub fn derive_record(input: TokenStream) -> TokenStream {
 pub fn derive_field_shape(input: TokenStream) -> TokenStream {
     let input = parse_macro_input!(input as DeriveInput);
     shape::field_shape(&input).unwrap_or_else(syn::Error::into_compile_error).into()
+}
+
+/// The text of a page of the book, for the API pages of `tabularaft`. Takes the folder and the file. Not public API.
+#[doc(hidden)]
+#[proc_macro]
+pub fn book_page(input: TokenStream) -> TokenStream {
+    let parts = parse_macro_input!(input with Punctuated::<LitStr, Token![,]>::parse_terminated);
+    let path: Vec<String> = parts.iter().map(LitStr::value).collect();
+    match book_page::read(&path.join("/")) {
+        Ok(text) => quote::quote!(#text).into(),
+        Err(why) => syn::Error::new_spanned(parts, why).into_compile_error().into(),
+    }
 }

@@ -83,5 +83,6 @@ fn compare_tests() -> Result<(), String> {
 
 fn documentation() -> Result<(), String> {
     let mut command = step::cargo(&["doc", "--locked", "--workspace", "--no-deps"]);
-    step::run(command.env("RUSTDOCFLAGS", "-D warnings"))
+    step::run(command.env("RUSTDOCFLAGS", "-D warnings"))?;
+    crate::book::check_api_guide(&step::target_folder().join("doc/tabularaft/guide")).map(drop)
 }

@@ -20,11 +20,20 @@ struct Book(BTreeMap<String, Page>);
 
 /// Returns how many links were checked, or a line for each broken link.
 pub(super) fn check(folder: &Path) -> Result<usize, String> {
+    check_chosen(folder, |_| true)
+}
+
+/// As [`check`], for the guide among the API pages. Rustdoc checks that a linked module exists, but no anchor.
+pub(crate) fn check_api_guide(folder: &Path) -> Result<usize, String> {
+    check_chosen(folder, |link| link.contains('#') && !link.contains("/src/"))
+}
+
+fn check_chosen(folder: &Path, is_chosen: fn(&str) -> bool) -> Result<usize, String> {
     let book = Book::read(folder)?;
     let mut count = 0;
     let mut broken = Vec::new();
     for (path, page) in &book.0 {
-        for link in page.links.iter().filter(|link| !link.contains(':')) {
+        for link in page.links.iter().filter(|link| !link.contains(':') && is_chosen(link)) {
             count += 1;
             if let Err(why) = book.follow(path, link) {
                 broken.push(format!("{path}: the link to `{link}` {why}"));

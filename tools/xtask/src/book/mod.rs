@@ -4,3 +4,4 @@ mod build;
 mod links;
 
 pub(crate) use build::run;
+pub(crate) use links::check_api_guide;
