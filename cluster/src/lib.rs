@@ -155,6 +155,8 @@ pub use admin::backup::scheduled::{FileShare, ShardFileReader, ShardFiles, Shard
 pub use admin::backup::sharded_rules;
 #[doc(hidden)]
 pub use base::backoff::Backoff;
+#[doc(hidden)]
+pub use base::released_texts::Cause;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use base::simulation;

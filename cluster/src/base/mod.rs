@@ -24,6 +24,7 @@ pub(crate) mod memory_limit;
 pub(crate) mod progress;
 pub(crate) mod progress_deadline;
 pub(crate) mod quickest;
+pub(crate) mod released_texts;
 mod relief;
 pub(crate) mod runtime;
 pub(crate) mod runtimes;

@@ -17,6 +17,7 @@ use super::message::{Ask, Head, Reply};
 use super::seen::Seen;
 use crate::admin::ClusterStatus;
 use crate::base::backoff::Backoff;
+use crate::base::released_texts::Cause;
 use crate::base::runtime;
 use crate::engine::error::RemoteError;
 
@@ -29,8 +30,6 @@ const REDIALS: u32 = 16;
 /// How often a URL is tried before a refusal counts: a node that has left knows no token of its former cluster. A node
 /// takes 10 wrong tokens a minute from one address.
 const URL_TRIES: u32 = 3;
-/// Part of a warning in the status. Nodes of 0.1.2 tell in no other way that they have left.
-const HAS_LEFT: &str = "has left its cluster";
 
 /// A seed that is in a cluster.
 pub(super) struct GreetedSeed {
@@ -318,7 +317,10 @@ impl GreetedSeed {
     }
 
     fn has_left(&self) -> bool {
-        self.status.iter().flat_map(|status| &status.warnings).any(|warning| warning.contains(HAS_LEFT))
+        self.status
+            .iter()
+            .flat_map(|status| &status.warnings)
+            .any(|warning| Cause::told_by(warning, &[Cause::LeftCluster]).is_some())
     }
 
     fn describe(&self) -> String {

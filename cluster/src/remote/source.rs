@@ -19,6 +19,7 @@ use super::seen::Seen;
 use super::selection::Selection;
 use super::shape::Shape;
 use crate::admin::protocol::{PAGE_RECORDS_MAX, WatchCursor};
+use crate::base::released_texts::Cause;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::record_types::InUse;
@@ -182,7 +183,7 @@ impl Source {
         let is_recovered = match self.link.ask(&watch, self.deadline()).await {
             Err(Failure::Lost(_)) => true,
             // Nodes of release 0.1.2 send only the message of the error.
-            Err(Failure::Remote(Invalid(why))) => why.contains("recovered"),
+            Err(Failure::Remote(Invalid(why))) => Cause::told_by(&why, &[Cause::BeforeRecovery]).is_some(),
             _ => position.recoveries() < present.recoveries(),
         };
         Failure::Subscription(if is_recovered {

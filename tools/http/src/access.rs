@@ -12,6 +12,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
+use tabularaft::Cause;
 use tabularaft::Node;
 use tabularaft::admin::gateway::Session;
 use tabularaft::admin::{AdminError, AdminErrorKind};
@@ -74,7 +75,10 @@ impl Gate {
             tracing::warn!(from, "a request with a wrong token was refused");
         }
         match *count > WRONG_TOKENS_MAX {
-            true => Problem::too_many("too many wrong tokens from this address; send a valid one"),
+            true => Problem::too_many(format!(
+                "too many {} from this address; send a valid one",
+                Cause::WrongTokens
+            )),
             false => wrong_token(),
         }
     }

@@ -7,6 +7,7 @@ use tabularaft_schema::{NodeName, TableName};
 
 use super::member_report::MemberReport;
 use super::roll_call::RollCall;
+use crate::base::released_texts::Cause;
 use crate::base::text::joined;
 use crate::membership::roster::details::Reported;
 use crate::membership::roster::status_advice::StatusWarning;
@@ -94,7 +95,7 @@ impl WarningList {
         if node.storage.identity().is_some_and(|identity| identity.left) {
             self.add(
                 WarningCode::LeftCluster,
-                ["this node has left its cluster, and serves alone without that cluster's data"],
+                [format!("this node {}, and serves alone without that cluster's data", Cause::LeftCluster)],
             );
         }
         if node.membership.has_ignored_join.load(Ordering::Relaxed) && call.view.system().members.len() <= 1 {

@@ -86,7 +86,7 @@ impl Session {
         }
         let mut keys = BTreeSet::from([(table.reference.id, table.key(key)?)]);
         keys.extend(wants_turn.then(|| marks::turn(table.reference.id)));
-        Ok(replica.hot_records.take(keys, deadline).await)
+        Ok(replica.hot_records.wait_for_lease(keys, deadline).await)
     }
 
     /// Reads the newest record, so that no refusal rests on an outdated one. The share is for the request.

@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::error::AdminError;
 use super::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest, TokenRequest};
+use crate::base::released_texts::Cause;
 use crate::transport::wire::confirmed;
 
 impl AdminRequest {
@@ -20,7 +21,8 @@ impl AdminRequest {
     pub fn decode(bytes: &[u8]) -> Result<Self, AdminError> {
         confirmed::decode(ADMIN_VERSION, |request: &Self| request.name(), bytes).map_err(|why| {
             AdminError::invalid(format!(
-                "an administrative request that cannot be read: {why}; use a store-admin of the node's version"
+                "an administrative request that {}: {why}; use a store-admin of the node's version",
+                Cause::UnknownRequest
             ))
         })
     }

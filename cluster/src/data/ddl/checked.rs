@@ -15,6 +15,7 @@ use super::plan::{Basis, Plan, Planner, Setback, Trial};
 use super::trial::{count_ends, try_elsewhere, try_here};
 use super::versions::{self, MemberVersions};
 use crate::base::progress::OnProgress;
+use crate::base::released_texts::Cause;
 use crate::base::text::joined;
 use crate::engine::error::{TableError, WriteError};
 use crate::engine::write::as_checked::{is_redefined, redefined};
@@ -176,7 +177,7 @@ fn op_for(effect: Effect, checked: u64) -> Op {
 
 /// If the leader lacks a migration that this node has, the error names the members that still run a former program.
 fn naming_former_programs(error: WriteError, members: &[MemberVersions], present: &Layout) -> WriteError {
-    let WriteError::Rejected(Rejection::Schema(why)) = &error else { return error };
+    let WriteError::Rejected(rejection @ Rejection::Schema(why)) = &error else { return error };
     let is_former = |member: &&MemberVersions| {
         member
             .versions()
@@ -184,7 +185,7 @@ fn naming_former_programs(error: WriteError, members: &[MemberVersions], present
             .is_some_and(|it| it <= present.version())
     };
     let former = joined(members.iter().filter(is_former).map(|member| &member.node), ", ");
-    if former.is_empty() || !why.contains("there is no migration") {
+    if former.is_empty() || rejection.told_cause() != Some(Cause::NoMigration) {
         return error;
     }
     refused(format!("{why}; these members still run a program of the former record version: {former}"))

@@ -106,7 +106,7 @@ impl Run<'_> {
     /// transaction.
     fn lease<'r>(&'r self, replica: &'r Replica, first: &'r RecordKey) -> Step<'r, Option<Lease>> {
         Box::pin(async move {
-            let lease = replica.hot_records.take(self.keys.clone(), self.deadline).await;
+            let lease = replica.hot_records.wait_for_lease(self.keys.clone(), self.deadline).await;
             if lease.is_none() && runtime::now() >= self.deadline {
                 let view = replica.store.view();
                 return Err(Conflict::at(first, &view).error(&view, self.attempts));

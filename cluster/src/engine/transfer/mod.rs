@@ -22,4 +22,4 @@ pub(crate) use digests::Digests;
 pub(crate) use message::{BulkAnswer, BulkCall};
 pub(crate) use offered_table::OfferedTable;
 pub(crate) use receiver::{CopyError, OpenedCopy, blocking, copies_on_disk, is_removal};
-pub(crate) use source::{BUSY, BulkSession};
+pub(crate) use source::BulkSession;

@@ -20,6 +20,7 @@ use super::stride::Stride;
 use super::view_leases::IDLE;
 use crate::base::executor::OwnedTask;
 use crate::base::progress::{OnProgress, Progress};
+use crate::base::released_texts::Cause;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::rpc::client::Peers;
@@ -46,7 +47,7 @@ pub(crate) enum CopyError {
     #[error("the source {address} no longer holds the view that was being copied")]
     ViewGone { address: String },
     #[error("the source {address} failed: {why}")]
-    Failed { address: String, why: String },
+    Failed { address: String, why: String, cause: Option<Cause> },
     #[error("{address} has not loaded table {table}, so this node keeps its own copy on disk")]
     WouldLoseCopy { address: String, table: TableName },
     #[error("the tables do not fit on this node: {0}")]
@@ -397,8 +398,10 @@ fn unexpected(address: &str, answer: BulkAnswer) -> CopyError {
     let address = address.to_owned();
     match answer {
         BulkAnswer::UnknownView => CopyError::ViewGone { address },
-        BulkAnswer::Failed(why) => CopyError::Failed { address, why },
-        other => CopyError::Failed { address, why: format!("it answered {other:?}") },
+        BulkAnswer::Failed(why) => {
+            CopyError::Failed { address, cause: Cause::told_by(&why, &[Cause::BusySource]), why }
+        }
+        other => CopyError::Failed { address, why: format!("it answered {other:?}"), cause: None },
     }
 }
 
@@ -408,6 +411,8 @@ pub(crate) async fn blocking<T: Send + 'static>(
 ) -> Result<T, CopyError> {
     match runtime::blocking(work).await {
         Ok(done) => Ok(done?),
-        Err(error) => Err(CopyError::Failed { address: "this node".to_owned(), why: error.to_string() }),
+        Err(error) => {
+            Err(CopyError::Failed { address: "this node".to_owned(), why: error.to_string(), cause: None })
+        }
     }
 }

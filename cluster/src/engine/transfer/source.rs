@@ -11,6 +11,7 @@ use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
 use super::stride::STRIDE_BYTES_MAX;
 use crate::base::executor::Executor;
+use crate::base::released_texts::Cause;
 use crate::base::runtime;
 use crate::base::simulation;
 use crate::engine::replica::Replica;
@@ -19,8 +20,6 @@ use crate::transport::{Reply, Session};
 
 /// How long a source waits until it has applied the index that a receiver asks for.
 const APPLY_WAIT_MS: u64 = 10_000;
-/// Wire format: a receiver knows a busy source of any release by this text.
-pub(crate) const BUSY: &str = "too many concurrent copies are being made from this node; try again later";
 
 /// Answers each request with the node's current replica.
 pub(crate) struct BulkSession {
@@ -113,7 +112,7 @@ async fn open(
     }
     let view = replica.store.lease_of(|copy| only.as_ref().is_none_or(|tables| tables.contains(&copy.id())));
     let Some(token) = replica.sources.hold(Arc::clone(&view)) else {
-        return BulkAnswer::Failed(BUSY.to_owned());
+        return BulkAnswer::Failed(Cause::BusySource.to_string());
     };
     BulkAnswer::Opened {
         token,

@@ -7,38 +7,34 @@ use tabularaft_schema::{Schema, TableId};
 
 use super::rejection::Rejection;
 use super::request::Request;
+use crate::base::released_texts::{Cause, DIGEST_BIT};
 use crate::engine::error::WriteError;
-
-/// Wire format: with this bit in the table's id, the number beside the id is the table's [`Schema::digest`].
-const DIGEST: u64 = 1 << 63;
-/// Wire format: the text by which the sender recognises the rejection.
-const REDEFINED: &str = "the table was changed, replaced or dropped after it was checked; try again";
 
 impl Request {
     /// Makes the leader reject the request unless the table exists and has this [`Schema::digest`].
     #[must_use]
     pub(crate) fn if_defined_as(mut self, table: TableId, digest: u32) -> Self {
-        self.record_versions.push((TableId(table.0 | DIGEST), digest));
+        self.record_versions.push((TableId(table.0 | DIGEST_BIT), digest));
         self
     }
 }
 
 /// Changes of the schema are decided with nothing in flight, so the leader's view has every earlier one.
 pub(crate) fn check(schema: &Schema, request: &Request) -> Result<(), Rejection> {
-    let mut conditions = request.record_versions.iter().filter(|(id, _)| id.0 & DIGEST != 0);
+    let mut conditions = request.record_versions.iter().filter(|(id, _)| id.0 & DIGEST_BIT != 0);
     let holds = conditions.all(|(id, digest)| {
-        schema.table_by_id(TableId(id.0 & !DIGEST)).is_some_and(|table| schema.digest(table) == *digest)
+        schema.table_by_id(TableId(id.0 & !DIGEST_BIT)).is_some_and(|table| schema.digest(table) == *digest)
     });
     if holds { Ok(()) } else { Err(redefined()) }
 }
 
 pub(crate) fn redefined() -> Rejection {
-    Rejection::Schema(REDEFINED.to_owned())
+    Rejection::Schema(Cause::Redefined.to_string())
 }
 
 /// Whether a request was rejected for [`Request::if_defined_as`].
 pub(crate) fn is_redefined(error: &WriteError) -> bool {
-    matches!(error, WriteError::Rejected(Rejection::Schema(why)) if why == REDEFINED)
+    matches!(error, WriteError::Rejected(why) if why.told_cause() == Some(Cause::Redefined))
 }
 
 #[cfg(test)]

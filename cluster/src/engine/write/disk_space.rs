@@ -5,6 +5,7 @@ use tabularaft_schema::TableDef;
 use tabularaft_store::{Effect, Store, View, Volume};
 
 use super::rejection::{Rejection, not_applicable};
+use crate::base::released_texts::Cause;
 
 /// Each node keeps the entries of a request in memory until its next checkpoint. A long key is repeated in the entry of
 /// each item of a list, so a small record may have very large entries.
@@ -69,7 +70,7 @@ impl DiskSpace {
                 continue;
             };
             if self.is_nearly_full && matches!(effect, Effect::Put { .. }) {
-                return Err(not_applicable(copy.def(), ONLY_DELETIONS));
+                return Err(disk_full(copy.def(), ONLY_DELETIONS));
             }
 
             let (entries, entry_bytes) = match effect {
@@ -90,7 +91,7 @@ impl DiskSpace {
             keys += 1 + entries;
             bytes += effect.bytes_max() as u64 + entry_bytes;
             if self.volume.needed_for(keys, bytes) > self.volume.request_bytes_max() {
-                return Err(not_applicable(copy.def(), TOO_MANY_CHANGES));
+                return Err(disk_full(copy.def(), TOO_MANY_CHANGES));
             }
         }
         self.taken_bytes += self.volume.needed_for(keys, bytes);
@@ -107,8 +108,11 @@ fn is_exempt(def: &TableDef) -> bool {
 const TOO_MANY_ENTRIES: &str = "the change needs more than 256 MiB of entries in its stored indexes, and each entry \
                                 repeats the record's key; write fewer records at once, or use shorter keys or lists";
 
-// `Rejection::is_disk_full` knows these by their first words.
-const ONLY_DELETIONS: &str = "the volumes that hold it are nearly full, so only deletions are accepted; free some space, \
+fn disk_full(def: &TableDef, how: &str) -> Rejection {
+    not_applicable(def, format!("{}that hold it are {how}", Cause::DiskFull))
+}
+
+const ONLY_DELETIONS: &str = "nearly full, so only deletions are accepted; free some space, \
                               or delete records and run `store-admin node compact`";
-const TOO_MANY_CHANGES: &str = "the volumes that hold it are too full for this change; change fewer records at once, \
+const TOO_MANY_CHANGES: &str = "too full for this change; change fewer records at once, \
                                 clear the table, free some space, or run `store-admin node compact`";

@@ -5,6 +5,8 @@ use tabularaft_schema::NodeName;
 use tabularaft_schema::TableDef;
 use tabularaft_store::TableView;
 
+use crate::base::released_texts::Cause;
+
 /// Why a request did not and will not happen. Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -322,9 +324,6 @@ fn listed(first: &[DuplicateValue], values: u64) -> String {
     text
 }
 
-/// How each reason for a full disk begins, in every release. Persistent: never change.
-const VOLUMES: &str = "the volumes ";
-
 impl Rejection {
     /// Whether the same request may succeed a little later.
     pub fn is_retryable(&self) -> bool {
@@ -343,6 +342,15 @@ impl Rejection {
     /// Whether the write was refused because the volumes that hold its table are full, or nearly so.
     pub fn is_disk_full(&self) -> bool {
         // Older nodes could not decode a variant of its own, and programs match `NotApplicable` for this.
-        matches!(self, Rejection::NotApplicable { why, .. } if why.starts_with(VOLUMES))
+        self.told_cause() == Some(Cause::DiskFull)
+    }
+
+    /// What the text tells beyond the variant.
+    pub(crate) fn told_cause(&self) -> Option<Cause> {
+        match self {
+            Rejection::NotApplicable { why, .. } => Cause::told_by(why, &[Cause::DiskFull]),
+            Rejection::Schema(why) => Cause::told_by(why, &[Cause::Redefined, Cause::NoMigration]),
+            _ => None,
+        }
     }
 }

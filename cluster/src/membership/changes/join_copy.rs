@@ -9,12 +9,13 @@ use tabularaft_store::{LogIndex, Staging, StoreError};
 
 use crate::base::backoff::Backoff;
 use crate::base::progress_deadline::ProgressDeadline;
+use crate::base::released_texts::Cause;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::{BUSY, CopyError, OpenedCopy, is_removal};
+use crate::engine::transfer::{CopyError, OpenedCopy, is_removal};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
 
@@ -60,7 +61,7 @@ pub(super) async fn fetch(
                 }
                 Err(error) => error,
             };
-            if matches!(&error, CopyError::Failed { why, .. } if why == BUSY) {
+            if matches!(&error, CopyError::Failed { cause: Some(Cause::BusySource), .. }) {
                 deadline.renew();
             }
             errors.push(error);

@@ -5,6 +5,7 @@ use tabularaft_schema::{Difference, TableName};
 use tabularaft_store::{IndexReadError, LogIndex};
 
 use super::shape::Known;
+use crate::base::released_texts::Cause;
 use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::write::write_error;
 use crate::engine::error::fate::{Classified, Fate, Retry};
@@ -12,7 +13,7 @@ use crate::engine::error::{ReadError, RemoteError, WriteError};
 use crate::engine::write::Rejection;
 
 /// Stands between the node and the cause in the refusal of a full node.
-pub(super) const TAKES_NO_CLIENTS: &str = " takes no more clients: ";
+pub(super) const TAKES_NO_CLIENTS: &str = Cause::TooManyClients.words();
 
 /// Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, Serialize, Deserialize)]

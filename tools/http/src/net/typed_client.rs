@@ -7,6 +7,7 @@ use axum::http::StatusCode;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::Value;
+use tabularaft::Cause;
 use tabularaft::RemoteError;
 use tabularaft::admin::{AdminError, AdminErrorKind};
 use tabularaft::remote::{Client, Tunnel};
@@ -139,7 +140,9 @@ impl HttpTunnel {
         let (Ok(message) | Err(message)) = told;
         let kind = match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => AdminErrorKind::Forbidden,
-            StatusCode::TOO_MANY_REQUESTS if message.contains("wrong tokens") => AdminErrorKind::Forbidden,
+            StatusCode::TOO_MANY_REQUESTS if Cause::told_by(&message, &[Cause::WrongTokens]).is_some() => {
+                AdminErrorKind::Forbidden
+            }
             StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT => AdminErrorKind::NotReady,
             // Some proxies answer 503 also when the node's connection breaks after the request.
             StatusCode::SERVICE_UNAVAILABLE if is_nodes_not_ready(body) => AdminErrorKind::NotReady,

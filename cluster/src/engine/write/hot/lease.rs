@@ -65,7 +65,7 @@ impl HotRecords {
     /// # Cancel safety
     ///
     /// If the future is dropped, the lease passes to the next waiter.
-    pub(crate) async fn take(
+    pub(crate) async fn wait_for_lease(
         self: &Arc<Self>,
         keys: BTreeSet<RecordKey>,
         deadline: Instant,
