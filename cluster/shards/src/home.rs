@@ -7,7 +7,7 @@ use tabularaft::{ClusterPosition, ReadError, Record as _, Versioned};
 use crate::error::ShardError;
 use crate::records::{Catalog, FirstCatalog, Holding, Listed, Report, only_record};
 
-/// Below feature level 4, the record versions of a cluster's epoch `e` stay below `(e + 1) * VERSIONS_PER_EPOCH`. A history
+/// Below feature level 4, the versions of a cluster's epoch `e` stay below `(e + 1) * VERSIONS_PER_EPOCH`. A history
 /// that begins at level 4 adds the time to its versions, which is several times as much.
 const VERSIONS_PER_EPOCH: u64 = 1 << 48;
 

@@ -22,7 +22,7 @@ pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
 #[doc(hidden)]
 pub use crate::remote;
 pub use client::admin_client::{AdminClient, Written};
-pub(crate) use client::layouts::{ask_layout, is_unknown_request};
+
 pub use protocol::document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
     NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,

@@ -5,10 +5,10 @@ use std::path::Path;
 
 use tabularaft_store::{BackupFile, BackupReader};
 
-use super::endpoint::{Endpoint, OnProgress};
 use super::error::BackupFailure;
 use super::feed::blocking;
 use super::options::BackupOptions;
+use super::progress::OnProgress;
 use super::report::BackupReport;
 use super::take;
 use crate::admin::AdminClient;
@@ -58,7 +58,7 @@ impl Node {
         file: impl AsRef<Path>,
         options: &BackupOptions,
     ) -> Result<BackupReport, BackupFailure> {
-        to_file(Endpoint::Local(&self.inner), file.as_ref(), options, &mut |_| {}).await
+        to_file(&AdminClient::local(&self.inner), file.as_ref(), options, &mut |_| {}).await
     }
 
     /// As [`Node::backup`], to any writer, which is returned with the report. It is written to on a separate
@@ -76,7 +76,7 @@ impl Node {
         out: W,
         options: &BackupOptions,
     ) -> Result<(W, BackupReport), BackupFailure> {
-        take::take(Endpoint::Local(&self.inner), "the backup".to_owned(), out, options, &mut |_| {}).await
+        take::take(&AdminClient::local(&self.inner), "the backup".to_owned(), out, options, &mut |_| {}).await
     }
 }
 
@@ -95,7 +95,7 @@ impl AdminClient {
         options: &BackupOptions,
         mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<BackupReport, BackupFailure> {
-        to_file(Endpoint::Remote(self), file, options, &mut progress).await
+        to_file(self, file, options, &mut progress).await
     }
 
     /// As [`AdminClient::backup`], to any writer; see [`Node::backup_to`].
@@ -112,7 +112,7 @@ impl AdminClient {
         options: &BackupOptions,
         mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<(W, BackupReport), BackupFailure> {
-        take::take(Endpoint::Remote(self), "the backup".to_owned(), out, options, &mut progress).await
+        take::take(self, "the backup".to_owned(), out, options, &mut progress).await
     }
 }
 
@@ -129,14 +129,14 @@ impl BackupReport {
 }
 
 async fn to_file(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     path: &Path,
     options: &BackupOptions,
     on_progress: OnProgress<'_>,
 ) -> Result<BackupReport, BackupFailure> {
     let created = path.to_owned();
     let file = blocking(move || BackupFile::create(&created)).await??;
-    let (file, report) = take::take(endpoint, path.display().to_string(), file, options, on_progress).await?;
+    let (file, report) = take::take(client, path.display().to_string(), file, options, on_progress).await?;
     blocking(move || file.finish()).await??;
     Ok(report)
 }

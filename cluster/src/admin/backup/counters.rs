@@ -6,13 +6,12 @@ use bytes::Bytes;
 use tabularaft_schema::{Record, TableDef};
 use tabularaft_store::BackupReader;
 
-use super::endpoint::{Endpoint, unexpected};
 use super::error::BackupFailure;
 use super::load::ask_patiently;
 use super::options::BackupOptions;
 use super::take::take;
-use crate::admin::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode, RestoreRequest, TableRef};
+use crate::admin::protocol::{AdminRequest, ReadMode, RestoreRequest, TableRef};
+use crate::admin::{AdminClient, AdminError};
 use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::sequence::Counter;
 
@@ -41,12 +40,9 @@ impl Counters {
     }
 
     /// The counters of another cluster. `None` if the node holds none.
-    pub(super) async fn fetch(source: Endpoint<'_>) -> Result<Option<Self>, BackupFailure> {
+    pub(super) async fn fetch(source: &AdminClient) -> Result<Option<Self>, BackupFailure> {
         let name = &Counter::declaration().def.name;
-        let tables = match source.ask(AdminRequest::TableList).await? {
-            AdminReply::Tables(tables) => tables,
-            other => return Err(unexpected(&other).into()),
-        };
+        let tables = source.tables().await?;
         if !tables.iter().any(|table| table.name == *name && table.records.is_some()) {
             return Ok(None);
         }
@@ -76,35 +72,32 @@ impl Counters {
     }
 
     /// A request that is repeated skips twice, which only widens the gap.
-    pub(super) async fn raise(&self, endpoint: Endpoint<'_>, skip: u64) -> Result<(), AdminError> {
+    pub(super) async fn raise(&self, client: &AdminClient, skip: u64) -> Result<(), AdminError> {
         // Without counters, one request still creates their table.
         let none = self.is_empty().then_some(self.0.as_slice());
         for counters in self.0.chunks(Counter::PER_REQUEST).chain(none) {
             let request = RestoreRequest::RaiseCounters { counters: counters.to_vec(), skip };
-            ask_patiently(endpoint, AdminRequest::Restore(request), None).await?;
+            ask_patiently(client, AdminRequest::Restore(request)).await?;
         }
         Ok(())
     }
 
     /// For a node of a release up to 0.1.2, which cannot compare and write in one step. Only the counters that are behind
     /// the backup's are written, and a cluster has none that is behind its own backup.
-    pub(super) async fn raise_by_writes(&self, endpoint: Endpoint<'_>) -> Result<(), AdminError> {
+    pub(super) async fn raise_by_writes(&self, client: &AdminClient) -> Result<(), AdminError> {
         let def = Counter::table_def();
         let name = def.name.clone();
-        let id = match endpoint.ask(AdminRequest::TableInfo { table: name.clone() }).await {
-            Ok(AdminReply::Table(info)) => info.id,
-            _ => match endpoint.ask(AdminRequest::TableCreate { def }).await? {
-                AdminReply::TableCreated { id, .. } => id,
-                other => return Err(unexpected(&other)),
-            },
+        let id = match client.table(&name).await {
+            Ok(info) => info.id,
+            Err(_) => client.create_table(def).await?.0,
         };
         let table = TableRef { name, id };
 
         for (name, last) in &self.0 {
             let saved = Counter { name: name.clone(), last: *last };
-            if last_id(endpoint, &table, &saved).await? < Some(saved.last) {
+            if last_id(client, &table, &saved).await? < Some(saved.last) {
                 let records = vec![Bytes::from(saved.encode().map_err(AdminError::invalid)?)];
-                endpoint.ask(AdminRequest::PutMany { table: table.clone(), records }).await?;
+                client.ask(&AdminRequest::PutMany { table: table.clone(), records }).await?;
             }
         }
         Ok(())
@@ -112,17 +105,9 @@ impl Counters {
 }
 
 /// The cluster's counter of the same sequence.
-async fn last_id(
-    endpoint: Endpoint<'_>,
-    table: &TableRef,
-    saved: &Counter,
-) -> Result<Option<u64>, AdminError> {
+async fn last_id(client: &AdminClient, table: &TableRef, saved: &Counter) -> Result<Option<u64>, AdminError> {
     let key = Bytes::from(saved.key().into_bytes());
-    match endpoint.ask(AdminRequest::Get { table: table.clone(), key, read: ReadMode::Linearizable }).await? {
-        AdminReply::Page(page) => {
-            let live = page.records.first().map(|record| Counter::decode(record)).transpose();
-            Ok(live.map_err(AdminError::internal)?.map(|live| live.last))
-        }
-        other => Err(unexpected(&other)),
-    }
+    let records = client.get(table, key, ReadMode::Linearizable).await?;
+    let live = records.first().map(|record| Counter::decode(record)).transpose();
+    Ok(live.map_err(AdminError::internal)?.map(|live| live.last))
 }

@@ -7,14 +7,13 @@ use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{BackupHeader, BackupTable};
 
-use super::endpoint::{Endpoint, unexpected};
 use super::expiry_rules::{ExpiryRules, FullDefinition};
 use super::new_table::NewTable;
 use super::options::{RestoreOptions, RestoreSettings};
 use super::plan::{Existing, Planned};
 use crate::admin::protocol::restore_request::{ProgramType, Survey, TableFacts};
-use crate::admin::protocol::{AdminReply, AdminRequest, RestoreRequest};
-use crate::admin::{AdminError, AdminErrorKind, ask_layout, is_unknown_request};
+use crate::admin::protocol::{AdminRequest, RestoreRequest};
+use crate::admin::{AdminClient, AdminError, AdminErrorKind};
 
 pub(super) struct Destination {
     /// The tables that have a name which the restore may use, and those from which the backup was taken.
@@ -27,28 +26,25 @@ pub(super) struct Destination {
 
 impl Destination {
     pub(super) async fn read(
-        endpoint: Endpoint<'_>,
+        client: &AdminClient,
         header: &BackupHeader,
         saved: &[BackupTable],
         options: &RestoreOptions,
     ) -> Result<Self, AdminError> {
         let names: BTreeSet<&TableName> =
             saved.iter().map(|table| &table.def.name).chain(options.into.values()).collect();
+        let request = AdminRequest::Restore(RestoreRequest::Survey(names.iter().copied().cloned().collect()));
         // First, since the node catches up before it answers the survey.
-        let survey = survey(endpoint, names.iter().copied().cloned().collect()).await?;
+        let survey = client.ask_for_json::<Survey>(&request).await?;
         let is_origin = survey.as_ref().is_some_and(|survey| {
             survey.cluster_id == header.cluster_id || survey.former_ids.contains(&header.cluster_id)
         });
         let ids: BTreeSet<TableId> = saved.iter().filter(|_| is_origin).map(|table| table.id).collect();
 
-        let summaries = match endpoint.ask(AdminRequest::TableList).await? {
-            AdminReply::Tables(summaries) => summaries,
-            other => return Err(unexpected(&other)),
-        };
         let mut tables = BTreeMap::new();
-        for summary in summaries {
+        for summary in client.tables().await? {
             if names.contains(&summary.name) || ids.contains(&summary.id) {
-                let found = existing(endpoint, &summary.name, summary.records).await?;
+                let found = existing(client, &summary.name, summary.records).await?;
                 tables.extend(found.map(|found| (summary.name, found)));
             }
         }
@@ -154,39 +150,27 @@ impl Destination {
     }
 }
 
-async fn survey(endpoint: Endpoint<'_>, tables: Vec<TableName>) -> Result<Option<Survey>, AdminError> {
-    match endpoint.ask(AdminRequest::Restore(RestoreRequest::Survey(tables))).await {
-        Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map(Some).map_err(AdminError::internal),
-        Ok(other) => Err(unexpected(&other)),
-        Err(error) if is_unknown_request(&error) => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
 /// `None` if the table was dropped meanwhile.
 async fn existing(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     table: &TableName,
     records: Option<u64>,
 ) -> Result<Option<Existing>, AdminError> {
-    match endpoint.ask(AdminRequest::TableInfo { table: table.clone() }).await {
-        Ok(AdminReply::Table(info)) => Ok(Some(Existing {
+    match client.table(table).await {
+        Ok(info) => Ok(Some(Existing {
             id: info.id,
-            layout: layout_of(endpoint, &info.def).await?,
+            layout: layout_of(client, &info.def).await?,
             def: info.def,
             records,
             record_bytes_max: info.record_bytes_max,
         })),
-        Ok(other) => Err(unexpected(&other)),
+
         Err(error) if error.kind == AdminErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-pub(super) async fn layout_of(endpoint: Endpoint<'_>, def: &TableDef) -> Result<Arc<Layout>, AdminError> {
-    match ask_layout(&def.name, |request| endpoint.ask(request)).await? {
-        Some(AdminReply::Layout(found)) => Ok(found.layout),
-        Some(other) => Err(unexpected(&other)),
-        None => Ok(Arc::new(Layout::of_shape(&def.shape))),
-    }
+pub(super) async fn layout_of(client: &AdminClient, def: &TableDef) -> Result<Arc<Layout>, AdminError> {
+    let stored = client.stored_layout(&def.name).await?;
+    Ok(stored.map_or_else(|| Arc::new(Layout::of_shape(&def.shape)), |stored| stored.layout))
 }

@@ -1,4 +1,4 @@
-//! Decides whether a restore makes record versions jump, so that none repeats a version of the backup's cluster.
+//! Decides whether a restore makes versions jump, so that none repeats a version of the backup's cluster.
 
 use tabularaft_store::BackupHeader;
 use tabularaft_store::feature_level::EPOCHS;

@@ -8,8 +8,8 @@ use tabularaft_schema::TableName;
 use tabularaft_store::{BackupDecoder, BackupError, BackupItem};
 use tokio::sync::mpsc;
 
-use super::endpoint::{Endpoint, unexpected};
 use super::error::BackupFailure;
+use crate::admin::AdminClient;
 use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode};
 use crate::base::runtime;
 
@@ -22,7 +22,7 @@ type ItemSender = mpsc::Sender<Result<BackupItem, BackupFailure>>;
 
 /// A backup that is read from a node.
 pub(super) struct Pull<'a> {
-    endpoint: Endpoint<'a>,
+    client: &'a AdminClient,
     backup: u64,
     next: u64,
     /// How many records there are in all.
@@ -39,40 +39,32 @@ pub(super) struct Pulled {
 
 impl<'a> Pull<'a> {
     pub(super) async fn begin(
-        endpoint: Endpoint<'a>,
+        client: &'a AdminClient,
         tables: Vec<TableName>,
         read: ReadMode,
     ) -> Result<Self, BackupFailure> {
-        match endpoint.ask(AdminRequest::BackupBegin { tables, read }).await? {
+        match client.ask(&AdminRequest::BackupBegin { tables, read }).await? {
             AdminReply::BackupBegun { backup, records_total } => {
-                Ok(Self { endpoint, backup, next: 0, records_total })
+                Ok(Self { client, backup, next: 0, records_total })
             }
-            other => Err(unexpected(&other).into()),
+            other => Err(client.unexpected(&other).into()),
         }
     }
 
     pub(super) async fn next(&mut self) -> Result<Pulled, BackupFailure> {
         let request = AdminRequest::BackupRead { backup: self.backup, part: self.next };
-        match self.endpoint.ask(request).await? {
+        match self.client.ask(&request).await? {
             AdminReply::BackupPart { bytes, records, last } => {
                 self.next += 1;
                 Ok(Pulled { bytes, records, last })
             }
-            other => Err(unexpected(&other).into()),
+            other => Err(self.client.unexpected(&other).into()),
         }
     }
 
     /// Asks the node to release the view. If the request is lost, the node releases it after a timeout.
     pub(super) async fn end(self) {
-        let _ = self.endpoint.ask(AdminRequest::BackupEnd { backup: self.backup }).await;
-    }
-}
-
-impl Drop for Pull<'_> {
-    /// Releases the view if the local node holds it. A dropped future cannot send a request to a remote node,
-    /// which releases the view after a timeout.
-    fn drop(&mut self) {
-        self.endpoint.forget_backup(self.backup);
+        let _ = self.client.ask(&AdminRequest::BackupEnd { backup: self.backup }).await;
     }
 }
 

@@ -7,14 +7,14 @@ use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{ContentDigest, TableSummary};
 
 use super::destination::layout_of;
-use super::endpoint::{Endpoint, OnProgress, unexpected};
 use super::error::BackupFailure;
 use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
+use super::progress::{OnProgress, while_running};
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, LayoutRequest, OperationStatus, Outcome, RestoreRequest, TableRef,
+    AdminRequest, LayoutRequest, OperationStatus, Outcome, RestoreRequest, TableRef,
 };
-use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
+use crate::admin::{AdminClient, AdminError, AdminErrorKind};
 use crate::engine::system::restoring_name::hidden_name;
 
 /// A node reads a table of this size within the timeout of one request.
@@ -23,15 +23,15 @@ const DIGEST_AT_ONCE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 /// Creates the hidden table for this definition, and replaces one that an interrupted restore left behind. The table is
 /// complete only after [`add_later_indexes`].
 pub(super) async fn create(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     table: &FullDefinition,
     feature_level: u8,
 ) -> Result<TableRef, AdminError> {
     let FullDefinition { def, layout } = table;
     let name = hidden_name(&def.name);
     // Asked first, because the audit log would list the drop of a missing table as a failed command.
-    if id_of(endpoint, &name).await?.is_some() {
-        remove(endpoint, &name).await?;
+    if id_of(client, &name).await?.is_some() {
+        remove(client, &name).await?;
     }
 
     let indexes = split_indexes(table, feature_level).0.to_vec();
@@ -39,10 +39,9 @@ pub(super) async fn create(
         def: TableDef { name: name.clone(), options: while_loading(&def.options), indexes, ..def.clone() },
         layout: Arc::clone(layout),
     };
-    match create_table(endpoint, &hidden, |def| AdminRequest::TableCreateReserved { def }).await? {
-        AdminReply::TableCreated { id, new: true } => Ok(TableRef { name, id }),
-        AdminReply::TableCreated { .. } => Err(taken_over(&def.name)),
-        other => Err(unexpected(&other)),
+    match create_table(client, &hidden, |def| AdminRequest::TableCreateReserved { def }).await? {
+        (id, true) => Ok(TableRef { name, id }),
+        (_, false) => Err(taken_over(&def.name)),
     }
 }
 
@@ -63,7 +62,7 @@ fn split_indexes(table: &FullDefinition, feature_level: u8) -> (&[IndexDef], &[I
 
 /// Builds the indexes that [`create`] has left out.
 pub(super) async fn add_later_indexes(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     hidden: &TableRef,
     table: &FullDefinition,
     feature_level: u8,
@@ -71,15 +70,16 @@ pub(super) async fn add_later_indexes(
 ) -> Result<(), AdminError> {
     for index in split_indexes(table, feature_level).1 {
         // An index is added by the table's name, which another restore may have taken during the former build.
-        if id_of(endpoint, &hidden.name).await? != Some(hidden.id) {
+        if id_of(client, &hidden.name).await? != Some(hidden.id) {
             return Err(taken_over(&table.def.name));
         }
 
         let request = AdminRequest::IndexAdd { table: hidden.name.clone(), index: index.clone() };
-        endpoint
-            .operate(request, &mut |status| {
-                on_progress(&OperationStatus::running("indexing", status.progress))
-            })
+        client
+            .operate(
+                &request,
+                while_running(|status| on_progress(&OperationStatus::running("indexing", status.progress))),
+            )
             .await?;
     }
     Ok(())
@@ -92,24 +92,24 @@ pub(super) fn taken_over(table: &TableName) -> AdminError {
 }
 
 /// Drops the hidden table of this restore. False if another restore has taken its name, whose table stays.
-pub(super) async fn remove_own(endpoint: Endpoint<'_>, hidden: &TableRef) -> Result<bool, AdminError> {
-    match id_of(endpoint, &hidden.name).await? {
-        Some(id) if id == hidden.id => remove(endpoint, &hidden.name).await.map(|()| true),
+pub(super) async fn remove_own(client: &AdminClient, hidden: &TableRef) -> Result<bool, AdminError> {
+    match id_of(client, &hidden.name).await? {
+        Some(id) if id == hidden.id => remove(client, &hidden.name).await.map(|()| true),
         other => Ok(other.is_none()),
     }
 }
 
-async fn id_of(endpoint: Endpoint<'_>, name: &TableName) -> Result<Option<TableId>, AdminError> {
-    match endpoint.ask(AdminRequest::TableInfo { table: name.clone() }).await {
-        Ok(AdminReply::Table(info)) => Ok(Some(info.id)),
-        Ok(other) => Err(unexpected(&other)),
+async fn id_of(client: &AdminClient, name: &TableName) -> Result<Option<TableId>, AdminError> {
+    match client.table(name).await {
+        Ok(info) => Ok(Some(info.id)),
+
         Err(error) if error.kind == AdminErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-async fn remove(endpoint: Endpoint<'_>, name: &TableName) -> Result<(), AdminError> {
-    match endpoint.ask(AdminRequest::TableDrop { table: name.clone() }).await {
+async fn remove(client: &AdminClient, name: &TableName) -> Result<(), AdminError> {
+    match client.ask(&AdminRequest::TableDrop { table: name.clone() }).await {
         Err(error) if !matches!(error.kind, AdminErrorKind::NotFound | AdminErrorKind::Refused) => Err(error),
         _ => Ok(()),
     }
@@ -117,24 +117,27 @@ async fn remove(endpoint: Endpoint<'_>, name: &TableName) -> Result<(), AdminErr
 
 /// Creates a table with its layout. `plain` is the request for one without, and for a node of release 0.1.0.
 pub(super) async fn create_table(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     table: &FullDefinition,
     plain: fn(TableDef) -> AdminRequest,
-) -> Result<AdminReply, AdminError> {
+) -> Result<(TableId, bool), AdminError> {
     let FullDefinition { def, layout } = table;
     if !layout.is_declared() && !layout.stores_indexes() {
-        return endpoint.ask(plain(def.clone())).await;
+        return client.ask_for(&plain(def.clone())).await;
     }
     let create = |layout| {
         AdminRequest::Layouts(LayoutRequest::Create { def: Box::new(def.clone()), layout, restores: true })
     };
-    let mut answer = endpoint.ask(create(Arc::clone(layout))).await;
-    if answer.as_ref().is_err_and(is_unknown_request) && layout.has_details() && layout.expires().is_none() {
-        answer = endpoint.ask(create(Arc::new(layout.without_details()))).await;
+    let mut answer = client.ask_for(&create(Arc::clone(layout))).await;
+    if answer.as_ref().is_err_and(AdminError::is_unknown_request)
+        && layout.has_details()
+        && layout.expires().is_none()
+    {
+        answer = client.ask_for(&create(Arc::new(layout.without_details()))).await;
     }
     match answer {
-        Err(error) if is_unknown_request(&error) && layout.fits_its_shape() => {
-            endpoint.ask(plain(def.clone())).await
+        Err(error) if error.is_unknown_request() && layout.fits_its_shape() => {
+            client.ask_for(&plain(def.clone())).await
         }
         outcome => outcome,
     }
@@ -142,12 +145,12 @@ pub(super) async fn create_table(
 
 /// Compares the digest of a hidden table with that of the table `name` in the backup.
 pub(super) async fn compare(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     hidden: &TableRef,
     name: &TableName,
     saved: &TableSummary,
 ) -> Result<(), BackupFailure> {
-    let found = digest(endpoint, hidden, saved.bytes).await?;
+    let found = digest(client, hidden, saved.bytes).await?;
     if found == saved.content {
         return Ok(());
     }
@@ -156,27 +159,24 @@ pub(super) async fn compare(
 }
 
 /// The digest of a large table is an operation, unless the node runs a release up to 0.1.2.
-async fn digest(endpoint: Endpoint<'_>, hidden: &TableRef, bytes: u64) -> Result<ContentDigest, AdminError> {
+async fn digest(client: &AdminClient, hidden: &TableRef, bytes: u64) -> Result<ContentDigest, AdminError> {
     if bytes > DIGEST_AT_ONCE_BYTES_MAX {
         let request = AdminRequest::Restore(RestoreRequest::Digest { table: hidden.clone() });
-        match endpoint.operate(request, &mut |_| {}).await {
+        match client.operate(&request, |_| {}).await {
             Ok(Outcome::ContentDigest(found)) => return Ok(found),
             Ok(_) => return Err(AdminError::internal("the comparison has ended without a digest")),
-            Err(error) if is_unknown_request(&error) => {}
+            Err(error) if error.is_unknown_request() => {}
             Err(error) => return Err(error),
         }
     }
 
-    match endpoint.ask(AdminRequest::ContentDigest { table: hidden.clone() }).await? {
-        AdminReply::ContentDigest(found) => Ok(found),
-        other => Err(unexpected(&other)),
-    }
+    client.ask_for(&AdminRequest::ContentDigest { table: hidden.clone() }).await
 }
 
 /// Has the running programs migrate, expand and index a hidden table, and notes the definition that results.
 /// With `tolerates_refusal`, a table that a program cannot migrate stays as it is.
 pub(super) async fn prepare(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     hidden: &TableRef,
     table: &mut NewTable,
     tolerates_refusal: bool,
@@ -195,7 +195,7 @@ pub(super) async fn prepare(
             takes: takes.clone(),
             options: std::mem::take(&mut options),
         };
-        match endpoint.operate(AdminRequest::Restore(request), on_progress).await {
+        match client.operate(&AdminRequest::Restore(request), while_running(&mut *on_progress)).await {
             Err(error) if error.kind == AdminErrorKind::Refused && !tolerates_refusal => {
                 return Err(AdminError::refused(format!(
                     "the program of {member} cannot bring table {takes} of the backup to its record type, so no table was \
@@ -208,11 +208,8 @@ pub(super) async fn prepare(
         }
     }
 
-    let def = match endpoint.ask(AdminRequest::TableInfo { table: hidden.name.clone() }).await? {
-        AdminReply::Table(info) => info.def,
-        other => return Err(unexpected(&other)),
-    };
-    let layout = layout_of(endpoint, &def).await?;
+    let def = client.table(&hidden.name).await?.def;
+    let layout = layout_of(client, &def).await?;
     table.note_prepared(FullDefinition { def: TableDef { name: takes, ..def }, layout });
     Ok(())
 }

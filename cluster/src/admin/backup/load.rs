@@ -6,12 +6,12 @@ use bytes::Bytes;
 use tabularaft_schema::TableName;
 use tabularaft_store::BackupRecord;
 
-use super::endpoint::{Endpoint, unexpected};
-use crate::admin::protocol::error::reshaped;
+use crate::base::released_texts::Cause;
+
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, LayoutRequest, RestoreRequest, TableRef,
 };
-use crate::admin::{AdminError, AdminErrorKind, is_unknown_request};
+use crate::admin::{AdminClient, AdminError, AdminErrorKind};
 use crate::base::bulk_window::BulkWindow;
 use crate::base::runtime;
 
@@ -44,14 +44,14 @@ type Answered = (TableName, Result<u64, AdminError>);
 
 /// Writes records, in no particular order.
 pub(super) struct Loader<'a> {
-    endpoint: Endpoint<'a>,
+    client: &'a AdminClient,
     under_way: BulkWindow<'a, Answered>,
     received: BTreeMap<TableName, Received>,
 }
 
 impl<'a> Loader<'a> {
-    pub(super) fn new(endpoint: Endpoint<'a>) -> Self {
-        Self { endpoint, under_way: BulkWindow::for_operator(), received: BTreeMap::new() }
+    pub(super) fn new(client: &'a AdminClient) -> Self {
+        Self { client, under_way: BulkWindow::for_operator(), received: BTreeMap::new() }
     }
 
     /// Takes records to write; waits while too many are under way.
@@ -90,11 +90,11 @@ impl<'a> Loader<'a> {
         while self.under_way.is_full() {
             self.await_batch().await?;
         }
-        let endpoint = self.endpoint;
+        let client = self.client;
         let target = target.clone();
         let bytes = records.iter().map(Bytes::len).sum();
         let writing = Box::pin(async move {
-            let written = write(endpoint, &target, &records).await;
+            let written = write(client, &target, &records).await;
             (target.table.name, written)
         });
         self.under_way.start(bytes, writing).await;
@@ -115,59 +115,55 @@ impl<'a> Loader<'a> {
 
 /// Writes one batch, with retries. No other client writes to a hidden table, so writing a record twice is harmless
 /// there; a merge may overwrite concurrent writes in any case.
-async fn write(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> Result<u64, AdminError> {
+async fn write(client: &AdminClient, target: &LoadTarget, records: &[Bytes]) -> Result<u64, AdminError> {
     let reply = if target.only_absent {
-        put_absent(endpoint, target, records).await
+        put_absent(client, target, records).await
     } else {
-        put_all(endpoint, target, records).await
+        put_all(client, target, records).await
     };
     match reply? {
         AdminReply::Written { records, .. } => Ok(records),
-        other => Err(unexpected(&other)),
+        other => Err(client.unexpected(&other)),
     }
 }
 
-async fn put_absent(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
+async fn put_absent(client: &AdminClient, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
     let LoadTarget { table, stored_version, .. } = target;
     let put = RestoreRequest::PutAbsent {
         table: table.clone(),
         stored_version: *stored_version,
         records: records.to_vec(),
     };
-    match ask_patiently(endpoint, AdminRequest::Restore(put), Some(&reshaped(&table.name))).await {
-        Err(error) if is_unknown_request(&error) => {
+    match ask_patiently(client, AdminRequest::Restore(put)).await {
+        Err(error) if error.is_unknown_request() => {
             Err(AdminError::refused("this node cannot restore only the absent records; ask an upgraded node"))
         }
         outcome => outcome,
     }
 }
 
-async fn put_all(endpoint: Endpoint<'_>, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
+async fn put_all(client: &AdminClient, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
     let LoadTarget { table, stored_version, .. } = target;
     let put = LayoutRequest::Put {
         table: table.clone(),
         stored_version: *stored_version,
         records: records.to_vec(),
     };
-    match ask_patiently(endpoint, AdminRequest::Layouts(put), Some(&reshaped(&table.name))).await {
-        Err(error) if is_unknown_request(&error) => {
+    match ask_patiently(client, AdminRequest::Layouts(put)).await {
+        Err(error) if error.is_unknown_request() => {
             let put = AdminRequest::PutMany { table: table.clone(), records: records.to_vec() };
-            ask_patiently(endpoint, put, None).await
+            ask_patiently(client, put).await
         }
         outcome => outcome,
     }
 }
 
-/// Sends a request that may be carried out twice, until it has a final answer. An error with the message `refusal` is final.
-pub(super) async fn ask_patiently(
-    endpoint: Endpoint<'_>,
-    request: AdminRequest,
-    refusal: Option<&str>,
-) -> AdminResult {
+/// Sends a request that may be carried out twice, until it has a final answer. A table does not get its former shape back.
+pub(super) async fn ask_patiently(client: &AdminClient, request: AdminRequest) -> AdminResult {
     let give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
     let ask = || async {
-        match endpoint.ask(request.clone()).await {
-            Err(error) if Some(error.message.as_str()) == refusal => Err(AdminError::refused(error)),
+        match client.ask(&request).await {
+            Err(error) if error.told_cause() == Some(Cause::Reshaped) => Err(AdminError::refused(error)),
             answer => answer,
         }
     };

@@ -15,7 +15,6 @@
 mod api;
 mod counters;
 mod destination;
-mod endpoint;
 mod epoch;
 mod error;
 mod expiry_rules;
@@ -26,6 +25,7 @@ mod load;
 mod new_table;
 mod options;
 mod plan;
+mod progress;
 mod report;
 mod restore;
 mod restore_api;

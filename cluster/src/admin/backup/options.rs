@@ -27,7 +27,7 @@ pub struct RestoreOptions {
     pub on_existing: OnExisting,
 }
 
-/// [`RestoreOptions`], and how a restore treats definitions, ids and record versions.
+/// [`RestoreOptions`], and how a restore treats definitions, ids and versions.
 ///
 /// ```
 /// use tabularaft::{OnExisting, RestoreOptions, RestoreSettings};

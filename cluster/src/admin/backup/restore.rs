@@ -15,9 +15,10 @@ use tabularaft_store::{BackupHeader, BackupItem, BackupTable, TableSummary};
 
 use super::counters::Counters;
 use super::destination::Destination;
-use super::endpoint::{Endpoint, OnProgress};
 use super::epoch::EpochStep;
 use super::error::BackupFailure;
+use super::progress::OnProgress;
+use crate::node::shared::NodeShared;
 
 use super::feed::Items;
 use super::hidden_table;
@@ -27,15 +28,17 @@ use super::options::{OnExisting, RestoreSettings};
 use super::plan::{How, Planned, check_group, plan};
 use super::report::RestoreOutcome;
 use super::shard_parts::{self, ShardHolding};
-use crate::admin::AdminError;
 use crate::admin::protocol::{AdminRequest, OperationStatus, RestoreRequest, TableRef, TableSwap};
+use crate::admin::{AdminClient, AdminError};
 use crate::base::progress::Progress;
 use crate::data::ddl::renewal::renew;
 
 /// Where a restore goes, and how.
 #[derive(Clone, Copy)]
 pub(super) struct RestoreTask<'a> {
-    pub(super) endpoint: Endpoint<'a>,
+    pub(super) client: &'a AdminClient,
+    /// The node of this process, if the client leads there.
+    pub(super) local: Option<&'a Arc<NodeShared>>,
     pub(super) settings: &'a RestoreSettings,
 }
 
@@ -75,7 +78,7 @@ pub(super) async fn restore(
     let mut restore = Restore::plan(task, overview, definitions).await?;
     restore.check_slots().await?;
     restore.check_expiry_of_merges()?;
-    let mut loader = Loader::new(task.endpoint);
+    let mut loader = Loader::new(task.client);
 
     if task.settings.dry_run {
         // Without targets, loading only collects the summaries.
@@ -101,7 +104,7 @@ pub(super) async fn restore(
         return Err(restore.undo(restore.with_merged(failure)).await);
     }
     // A task does the same on every node, but this caller's next step may need it.
-    if let Endpoint::Local(node) = task.endpoint {
+    if let Some(node) = task.local {
         renew(node).await;
     }
     Ok(restore.outcome())
@@ -141,7 +144,7 @@ impl<'a> Restore<'a> {
     ) -> Result<Self, BackupFailure> {
         let Definitions { header, tables: saved, layouts } = backup;
         let settings = task.settings;
-        let destination = Destination::read(task.endpoint, &header, &saved, &settings.options).await?;
+        let destination = Destination::read(task.client, &header, &saved, &settings.options).await?;
 
         let planned = plan(&saved, &layouts, &destination.tables, &settings.options)?;
         destination.groups().try_for_each(|group| check_group(&planned, group))?;
@@ -175,7 +178,7 @@ impl<'a> Restore<'a> {
 
     async fn check_slots(&mut self) -> Result<(), BackupFailure> {
         let saved = self.overview.holding.as_ref();
-        self.slot_warnings = shard_parts::check(self.task.endpoint, &self.planned, saved).await?;
+        self.slot_warnings = shard_parts::check(self.task.client, &self.planned, saved).await?;
         Ok(())
     }
 
@@ -193,16 +196,16 @@ impl<'a> Restore<'a> {
     }
 
     async fn raise_numbers(&self) -> Result<(), AdminError> {
-        let endpoint = self.task.endpoint;
+        let client = self.task.client;
         if let EpochStep::Raise(at_least) = self.epoch {
             let raise =
                 RestoreRequest::RaiseEpoch { at_least, not_before_unix_ms: self.header.created_unix_ms };
-            ask_patiently(endpoint, AdminRequest::Restore(raise), None).await?;
+            ask_patiently(client, AdminRequest::Restore(raise)).await?;
         }
         match (&self.overview.counters, &self.destination.survey) {
             (None, _) => Ok(()),
-            (Some(counters), Some(_)) => counters.raise(endpoint, self.task.settings.skip_ids).await,
-            (Some(counters), None) => counters.raise_by_writes(endpoint).await,
+            (Some(counters), Some(_)) => counters.raise(client, self.task.settings.skip_ids).await,
+            (Some(counters), None) => counters.raise_by_writes(client).await,
         }
     }
 
@@ -217,7 +220,7 @@ impl<'a> Restore<'a> {
                     only_absent: self.is_only_absent(),
                 },
                 (_, _, Some(table)) if how.loads() => LoadTarget {
-                    table: hidden_table::create(self.task.endpoint, &table.loaded, level).await?,
+                    table: hidden_table::create(self.task.client, &table.loaded, level).await?,
                     stored_version: def.shape.version,
                     only_absent: false,
                 },
@@ -237,7 +240,7 @@ impl<'a> Restore<'a> {
             let modes = self.destination.own_modes(&saved.def.name, table);
             if !modes.is_empty() {
                 let request = RestoreRequest::SetCopies { table: target.table.clone(), modes };
-                self.task.endpoint.operate(AdminRequest::Restore(request), &mut |_| {}).await?;
+                self.task.client.operate(&AdminRequest::Restore(request), |_| {}).await?;
             }
         }
         Ok(())
@@ -286,7 +289,7 @@ impl<'a> Restore<'a> {
     async fn compare(&self) -> Result<(), BackupFailure> {
         for (planned, hidden) in self.hidden() {
             let saved = self.summaries.get(&planned.position).copied().unwrap_or_default();
-            hidden_table::compare(self.task.endpoint, hidden, &planned.def.name, &saved).await?;
+            hidden_table::compare(self.task.client, hidden, &planned.def.name, &saved).await?;
         }
         Ok(())
     }
@@ -294,13 +297,12 @@ impl<'a> Restore<'a> {
     /// Completes the indexes, and has the tables migrated. After the swap, a migration would also change the records that
     /// clients write in the new form.
     async fn prepare(&mut self, on_progress: OnProgress<'_>) -> Result<(), AdminError> {
-        let RestoreTask { endpoint, settings } = self.task;
+        let RestoreTask { client, settings, .. } = self.task;
         let level = self.destination.feature_level();
         for (position, table) in &mut self.new_tables {
             let Some(target) = self.targets.get(position) else { continue };
-            hidden_table::add_later_indexes(endpoint, &target.table, &table.loaded, level, on_progress)
-                .await?;
-            hidden_table::prepare(endpoint, &target.table, table, settings.exact_definition, on_progress)
+            hidden_table::add_later_indexes(client, &target.table, &table.loaded, level, on_progress).await?;
+            hidden_table::prepare(client, &target.table, table, settings.exact_definition, on_progress)
                 .await?;
         }
         Ok(())
@@ -308,16 +310,16 @@ impl<'a> Restore<'a> {
 
     /// Gives all tables their names at one log index.
     async fn put_into_use(&self) -> Result<(), BackupFailure> {
-        let endpoint = self.task.endpoint;
+        let client = self.task.client;
         for (position, table) in &self.new_tables {
             // A table without records needs no migration, so it begins with the definition that the programs would give it.
             if !self.targets.contains_key(position) {
-                hidden_table::create_table(endpoint, &table.result, |def| AdminRequest::TableCreate { def })
+                hidden_table::create_table(client, &table.result, |def| AdminRequest::TableCreate { def })
                     .await?;
             }
         }
         if let Some(swap) = self.swap_request() {
-            endpoint.ask(swap).await?;
+            client.ask(&swap).await?;
         }
         Ok(())
     }
@@ -353,7 +355,7 @@ impl<'a> Restore<'a> {
     async fn undo(&self, mut cause: BackupFailure) -> BackupFailure {
         let mut left = Vec::new();
         for (planned, hidden) in self.hidden() {
-            match hidden_table::remove_own(self.task.endpoint, hidden).await {
+            match hidden_table::remove_own(self.task.client, hidden).await {
                 Ok(true) => {}
                 Ok(false) if matches!(cause, BackupFailure::PartlyMerged { .. }) => {}
                 Ok(false) => cause = hidden_table::taken_over(&planned.def.name).into(),

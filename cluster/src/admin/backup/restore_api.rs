@@ -9,10 +9,10 @@ use tabularaft_store::BackupReader;
 use tokio::sync::mpsc;
 
 use super::counters::Counters;
-use super::endpoint::{Endpoint, OnProgress};
 use super::error::BackupFailure;
 use super::feed::{self, Pull, WAITING_MAX, blocking};
 use super::options::{RestoreOptions, RestoreSettings};
+use super::progress::OnProgress;
 use super::report::{RestoreOutcome, RestoreReport};
 use super::restore::{Overview, RestoreTask, restore};
 use super::shard_parts::ShardHolding;
@@ -31,7 +31,7 @@ impl Node {
     /// replaced. Owned tables and tables with local content are
     /// created empty where they are missing.
     ///
-    /// Running programs migrate and index a table before it gets its name. Sequences and record versions only rise, and no
+    /// Running programs migrate and index a table before it gets its name. Sequences and versions only rise, and no
     /// expiry rule returns that the cluster's table has lost.
     ///
     /// # Cancel safety
@@ -90,7 +90,11 @@ impl Node {
         options: &RestoreOptions,
     ) -> Result<RestoreReport, BackupFailure> {
         let settings = options.clone().into();
-        let task = RestoreTask { endpoint: Endpoint::Local(&self.inner), settings: &settings };
+        let task = RestoreTask {
+            client: &AdminClient::local(&self.inner),
+            local: Some(&self.inner),
+            settings: &settings,
+        };
         import(task, source, table, &mut |_| {}).await.map(RestoreOutcome::into_report)
     }
 }
@@ -127,7 +131,7 @@ impl AdminClient {
         settings: &RestoreSettings,
         mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<RestoreOutcome, BackupFailure> {
-        from_file(RestoreTask { endpoint: Endpoint::Remote(self), settings }, file, &mut progress).await
+        from_file(RestoreTask { client: self, local: None, settings }, file, &mut progress).await
     }
 
     /// Checks the file and reports what a restore would do, without doing it.
@@ -181,7 +185,7 @@ impl AdminClient {
         settings: &RestoreSettings,
         mut progress: impl FnMut(&OperationStatus) + Send,
     ) -> Result<RestoreOutcome, BackupFailure> {
-        import(RestoreTask { endpoint: Endpoint::Remote(self), settings }, source, table, &mut progress).await
+        import(RestoreTask { client: self, local: None, settings }, source, table, &mut progress).await
     }
 }
 
@@ -191,8 +195,10 @@ pub(crate) fn restore_file<'a>(
     file: &'a Path,
     settings: &'a RestoreSettings,
 ) -> BoxFuture<'a, Result<RestoreOutcome, BackupFailure>> {
-    let task = RestoreTask { endpoint: Endpoint::Local(node), settings };
-    Box::pin(async move { from_file(task, file, &mut |_| {}).await })
+    Box::pin(async move {
+        let task = RestoreTask { client: &AdminClient::local(node), local: Some(node), settings };
+        from_file(task, file, &mut |_| {}).await
+    })
 }
 
 /// The unsafe order is to load records while the file is being read: damage at its end is then found only after
@@ -241,10 +247,10 @@ fn import<'a>(
     on_progress: OnProgress<'a>,
 ) -> BoxFuture<'a, Result<RestoreOutcome, BackupFailure>> {
     Box::pin(async move {
-        let pull = Pull::begin(Endpoint::Remote(source), vec![table.clone()], ReadMode::Linearizable).await?;
+        let pull = Pull::begin(source, vec![table.clone()], ReadMode::Linearizable).await?;
 
         // The counters are read after the table's view is taken, so that they cover every id in the table.
-        let overview = match Counters::fetch(Endpoint::Remote(source)).await {
+        let overview = match Counters::fetch(source).await {
             Ok(counters) => Overview { counters, records: pull.records_total, holding: None },
             Err(failure) => {
                 pull.end().await;

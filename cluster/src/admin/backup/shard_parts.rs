@@ -6,13 +6,12 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Record, TableName};
 use tabularaft_store::BackupReader;
 
-use super::endpoint::{Endpoint, unexpected};
 use super::error::BackupFailure;
 use super::options::BackupOptions;
 use super::plan::{How, Planned};
 use super::take::take;
-use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode};
-use crate::admin::{AdminError, TableSummary};
+use crate::admin::protocol::ReadMode;
+use crate::admin::{AdminClient, AdminError, TableSummary};
 use crate::base::text::joined;
 use crate::data::ddl::sharded::{HOLDING, PART_SUFFIX};
 
@@ -52,12 +51,12 @@ impl ShardHolding {
     }
 
     /// `None` if the node's cluster is no shard.
-    async fn fetch(endpoint: Endpoint<'_>) -> Result<Option<Self>, BackupFailure> {
-        let tables = list_tables(endpoint).await?;
+    async fn fetch(client: &AdminClient) -> Result<Option<Self>, BackupFailure> {
+        let tables = client.tables().await?;
         let Some(table) = tables.into_iter().find(|table| table.name == HOLDING) else { return Ok(None) };
 
         let options = BackupOptions { tables: vec![table.name], read: ReadMode::Linearizable };
-        let (bytes, _) = take(endpoint, HOLDING.to_owned(), Vec::new(), &options, &mut |_| {}).await?;
+        let (bytes, _) = take(client, HOLDING.to_owned(), Vec::new(), &options, &mut |_| {}).await?;
         let record = Self::encoded(&mut BackupReader::new(HOLDING, bytes.as_slice())?)?;
 
         let unreadable = |error| {
@@ -80,7 +79,7 @@ impl ShardHolding {
 
 /// Refuses to replace a part that has records, if the shard has got slots since the backup. Returns the warnings.
 pub(super) async fn check(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     planned: &[Planned],
     saved: Option<&ShardHolding>,
 ) -> Result<Vec<String>, BackupFailure> {
@@ -89,7 +88,7 @@ pub(super) async fn check(
     if parts.is_empty() {
         return Ok(Vec::new());
     }
-    let Some(live) = Box::pin(ShardHolding::fetch(endpoint)).await? else { return Ok(Vec::new()) };
+    let Some(live) = Box::pin(ShardHolding::fetch(client)).await? else { return Ok(Vec::new()) };
 
     let shard = &live.name;
     let names = joined(parts.iter().map(|planned| &planned.def.name), ", ");
@@ -101,7 +100,7 @@ pub(super) async fn check(
     }
 
     // After the slots were read, so that the records of each gained slot are counted.
-    let tables = list_tables(endpoint).await?;
+    let tables = client.tables().await?;
     // An empty part, such as a ram table after a recovery, has nothing to lose.
     let endangered = parts.iter().find(|planned| loses_records(planned, &tables));
     let Some(saved) = saved else {
@@ -133,13 +132,6 @@ pub(super) async fn check(
         ));
     }
     Ok(warnings)
-}
-
-async fn list_tables(endpoint: Endpoint<'_>) -> Result<Vec<TableSummary>, AdminError> {
-    match endpoint.ask(AdminRequest::TableList).await? {
-        AdminReply::Tables(tables) => Ok(tables),
-        other => Err(unexpected(&other)),
-    }
 }
 
 fn loses_records(planned: &Planned, tables: &[TableSummary]) -> bool {

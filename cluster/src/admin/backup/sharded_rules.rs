@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 
 use tabularaft_schema::TableName;
 
-use super::endpoint::unexpected;
 use super::expiry_rules::ExpiryRules;
 pub use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
 use super::warnings;
 pub use super::warnings::ABSENT_ARE_UNCOUNTED;
 pub use crate::admin::protocol::restore_request::TableFacts;
-use crate::admin::protocol::{AdminReply, AdminRequest, RestoreRequest};
-use crate::admin::{AdminClient, AdminError, is_unknown_request};
+use crate::admin::protocol::{AdminRequest, RestoreRequest};
+use crate::admin::{AdminClient, AdminError};
 
 /// Which expiry rules a table gets that a restore creates.
 #[derive(Debug, Clone, Copy)]
@@ -54,10 +53,5 @@ pub async fn table_facts(
     client: &AdminClient,
     tables: Vec<TableName>,
 ) -> Result<BTreeMap<TableName, TableFacts>, AdminError> {
-    match client.ask(&AdminRequest::Restore(RestoreRequest::Facts(tables))).await {
-        Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
-        Ok(other) => Err(unexpected(&other)),
-        Err(error) if is_unknown_request(&error) => Ok(BTreeMap::new()),
-        Err(error) => Err(error),
-    }
+    Ok(client.ask_for_json(&AdminRequest::Restore(RestoreRequest::Facts(tables))).await?.unwrap_or_default())
 }

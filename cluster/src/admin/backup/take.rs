@@ -6,11 +6,11 @@ use tabularaft_store::{
     BackupDecoder, BackupError, BackupHeader, BackupItem, BackupSummary, BackupTable, TableSummary,
 };
 
-use super::endpoint::Endpoint;
 use super::error::BackupFailure;
 use super::feed::Pull;
 use super::options::BackupOptions;
 use super::report::BackupReport;
+use crate::admin::AdminClient;
 use crate::admin::protocol::OperationStatus;
 use crate::base::progress::Progress;
 use crate::base::runtime;
@@ -18,13 +18,13 @@ use crate::base::runtime;
 /// Takes a backup and writes its bytes to `out`, each part while the next one is being fetched. Checksums and
 /// digests are verified before this returns.
 pub(super) async fn take<W: Write + Send + 'static>(
-    endpoint: Endpoint<'_>,
+    client: &AdminClient,
     name: String,
     out: W,
     options: &BackupOptions,
     progress: &mut (dyn FnMut(&OperationStatus) + Send),
 ) -> Result<(W, BackupReport), BackupFailure> {
-    let mut pull = Pull::begin(endpoint, options.tables.clone(), options.read).await?;
+    let mut pull = Pull::begin(client, options.tables.clone(), options.read).await?;
     let taken = take_parts(&mut pull, Writing::new(name, out), progress).await;
     pull.end().await;
     taken

@@ -23,7 +23,7 @@ pub const ABSENT_ARE_UNCOUNTED: &str = "a dry run counts all records of the back
 pub(super) fn of_cluster(destination: &Destination, epoch: EpochStep) -> Vec<String> {
     let Some(survey) = &destination.survey else {
         return vec![
-            "the node runs a release up to 0.1.2: running programs migrate a table only after it is replaced, and record \
+            "the node runs a release up to 0.1.2: running programs migrate a table only after it is replaced, and the \
              versions of another cluster's backup may come again; stop the writers, or upgrade the node first"
                 .to_owned(),
         ];
@@ -31,7 +31,7 @@ pub(super) fn of_cluster(destination: &Destination, epoch: EpochStep) -> Vec<Str
     let mut warnings = Vec::new();
     if epoch == EpochStep::Unavailable {
         warnings.push(format!(
-            "below feature level {EPOCHS}, record versions and fencing numbers of the backup's cluster may come again, and \
+            "below feature level {EPOCHS}, versions and fencing numbers of the backup's cluster may come again, and \
              new records may sort before restored ones; run `store-admin cluster upgrade` before the restore"
         ));
     }

@@ -6,7 +6,6 @@ use serde::de::DeserializeOwned;
 use tabularaft_schema::NodeName;
 
 use super::admin_client::AdminClient;
-use super::layouts::is_unknown_request;
 use crate::admin::monitoring::{Event, NodeReport};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
@@ -69,7 +68,7 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn scoped_tokens(&self) -> Result<Vec<ScopedToken>, AdminError> {
         let reply = match self.ask(&AdminRequest::Tokens(TokenRequest::ListScoped)).await {
-            Err(error) if is_unknown_request(&error) => {
+            Err(error) if error.is_unknown_request() => {
                 self.ask_newer(AdminRequest::Tokens(TokenRequest::List)).await
             }
             reply => reply,
@@ -110,7 +109,7 @@ impl AdminClient {
     }
 
     async fn ask_newer(&self, request: AdminRequest) -> Result<AdminReply, AdminError> {
-        self.ask(&request).await.map_err(|error| match is_unknown_request(&error) {
+        self.ask(&request).await.map_err(|error| match error.is_unknown_request() {
             true => AdminError::refused(format!(
                 "the node at {} runs an older release, which lacks this command",
                 self.address()

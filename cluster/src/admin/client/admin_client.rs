@@ -33,6 +33,25 @@ pub struct Written {
 /// Requests that only read are sent again over a new connection when the old one breaks, within the timeout.
 /// A request that changes something is sent once: if its reply is lost the error is of kind
 /// [`Unknown`](crate::admin::AdminErrorKind::Unknown).
+///
+/// ```
+/// use std::time::Duration;
+///
+/// use tabularaft::admin::AdminClient;
+///
+/// # #[tokio::main] async fn main() -> Result<(), Box<dyn std::error::Error>> {
+/// # let node = tabularaft::Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+/// # let address = node.listen_address().to_string();
+/// // Beyond loopback, give the cluster's secret in place of `None`.
+/// let admin = AdminClient::connect(&address, None, Duration::from_secs(15)).await?;
+///
+/// let status = admin.status().await?;
+/// assert_eq!(status.nodes[0].name.as_str(), "n1@localhost");
+/// for table in admin.tables().await? {
+///     println!("{} has {:?} records", table.name, table.records);
+/// }
+/// # node.shutdown().await; Ok(()) }
+/// ```
 pub struct AdminClient {
     address: String,
     pub(crate) timeout: Duration,
@@ -76,10 +95,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn status(&self) -> Result<ClusterStatus, AdminError> {
-        match self.ask(&AdminRequest::Status).await? {
-            AdminReply::Status(status) => Ok(status),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Status).await
     }
 
     /// Writes encoded records, all of them or none.
@@ -101,9 +117,7 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn get(&self, table: &TableRef, key: Bytes, read: ReadMode) -> Result<Vec<Bytes>, AdminError> {
         let request = AdminRequest::Get { table: table.clone(), key: key.clone(), read };
-        let AdminReply::Page(Page { mut records, mut next, .. }) = self.ask(&request).await? else {
-            return Err(AdminError::internal("the node did not answer with records"));
-        };
+        let Page { mut records, mut next, .. } = self.ask_for(&request).await?;
         let following = ScanRequest::of_key(table.clone(), key, read);
         while next.is_some() {
             let page = self.scan(&following, next).await?;
@@ -129,10 +143,7 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn scan(&self, request: &ScanRequest, after: Option<Cursor>) -> Result<Page, AdminError> {
         let request = ScanRequest { after, ..request.clone() };
-        match self.ask(&AdminRequest::Scan(request)).await? {
-            AdminReply::Page(page) => Ok(page),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Scan(request)).await
     }
 
     /// The node joins the cluster of `peer`. Returns whether anything changed, and the files to which its former
@@ -240,10 +251,7 @@ impl AdminClient {
         request: &AdminRequest,
         mut progress: impl FnMut(&OperationStatus),
     ) -> Result<Outcome, AdminError> {
-        let operation = match self.ask(request).await? {
-            AdminReply::Started(operation) => operation,
-            other => return Err(self.unexpected(&other)),
-        };
+        let operation = self.ask_for(request).await?;
         let began = runtime::now();
         loop {
             runtime::sleep(poll_pause(runtime::now() - began)).await;
@@ -267,10 +275,7 @@ impl AdminClient {
     }
 
     pub(crate) async fn write(&self, request: &AdminRequest) -> Result<Written, AdminError> {
-        match self.ask(request).await? {
-            AdminReply::Written { records, log_index } => Ok(Written { records, log_index }),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(request).await
     }
 
     pub(crate) fn ask<'a>(

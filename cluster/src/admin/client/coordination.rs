@@ -4,12 +4,13 @@ use serde_json::Value;
 use tabularaft_schema::NodeName;
 
 use super::admin_client::AdminClient;
+use super::replies::FromReply;
+use crate::admin::protocol::AdminRequest;
 use crate::admin::protocol::coordination_request::{
     CoordinationReply as Reply, CoordinationRequest as Ask, JsonCall, Listing, NameFilter, NeedsListing,
     ProviderStatus,
 };
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest};
 use crate::coordination::locks::info::LockInfo;
 use crate::coordination::services::provider::Provider;
 use crate::coordination::singletons::placement::SingletonInfo;
@@ -21,10 +22,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn services(&self, filter: NameFilter) -> Result<Listing<Provider>, AdminError> {
-        match self.coordinate(Ask::Services(filter)).await? {
-            Reply::Services(listing) => Ok(listing),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::Services(filter)).await
     }
 
     /// The providers of one name, with their methods and their load.
@@ -33,10 +31,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn service(&self, name: &str) -> Result<Vec<ProviderStatus>, AdminError> {
-        match self.coordinate(Ask::Service(name.into(), self.timeout / 4)).await? {
-            Reply::Service(providers) => Ok(providers),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::Service(name.into(), self.timeout / 4)).await
     }
 
     /// Has the node call a service, at most once. Returns the handler's reply or its error. The call has nine tenths of
@@ -76,10 +71,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn needs(&self, filter: NameFilter) -> Result<NeedsListing, AdminError> {
-        match self.coordinate(Ask::Needs(filter)).await? {
-            Reply::Needs(listing) => Ok(listing),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::Needs(filter)).await
     }
 
     /// The locks that are held, including those of singletons.
@@ -88,10 +80,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn locks(&self, filter: NameFilter) -> Result<Listing<LockInfo>, AdminError> {
-        match self.coordinate(Ask::Locks(filter)).await? {
-            Reply::Locks(listing) => Ok(listing),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::Locks(filter)).await
     }
 
     /// Who holds a lock and who waits; `None` if it is free.
@@ -100,10 +89,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn lock(&self, name: &str) -> Result<Option<LockInfo>, AdminError> {
-        match self.coordinate(Ask::Lock(name.into())).await? {
-            Reply::Lock(lock) => Ok(lock),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::Lock(name.into())).await
     }
 
     /// As [`Lock::revoke`](crate::locks::Lock::revoke).
@@ -112,10 +98,7 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn break_lock(&self, name: &str, token: u64) -> Result<bool, AdminError> {
-        match self.coordinate(Ask::BreakLock(name.into(), token)).await? {
-            Reply::BreakLock(broken) => Ok(broken),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::BreakLock(name.into(), token)).await
     }
 
     /// The singletons and jobs that have a candidate.
@@ -124,10 +107,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn singletons(&self, filter: NameFilter) -> Result<Listing<SingletonInfo>, AdminError> {
-        match self.coordinate(Ask::Singletons(filter)).await? {
-            Reply::Singletons(listing) => Ok(listing),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::Singletons(filter)).await
     }
 
     /// One singleton. If no node has its task, it has no candidates.
@@ -136,10 +116,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn singleton(&self, name: &str) -> Result<SingletonInfo, AdminError> {
-        match self.coordinate(Ask::Singleton(name.into())).await? {
-            Reply::Singleton(singleton) => Ok(singleton),
-            other => Err(self.unexpected(&other)),
-        }
+        self.coordinate(Ask::Singleton(name.into())).await
     }
 
     /// As [`Node::move_singleton`](crate::Node::move_singleton), and waits until the new node holds the singleton's lock.
@@ -172,11 +149,8 @@ impl AdminClient {
         }
     }
 
-    async fn coordinate(&self, request: Ask) -> Result<Reply, AdminError> {
-        match self.ask(&AdminRequest::Coordination(request)).await? {
-            AdminReply::Coordination(reply) => Ok(reply),
-            other => Err(self.unexpected(&other)),
-        }
+    async fn coordinate<T: FromReply>(&self, request: Ask) -> Result<T, AdminError> {
+        self.ask_for(&AdminRequest::Coordination(request)).await
     }
 }
 

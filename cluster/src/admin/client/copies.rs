@@ -1,9 +1,8 @@
 //! The requests of `store-admin copy-table` and `move-copy`.
 
 use super::admin_client::AdminClient;
-use super::layouts::is_unknown_request;
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus, Outcome};
+use crate::admin::protocol::{AdminRequest, OperationStatus, Outcome};
 use crate::data::ddl::copies::{CopyOrder, CopyResult};
 use crate::data::ddl::copy_room::CopyPlan;
 
@@ -15,12 +14,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn plan_copy(&self, order: &CopyOrder) -> Result<Option<CopyPlan>, AdminError> {
-        match self.ask(&AdminRequest::PlanCopy(order.clone())).await {
-            Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
-            Ok(other) => Err(self.unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => Ok(None),
-            Err(error) => Err(error),
-        }
+        self.ask_for_json(&AdminRequest::PlanCopy(order.clone())).await
     }
 
     /// As [`AdminClient::copy_table`] and [`AdminClient::move_copy`], with the whole result.
@@ -34,7 +28,7 @@ impl AdminClient {
         progress: &mut (dyn FnMut(&OperationStatus) + Send),
     ) -> Result<CopyResult, AdminError> {
         let outcome = match self.operate(&AdminRequest::MakeCopy(order.clone()), &mut *progress).await {
-            Err(error) if is_unknown_request(&error) => {
+            Err(error) if error.is_unknown_request() => {
                 self.operate(&for_older_release(order), progress).await?
             }
             outcome => outcome?,

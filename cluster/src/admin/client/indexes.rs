@@ -3,13 +3,11 @@
 use tabularaft_schema::{IndexDef, TableName};
 
 use super::admin_client::{AdminClient, Written};
-use super::layouts::is_unknown_request;
 use crate::admin::protocol::document::IndexSummary;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::filter::RecordFilter;
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, Comparison, LayoutRequest, OperationStatus, PAGE_RECORDS_MAX, Page, ScanPlan,
-    ScanRequest,
+    AdminRequest, Comparison, LayoutRequest, OperationStatus, PAGE_RECORDS_MAX, Page, ScanPlan, ScanRequest,
 };
 
 /// Secondary indexes. Errors are the same as for all requests.
@@ -43,10 +41,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn indexes(&self, table: &TableName) -> Result<Vec<IndexSummary>, AdminError> {
-        match self.ask(&AdminRequest::IndexList { table: table.clone() }).await? {
-            AdminReply::Indexes(indexes) => Ok(indexes),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::IndexList { table: table.clone() }).await
     }
 
     /// How a scan finds its records.
@@ -55,10 +50,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn explain(&self, scan: &ScanRequest) -> Result<ScanPlan, AdminError> {
-        match self.ask(&AdminRequest::Explain(scan.clone())).await? {
-            AdminReply::Plan(plan) => Ok(plan),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Explain(scan.clone())).await
     }
 
     /// A page of a scan with comparisons. A node of release 0.1.1 or older sends the records that the other conditions
@@ -76,11 +68,11 @@ impl AdminClient {
         if comparisons.is_empty() {
             return self.scan(scan, scan.after.clone()).await;
         }
-        match self.ask(&AdminRequest::Layouts(LayoutRequest::Scan(scan.clone(), comparisons.to_vec()))).await
+        match self
+            .ask_for(&AdminRequest::Layouts(LayoutRequest::Scan(scan.clone(), comparisons.to_vec())))
+            .await
         {
-            Ok(AdminReply::Page(page)) => Ok(page),
-            Ok(other) => Err(self.unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => {
+            Err(error) if error.is_unknown_request() => {
                 let table = self.table(&scan.table.name).await?;
                 let filter = RecordFilter::new(&table.def, &self.layout(&table).await?, &[], comparisons)?;
                 let unlimited = ScanRequest { limit: PAGE_RECORDS_MAX, ..scan.clone() };
@@ -88,7 +80,7 @@ impl AdminClient {
                 page.records.retain(|record| filter.passes(&table.def, record));
                 Ok(page)
             }
-            Err(error) => Err(error),
+            reply => reply,
         }
     }
 
@@ -104,13 +96,11 @@ impl AdminClient {
         comparisons: &[Comparison],
     ) -> Result<ScanPlan, AdminError> {
         match self
-            .ask(&AdminRequest::Layouts(LayoutRequest::Explain(scan.clone(), comparisons.to_vec())))
+            .ask_for(&AdminRequest::Layouts(LayoutRequest::Explain(scan.clone(), comparisons.to_vec())))
             .await
         {
-            Ok(AdminReply::Plan(plan)) => Ok(plan),
-            Ok(other) => Err(self.unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => self.explain(scan).await,
-            Err(error) => Err(error),
+            Err(error) if error.is_unknown_request() => self.explain(scan).await,
+            reply => reply,
         }
     }
 }

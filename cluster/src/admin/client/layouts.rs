@@ -10,30 +10,11 @@ use tabularaft_store::feature_level::STORED_INDEXES;
 
 use super::admin_client::{AdminClient, Written};
 use crate::admin::protocol::document::TableInfo;
-use crate::admin::protocol::error::{AdminError, AdminErrorKind, reshaped};
+use crate::admin::protocol::error::{AdminError, reshaped};
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, LayoutRequest, OperationStatus, TableChange, TableRef,
+    AdminRequest, LayoutRequest, OperationStatus, TableChange, TableLayout, TableRef,
 };
 use crate::data::ddl::versions::MemberVersions;
-
-/// Whether the node does not know the request, because it runs an older release.
-pub(crate) fn is_unknown_request(error: &AdminError) -> bool {
-    error.kind == AdminErrorKind::Invalid && error.message.contains("cannot be read")
-}
-
-/// Asks for a layout, with as many details as the node's release has; `None` if that has no layouts.
-pub(crate) async fn ask_layout<F: Future<Output = Result<AdminReply, AdminError>>>(
-    table: &TableName,
-    ask: impl Fn(AdminRequest) -> F,
-) -> Result<Option<AdminReply>, AdminError> {
-    for request in [LayoutRequest::DetailedLayout(table.clone()), LayoutRequest::Layout(table.clone())] {
-        match ask(AdminRequest::Layouts(request)).await {
-            Err(error) if is_unknown_request(&error) => {}
-            answer => return answer.map(Some),
-        }
-    }
-    Ok(None)
-}
 
 /// Layouts and record versions. Errors are the same as for all requests.
 impl AdminClient {
@@ -48,15 +29,21 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn layout(&self, table: &TableInfo) -> Result<Arc<Layout>, AdminError> {
         let TableDef { name, shape, .. } = &table.def;
-        match ask_layout(name, |request| async move { self.ask(&request).await }).await? {
-            Some(AdminReply::Layout(found))
-                if (found.id, found.stored_version) == (table.id, shape.version) =>
-            {
+        match self.stored_layout(name).await? {
+            Some(found) if (found.id, found.stored_version) == (table.id, shape.version) => {
                 Ok(Arc::new(found.layout.for_json(&table.def)))
             }
-            Some(AdminReply::Layout(_)) => Err(AdminError::not_ready(reshaped(name))),
-            Some(other) => Err(self.unexpected(&other)),
+            Some(_) => Err(AdminError::not_ready(reshaped(name))),
+
             None => Ok(Arc::new(Layout::of_shape(shape))),
+        }
+    }
+
+    /// With as many details as the node's release has; `None` if that release has no layouts.
+    pub(crate) async fn stored_layout(&self, table: &TableName) -> Result<Option<TableLayout>, AdminError> {
+        match self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::DetailedLayout(table.clone()))).await? {
+            None => self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::Layout(table.clone()))).await,
+            detailed => Ok(detailed),
         }
     }
 
@@ -66,12 +53,8 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn record_versions(&self, table: &TableName) -> Result<Vec<MemberVersions>, AdminError> {
-        match self.ask(&AdminRequest::Layouts(LayoutRequest::Versions(table.clone()))).await {
-            Ok(AdminReply::Versions(members)) => Ok(members),
-            Ok(other) => Err(self.unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => Ok(Vec::new()),
-            Err(error) => Err(error),
-        }
+        let request = AdminRequest::Layouts(LayoutRequest::Versions(table.clone()));
+        Ok(self.ask_if_known(&request).await?.unwrap_or_default())
     }
 
     /// As [`AdminClient::create_table`], with a layout.
@@ -96,10 +79,7 @@ impl AdminClient {
         }
 
         let request = LayoutRequest::Create { def: Box::new(def), layout: Arc::new(layout), restores: false };
-        match self.ask(&AdminRequest::Layouts(request)).await? {
-            AdminReply::TableCreated { id, new } => Ok((id, new)),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Layouts(request)).await
     }
 
     /// A node of release 0.1.2 would accept the layout, and keep the indexes in memory.
@@ -189,12 +169,7 @@ impl AdminClient {
 
     /// The document with which the node answers; `None` if its release does not know the request.
     async fn ask_json<T: DeserializeOwned>(&self, request: LayoutRequest) -> Result<Option<T>, AdminError> {
-        match self.ask(&AdminRequest::Layouts(request)).await {
-            Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
-            Ok(other) => Err(self.unexpected(&other)),
-            Err(error) if is_unknown_request(&error) => Ok(None),
-            Err(error) => Err(error),
-        }
+        self.ask_for_json(&AdminRequest::Layouts(request)).await
     }
 
     /// Makes a change, unless it loses more than [`AdminClient::check_change`] has said.
@@ -225,7 +200,7 @@ impl AdminClient {
             (table.def.shape.version, TableRef { name: table.def.name.clone(), id: table.id });
         let request = LayoutRequest::Put { table: table.clone(), stored_version, records: records.clone() };
         match self.write(&AdminRequest::Layouts(request)).await {
-            Err(error) if is_unknown_request(&error) => self.put_many(&table, records).await,
+            Err(error) if error.is_unknown_request() => self.put_many(&table, records).await,
             outcome => outcome,
         }
     }
@@ -238,7 +213,7 @@ impl AdminClient {
     pub async fn delete_many(&self, table: &TableRef, keys: Vec<Bytes>) -> Result<u64, AdminError> {
         let request = LayoutRequest::Delete { table: table.clone(), keys: keys.clone() };
         match self.write(&AdminRequest::Layouts(request)).await {
-            Err(error) if is_unknown_request(&error) => {
+            Err(error) if error.is_unknown_request() => {
                 let mut deleted = 0;
                 for key in keys {
                     deleted += self.delete(table, key).await?.records;
@@ -262,7 +237,7 @@ impl AdminClient {
 
         match self.write(&AdminRequest::Layouts(request)).await {
             // Deleting the keys instead could take a record that no longer meets the caller's conditions.
-            Err(error) if is_unknown_request(&error) => Err(AdminError::refused(
+            Err(error) if error.is_unknown_request() => Err(AdminError::refused(
                 "the node runs a release before 0.1.4, which cannot delete by a condition; upgrade the node, or ask another node",
             )),
             outcome => Ok(outcome?.records),

@@ -50,10 +50,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn membership(&self) -> Result<Membership, AdminError> {
-        match self.ask(&AdminRequest::Membership).await? {
-            AdminReply::Membership(membership) => Ok(membership),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Membership).await
     }
 
     /// Which members the node reaches.
@@ -62,10 +59,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn reachability(&self) -> Result<Reachability, AdminError> {
-        match self.ask(&AdminRequest::Reachability).await? {
-            AdminReply::Reachability(reachability) => Ok(reachability),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Reachability).await
     }
 
     /// What the node's discovery does.
@@ -74,10 +68,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn discovery_status(&self) -> Result<DiscoveryStatus, AdminError> {
-        match self.ask(&AdminRequest::DiscoveryStatus).await? {
-            AdminReply::DiscoveryStatus(status) => Ok(status),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::DiscoveryStatus).await
     }
 
     /// Has the node carry out the request, and waits for its end.

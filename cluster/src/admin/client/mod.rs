@@ -7,6 +7,8 @@ mod copies;
 pub(crate) mod indexes;
 pub(crate) mod layouts;
 pub(crate) mod link;
+mod local_link;
 pub(crate) mod members;
+mod replies;
 pub(crate) mod tables;
 pub(crate) mod watch;

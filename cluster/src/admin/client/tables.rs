@@ -5,7 +5,7 @@ use tabularaft_schema::{CopyMode, NodeName, RecordShape, TableDef, TableId, Tabl
 use super::admin_client::{AdminClient, Written};
 use crate::admin::protocol::document::{TableInfo, TableSummary};
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest, OperationStatus, Outcome};
+use crate::admin::protocol::{AdminRequest, OperationStatus, Outcome};
 
 /// Tables and their copies. Errors are the same as for all requests.
 impl AdminClient {
@@ -15,10 +15,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn tables(&self) -> Result<Vec<TableSummary>, AdminError> {
-        match self.ask(&AdminRequest::TableList).await? {
-            AdminReply::Tables(tables) => Ok(tables),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::TableList).await
     }
 
     /// The definition and the copies of a table.
@@ -27,10 +24,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn table(&self, table: &TableName) -> Result<TableInfo, AdminError> {
-        match self.ask(&AdminRequest::TableInfo { table: table.clone() }).await? {
-            AdminReply::Table(info) => Ok(info),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::TableInfo { table: table.clone() }).await
     }
 
     /// Creates a table. Returns its id, and false when an identical one was there already.
@@ -39,10 +33,7 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn create_table(&self, def: TableDef) -> Result<(TableId, bool), AdminError> {
-        match self.ask(&AdminRequest::TableCreate { def }).await? {
-            AdminReply::TableCreated { id, new } => Ok((id, new)),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::TableCreate { def }).await
     }
 
     /// Deletes a table and all its copies.
@@ -171,9 +162,6 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn former_shapes(&self, table: &TableName) -> Result<Vec<RecordShape>, AdminError> {
-        match self.ask(&AdminRequest::FormerShapes { table: table.clone() }).await? {
-            AdminReply::FormerShapes(shapes) => Ok(shapes),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::FormerShapes { table: table.clone() }).await
     }
 }

@@ -1,9 +1,9 @@
 //! The client side of a watch.
 
 use super::admin_client::AdminClient;
+use crate::admin::protocol::AdminRequest;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::watch_request::{WatchPage, WatchRequest};
-use crate::admin::protocol::{AdminReply, AdminRequest};
 
 impl AdminClient {
     /// The next changes of a watch, as soon as there are any, or an empty page after a timeout. The caller passes
@@ -22,9 +22,6 @@ impl AdminClient {
         // The answer must arrive before this request times out.
         let wait_ms_max = u32::try_from(self.timeout.as_millis() / 2).unwrap_or(u32::MAX);
         let request = WatchRequest { wait_ms: request.wait_ms.min(wait_ms_max), ..request.clone() };
-        match self.ask(&AdminRequest::Watch(request)).await? {
-            AdminReply::Watched(page) => Ok(page),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Watch(request)).await
     }
 }

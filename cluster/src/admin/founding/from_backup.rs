@@ -17,7 +17,7 @@ use crate::admin::backup::feed::blocking;
 use crate::admin::backup::scheduled::{BackupLocation, ChosenBackup};
 use crate::admin::backup::{BackupFailure, RestoreOptions, RestoreOutcome, RestoreSettings};
 use crate::admin::protocol::{AdminRequest, ControlRequest, FoundingOptions, Outcome};
-use crate::admin::{AdminClient, AdminError, is_unknown_request};
+use crate::admin::{AdminClient, AdminError};
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::membership::changes::incarnation::start_with_retries;
@@ -76,7 +76,7 @@ impl AdminClient {
         match self.operate(&request, |_| {}).await {
             Ok(Outcome::Restored(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
             Ok(_) => Err(AdminError::internal("the node has not reported its restore")),
-            Err(error) if is_unknown_request(&error) => Err(AdminError::refused(
+            Err(error) if error.is_unknown_request() => Err(AdminError::refused(
                 "this node cannot form a cluster from a backup in this way; upgrade the node",
             )),
             Err(error) => Err(error),

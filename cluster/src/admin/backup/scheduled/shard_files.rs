@@ -16,7 +16,6 @@ use super::storage::{BackupStorage, Pieces};
 use super::stored::{StoredBackup, shard_file_name};
 use crate::admin::AdminClient;
 use crate::admin::backup::BackupFailure;
-use crate::admin::backup::endpoint::Endpoint;
 use crate::admin::backup::feed::{Pull, blocking};
 use crate::admin::protocol::ReadMode;
 use crate::base::debug::impl_debug;
@@ -74,7 +73,7 @@ impl ShardFiles {
         tables: Vec<TableName>,
         inspect: impl FnMut(BackupItem, Progress) + Send,
     ) -> Result<(), BackupFailure> {
-        let mut pull = Pull::begin(Endpoint::Remote(shard), tables, ReadMode::Linearizable).await?;
+        let mut pull = Pull::begin(shard, tables, ReadMode::Linearizable).await?;
         let download = Download {
             progress: Progress::of_records(0, pull.records_total),
             pull: &mut pull,
