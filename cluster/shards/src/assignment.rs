@@ -81,7 +81,6 @@ impl Shards {
         let mut catalog = self.idle_catalog().await?;
         catalog.record.shard(to)?.is_draining = false;
         let survey = self.survey().await.all()?;
-        check_disks(&*self.router.shard(to)?, &survey, &catalog.record.tables).await?;
 
         let mut epoch = catalog.record.epoch;
         for (name, route) in &survey.answered {
@@ -118,6 +117,8 @@ impl Shards {
         models.sort_by_key(|route| route.known.holding.held().next().is_none());
         let models: Vec<_> = models.into_iter().map(|route| Arc::clone(&route.shard)).collect();
         create_missing_parts(&shard, &models, &tables).await?;
+        // After the parts exist, so that the operator can answer a refusal with `copy-table`.
+        check_disks(&shard, &survey, &tables).await?;
         let differences = differing_parts(&shard, &models, &tables).await?;
         Ok(Assignment { shard, known, slots, tables, differences })
     }

@@ -76,7 +76,7 @@ pub(crate) fn lacks(shard: &Shard, table: &str) -> String {
 pub(crate) fn less_durable(table: &str, on_disks: &str, in_memory: &str) -> String {
     format!(
         "a majority of the voters has table {table} on disk in shard {on_disks}, but not in shard {in_memory}; give the \
-         voters of {in_memory} data directories, and run `store-admin table set {table} --copy disc`"
+         voters of {in_memory} data directories if they have none, and run `store-admin table set {table}.sharded --copy disc`"
     )
 }
 
@@ -95,7 +95,7 @@ pub(crate) fn disagreement(table: &str, ours: (&str, &Shape), theirs: (&str, &Sh
         .collect();
     Some(format!(
         "table {table} has different {} in the shards {here} and {there}: {}; cancel any move, and make the change on all shards with \
-         `store-admin table` or `index` and the name {table}, or with `Shards::create_table` or `transform` in the program; or \
+         `store-admin table` or `index` and the name {table}.sharded, or with `Shards::create_table` or `transform` in the program; or \
          run `store-admin table drop {}` at a shard without slots",
         Vec::from_iter(topics).join(" and "),
         details.join(", "),

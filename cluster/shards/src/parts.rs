@@ -247,8 +247,12 @@ impl Parts {
         Ok(shares)
     }
 
-    /// Writes the records that the table lacks, and returns their number.
-    pub(crate) async fn put_absent(&self, shape: Shape, records: Vec<Bytes>) -> Result<u64, WriteError> {
+    /// Writes the records that the table lacks.
+    pub(crate) async fn put_absent(
+        &self,
+        shape: Shape,
+        records: Vec<Bytes>,
+    ) -> Result<raw::Insertions, WriteError> {
         let keys = keys_of(&Writes::Put(shape.clone(), records.clone()))?;
         let slots = keys.iter().map(|key| self.slot(key)).collect();
         let counts = self.run_on_each_shard(slots, |table, _, share| {
@@ -257,7 +261,10 @@ impl Parts {
             let shape = shape.clone();
             async move { table.put_absent(shape, own).await }
         });
-        Ok(counts.await.map_err(Stopped::into_error)?.iter().sum())
+
+        let mut all = raw::Insertions::default();
+        counts.await.map_err(Stopped::into_error)?.into_iter().for_each(|of_shard| all.include(of_shard));
+        Ok(all)
     }
 
     /// One slot if the bounds lie within one partition key.

@@ -39,6 +39,7 @@ use crate::data::table::write::{bytes, write_error};
 use crate::data::transaction::TxError;
 pub use crate::engine::error::fate::{Applied, Classified, Fate, Retry};
 use crate::engine::error::{ReadError, WriteError};
+pub use crate::engine::write::absent::Insertions;
 use crate::engine::write::{Durability, Op, Request, not_applicable};
 
 /// A change of one record, whose place begins with its key.

@@ -86,7 +86,10 @@ impl Conversion {
                 (format!("--skip-table {table} leaves the table empty in these slots"), "refill")
             }
             Self::ForRestore => (
-                format!("after `store-admin shards drop-table {table}`, the table returns as it was"),
+                format!(
+                    "`store-admin shards drop-table {table}` discards all writes since the backup, and lets the \
+                     table return as it was"
+                ),
                 "restore",
             ),
         };

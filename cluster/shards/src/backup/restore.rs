@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use futures::future::BoxFuture;
-use tabularaft::Progress;
-use tabularaft::remote::raw::{self, SLOTS, Selection, Shape, UntypedTable as _, Writes};
+use tabularaft::remote::raw::{self, Insertions, SLOTS, Selection, Shape, UntypedTable as _, Writes};
 use tabularaft::sharded_rules::{ABSENT_ARE_UNCOUNTED, RestoredExpiry};
 use tabularaft::store::IndexBounds;
+use tabularaft::{Progress, Record as _};
 
 use super::conversion::Conversion;
 use super::report::ShardsBackupReport;
@@ -19,7 +19,7 @@ use super::source::{CheckedFile, ShardsBackup};
 use crate::definitions::{disagreement, lacks};
 use crate::error::{ShardError, Steps, refused};
 use crate::parts::Parts;
-use crate::records::Catalog;
+use crate::records::{Catalog, Holding};
 use crate::routing::Route;
 use crate::shards::Shards;
 
@@ -124,7 +124,11 @@ impl Shards {
             if !options.dry_run {
                 let mut steps = Steps::default();
                 let written = restore.carry_out(&tables, &mut steps, progress).await;
-                report.records = steps.check(written)?;
+                let written = steps.check(written)?;
+                report.records = written.values().map(|of_table| of_table.written).sum();
+                report
+                    .warnings
+                    .extend(written.iter().filter_map(|(table, of_table)| of_table.warning(table)));
             }
             Ok(report)
         })
@@ -165,7 +169,9 @@ impl<'a> Restore<'a> {
                 PlannedTable { warnings: self.check_existing(&saved).await?, saved, created_as: None }
             } else {
                 self.check_missing(table).await?;
-                let (shape, warnings) = saved.new_shape(self.expiry_of(table).await?, &self.holders)?;
+                let expiry = self.expiry_of(table).await?;
+                let (shape, warnings) =
+                    saved.new_shape(expiry, &self.holders, self.record_bytes_max().await?)?;
                 PlannedTable { saved, created_as: Some(shape), warnings }
             });
         }
@@ -176,8 +182,13 @@ impl<'a> Restore<'a> {
     async fn check_existing(&self, saved: &SavedTable<'_>) -> Result<Vec<String>, ShardError> {
         let table = &saved.first.table;
         let mut warnings = Vec::new();
+        if self.options.exact_definition {
+            warnings.push(
+                "--exact-definition has no effect, because the table exists; drop the table first".to_owned(),
+            );
+        }
         let mut first: Option<(&str, Shape)> = None;
-        for Route { shard, .. } in &self.holders {
+        for holder @ Route { shard, .. } in &self.holders {
             // An empty part would hide that the shard has lost its records.
             let Some(part) = shard.part(table).await? else { return refused(lacks(shard, table)) };
             let live = part.shape();
@@ -191,6 +202,7 @@ impl<'a> Restore<'a> {
             if saved.records() > 0 {
                 check_writable(table, &live)?;
             }
+            saved.check_limit(&live, holder)?;
             for (_, part) in &saved.parts {
                 Conversion::ForRestore.check(part, &live, self.options.converts)?;
             }
@@ -225,6 +237,16 @@ impl<'a> Restore<'a> {
         Ok(())
     }
 
+    /// The size of a record that all shards take in a table without a limit of its own.
+    async fn record_bytes_max(&self) -> Result<u32, ShardError> {
+        let mut least = u32::MAX;
+        for holder in &self.holders {
+            let plain_table = holder.shard.admin().await?.table(&Holding::declaration().def.name).await?;
+            least = least.min(plain_table.record_bytes_max);
+        }
+        Ok(least)
+    }
+
     async fn expiry_of(&self, table: &str) -> Result<RestoredExpiry, ShardError> {
         if self.options.no_expiry {
             return Ok(RestoredExpiry::None);
@@ -235,7 +257,11 @@ impl<'a> Restore<'a> {
 
         let mut remembered = BTreeSet::new();
         for holder in &self.holders {
-            remembered.insert(holder.shard.facts(table).await?.dropped_ttl_ms);
+            let ttl_ms = holder.shard.facts(table).await?.dropped_ttl_ms;
+            // A newer shard may never have had the table.
+            if ttl_ms.is_some() || self.files.iter().any(|file| file.key == holder.shard.name) {
+                remembered.insert(ttl_ms);
+            }
         }
         let agreed = remembered.pop_first().filter(|_| remembered.is_empty());
         Ok(RestoredExpiry::AfterDrop(agreed.flatten()))
@@ -263,18 +289,19 @@ impl<'a> Restore<'a> {
         report
     }
 
-    /// Returns the number of the written records.
+    /// Returns what each table has got.
     async fn carry_out(
         &self,
         tables: &[PlannedTable<'_>],
         steps: &mut Steps,
         progress: &mut (dyn FnMut(Progress) + Send),
-    ) -> Result<u64, ShardError> {
+    ) -> Result<BTreeMap<String, Insertions>, ShardError> {
         let mut opened = BTreeMap::<&str, Parts>::new();
         let mut read = Progress::default();
         for PlannedTable { saved, created_as, .. } in tables {
             if let Some(shape) = created_as {
-                self.shards.define(&shape.def.name, shape.clone(), &saved.partition_key(), true).await?;
+                let name = saved.first.table.parse().or_else(refused)?;
+                self.shards.define(&name, shape.clone(), &saved.partition_key(), true).await?;
                 steps.note_one();
             }
             opened.insert(&saved.first.table, self.shards.parts(&saved.first.table, None).await?);
@@ -285,7 +312,7 @@ impl<'a> Restore<'a> {
             raw::linearize(&holder.shard.client).await?;
         }
 
-        let mut written = 0;
+        let mut written = BTreeMap::<String, Insertions>::new();
         for file in self.files {
             let mut records = self.backup.records(file).await?;
             while let Some((saved, batch)) = records.next_batch().await? {
@@ -294,10 +321,11 @@ impl<'a> Restore<'a> {
                 let (shape, batch) = Conversion::ForRestore.records(saved, &parts.shape(), batch)?;
 
                 steps.note_one();
-                written += match self.options.only_absent {
+                let inserted = match self.options.only_absent {
                     true => parts.put_absent(shape, batch).await?,
-                    false => parts.write(Writes::Put(shape, batch)).await?,
+                    false => Insertions::all(parts.write(Writes::Put(shape, batch)).await?),
                 };
+                written.entry(saved.table.clone()).or_default().include(inserted);
                 progress(read);
             }
         }

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft::NodeConfig;
 use tabularaft::remote::raw::Shape;
 use tabularaft::schema::TableDef;
 use tabularaft::sharded_rules::{self, FullDefinition, RestoredExpiry};
@@ -42,9 +41,23 @@ impl<'a> SavedTable<'a> {
         let mut warnings =
             sharded_rules::existing_table(&self.under_table_name(live)?, no_expiry).or_else(refused)?;
         for it in differences(live, &self.first.shape) {
-            warnings.push(format!("{} stays {}, and is {} in the backup", it.field, it.ours, it.theirs));
+            warnings.push(format!(
+                "its definition stays, and differs from the backup in {} (table: {}; backup: {})",
+                it.field, it.ours, it.theirs
+            ));
         }
         Ok(warnings)
+    }
+
+    /// Refuses a part that cannot take its records even if it has no others.
+    pub(super) fn check_limit(&self, live: &Shape, holder: &Route) -> Result<(), ShardError> {
+        let records = self.share_of(holder).records;
+        let Some(most) = live.def.options.records_max.filter(|most| records > *most) else { return Ok(()) };
+        refused(format!(
+            "table {0} takes {most} records in a shard, and the backup has {records} for shard {1}; raise the limit with \
+         `store-admin table set {0}.sharded --records-max N`",
+            self.first.table, holder.shard.name
+        ))
     }
 
     /// The shape in which the table is created on these shards, and the warnings.
@@ -52,28 +65,30 @@ impl<'a> SavedTable<'a> {
         &self,
         expiry: RestoredExpiry,
         holders: &[Route],
+        record_bytes_max: u32,
     ) -> Result<(Shape, Vec<String>), ShardError> {
         let mut table = self.under_table_name(&self.first.writable_shape())?;
         let mut warnings = self.keep_common_rules(&mut table);
         warnings.extend(self.keep_common_indexes(&mut table.def));
-        warnings.extend(self.fit_limits(&mut table.def, holders));
+        warnings.extend(self.fit_limits(&mut table.def, holders, record_bytes_max));
 
         let (FullDefinition { def, layout }, of_expiry) = sharded_rules::created_table(table, expiry);
         warnings.extend(of_expiry);
         if !def.copy.is_on_disk() && self.records() > 0 {
-            let table = &def.name;
+            let table = &self.first.table;
             warnings.push(format!(
                 "this ram table is on no disk, and a backup does not keep the copy modes of single nodes; to put the table on \
-                 disk, run `store-admin table set {table} --copy disc`, or `store-admin copy-table {table}.part --to NODE \
+                 disk, run `store-admin table set {table}.sharded --copy disc`, or `store-admin copy-table {table}.part --to NODE \
                  --copy disc` for each voter of each shard"
             ));
         }
         Ok((Shape { def: Arc::new(def), layout }, warnings))
     }
 
-    /// The advice of the rules names the table as the commands at the home take it.
+    /// The advice of the rules names the table so that no ordinary table of the home is meant.
     fn under_table_name(&self, part: &Shape) -> Result<FullDefinition, ShardError> {
-        let name = self.first.table.parse().or_else(refused)?;
+        let table = &self.first.table;
+        let name = format!("{table}.sharded").parse().or_else(|_| table.parse()).or_else(refused)?;
         Ok(FullDefinition {
             def: TableDef { name, ..TableDef::clone(&part.def) },
             layout: Arc::clone(&part.layout),
@@ -124,7 +139,7 @@ impl<'a> SavedTable<'a> {
     }
 
     /// A limit holds for each shard, and these shards may be fewer than those of the backup.
-    fn fit_limits(&self, def: &mut TableDef, holders: &[Route]) -> Vec<String> {
+    fn fit_limits(&self, def: &mut TableDef, holders: &[Route], record_bytes_max: u32) -> Vec<String> {
         let shares: Vec<Footprint> = holders.iter().map(|holder| self.share_of(holder)).collect();
         let options = &mut def.options;
         let mut exceeded = Vec::new();
@@ -138,7 +153,7 @@ impl<'a> SavedTable<'a> {
         }
 
         let largest = self.parts.iter().map(|(_, part)| part.largest_record_bytes).max().unwrap_or(0);
-        if largest > options.record_bytes_max.unwrap_or(NodeConfig::default().record_bytes_max).into() {
+        if largest > options.record_bytes_max.unwrap_or(record_bytes_max).into() {
             options.record_bytes_max = u32::try_from(largest).ok();
             exceeded.push(format!("the limit of a record rises to {largest} bytes"));
         }
@@ -160,7 +175,7 @@ pub(super) fn check_writable(table: &str, live: &Shape) -> Result<(), ShardError
         return Ok(());
     }
     refused(format!(
-        "table {table} is read-only, and no record was written; run `store-admin table set {table} --read-only off`, repeat \
+        "table {table} is read-only, and no record was written; run `store-admin table set {table}.sharded --read-only off`, repeat \
          this command, and make the table read-only again"
     ))
 }

@@ -39,7 +39,7 @@ impl FullDefinition {
         let way_out = match (self.layout.expires(), self.def.options.ttl_ms) {
             (None, None) => return Ok(()),
             (None, Some(_)) => format!("first run `store-admin table set {table} --ttl none`"),
-            (Some(_), _) => "restore the records into a new table".to_owned(),
+            (Some(_), _) => "restore with --into, or into a scratch cluster".to_owned(),
         };
         Err(AdminError::refused(format!(
             "table {table} has an expiry rule, and --no-expiry does not change an existing table; {way_out}"

@@ -7,6 +7,7 @@ use tabularaft_schema::TableName;
 use tabularaft_store::BackupRecord;
 
 use crate::base::released_texts::Cause;
+use crate::engine::write::absent::Insertions;
 
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, LayoutRequest, RestoreRequest, TableRef,
@@ -34,13 +35,13 @@ pub(super) struct LoadTarget {
 /// How many records a table has received.
 #[derive(Default)]
 pub(super) struct Received {
-    pub(super) records: u64,
+    pub(super) records: Insertions,
     /// A further batch may have been written.
     pub(super) is_uncertain: bool,
 }
 
 /// The table of a batch, and how many records were written.
-type Answered = (TableName, Result<u64, AdminError>);
+type Answered = (TableName, Result<Insertions, AdminError>);
 
 /// Writes records, in no particular order.
 pub(super) struct Loader<'a> {
@@ -105,24 +106,32 @@ impl<'a> Loader<'a> {
     async fn await_batch(&mut self) -> Result<bool, AdminError> {
         let Some((table, written)) = self.under_way.next_outcome().await else { return Ok(false) };
         let received = self.received.entry(table).or_default();
-        match &written {
-            Ok(records) => received.records += records,
-            Err(error) => received.is_uncertain |= may_repeat(error),
+        match written {
+            Ok(records) => received.records.include(records),
+            Err(error) => {
+                received.is_uncertain |= may_repeat(&error);
+                return Err(error);
+            }
         }
-        written.map(|_| true)
+        Ok(true)
     }
 }
 
 /// Writes one batch, with retries. No other client writes to a hidden table, so writing a record twice is harmless
 /// there; a merge may overwrite concurrent writes in any case.
-async fn write(client: &AdminClient, target: &LoadTarget, records: &[Bytes]) -> Result<u64, AdminError> {
+async fn write(
+    client: &AdminClient,
+    target: &LoadTarget,
+    records: &[Bytes],
+) -> Result<Insertions, AdminError> {
     let reply = if target.only_absent {
         put_absent(client, target, records).await
     } else {
         put_all(client, target, records).await
     };
     match reply? {
-        AdminReply::Written { records, .. } => Ok(records),
+        AdminReply::Written { records, .. } => Ok(Insertions::all(records)),
+        AdminReply::Json(json) => serde_json::from_str(&json).map_err(AdminError::internal),
         other => Err(client.unexpected(&other)),
     }
 }

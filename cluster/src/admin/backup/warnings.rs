@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tabularaft_schema::__private::{Fit, LossKind, losses};
-use tabularaft_schema::TableName;
+use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 
 use super::counters::Counters;
@@ -111,9 +111,13 @@ pub(super) fn of_merge(table: &TableName, destination: &Destination) -> Vec<Stri
 }
 
 /// What may stop a merge into the cluster's table although its dry run has passed.
-pub(super) fn of_unchecked_merge(table: &TableName, destination: &Destination) -> Option<String> {
+pub(super) fn of_unchecked_merge(
+    table: &TableName,
+    destination: &Destination,
+    only_absent: bool,
+) -> Option<String> {
     let live = &destination.tables.get(table)?.def;
-    let unique = live.indexes.iter().filter(|index| index.unique);
+    let unique = live.indexes.iter().filter(|index| index.unique && !only_absent);
     let mut unchecked: Vec<String> = unique.map(|index| format!("the unique index {}", index.name)).collect();
     unchecked.extend(live.options.records_max.map(|most| format!("the limit of {most} records")));
     unchecked.extend(live.options.bytes_max.map(|most| format!("the limit of {most} bytes")));
@@ -132,9 +136,13 @@ fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
     let result = table.result.layout.version();
     let mut all = Vec::new();
     if saved < result {
+        let plain_node = match table.saved.def.indexes.iter().all(IndexDef::can_be_stored) {
+            true => "`store-admin node run`",
+            false => "a build that has the former index functions and declares no table",
+        };
         all.push(format!(
             "the backup has record version {saved}, and running programs bring the records to version {result}; to go back, \
-             stop these programs first, start `store-admin node run` on their data directories, and restore there"
+             stop these programs first, start {plain_node} on their data directories, and restore there"
         ));
     } else if result != live.layout.version() {
         all.push(format!(

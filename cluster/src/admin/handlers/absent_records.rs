@@ -9,58 +9,38 @@ use tabularaft_store::{TableView, bag_storage_key};
 use super::records;
 use super::response::replica;
 use crate::admin::AdminError;
+use crate::admin::protocol::TableRef;
 use crate::admin::protocol::error::reshaped;
-use crate::admin::protocol::{AdminReply, AdminResult, TableRef};
 use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
-use crate::engine::error::WriteError;
-use crate::engine::write::{Op, Rejection, Request};
+use crate::engine::write::absent::Insertions;
+use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
-/// Answers with the number of the written records.
 pub(super) async fn put(
     node: &NodeShared,
     table: &TableRef,
     stored_version: u32,
     records: Vec<Bytes>,
-) -> AdminResult {
+) -> Result<Insertions, AdminError> {
     records::check_count(records.len())?;
     // A stale copy could still have a record that was deleted.
     catch_up(node).await?;
 
     let replica = replica(node)?;
-    let mut written = 0;
-    let mut batches = vec![records];
-    while let Some(mut batch) = batches.pop() {
-        let copy = Arc::clone(records::copy(&replica.store.view(), table)?);
-        if copy.def().shape.version != stored_version {
-            return Err(AdminError::not_ready(reshaped(&table.name)));
-        }
-
-        let candidates = batch.clone();
-        let ops = runtime::blocking(move || insertions(&copy, candidates))
-            .await
-            .map_err(AdminError::internal)??;
-        if ops.is_empty() {
-            continue;
-        }
-
-        let count = ops.len() as u64;
-        let request =
-            Request::transaction(Vec::new(), ops, None).with_record_version(table.id, stored_version);
-        node.record_types.cautions.note_outside_write(&replica, &request);
-        match node.write(request, runtime::after(node.config.write_timeout())).await {
-            Ok(_) => written += count,
-            // A client has just written a key. Halving ends after a few steps, however busy the clients are.
-            Err(WriteError::Rejected(Rejection::KeyExists { .. })) if count > 1 => {
-                batches.push(batch.split_off(batch.len() / 2));
-                batches.push(batch);
-            }
-            Err(WriteError::Rejected(Rejection::KeyExists { .. })) => {}
-            Err(error) => return Err(error.into()),
-        }
+    let copy = Arc::clone(records::copy(&replica.store.view(), table)?);
+    if copy.def().shape.version != stored_version {
+        return Err(AdminError::not_ready(reshaped(&table.name)));
     }
-    Ok(AdminReply::Written { records: written, log_index: replica.store.view().applied_index().0 })
+
+    let ops = runtime::blocking(move || insertions(&copy, records)).await.map_err(AdminError::internal)??;
+    let inserted = Insertions::of(ops, |batch| {
+        let request =
+            Request::transaction(Vec::new(), batch, None).with_record_version(table.id, stored_version);
+        node.record_types.cautions.note_outside_write(&replica, &request);
+        async { node.write(request, runtime::after(node.config.write_timeout())).await.map(drop) }
+    });
+    Ok(inserted.await?)
 }
 
 /// In a bag the whole record is what is present or absent, and a write replaces no other record.

@@ -20,6 +20,7 @@ use crate::admin::protocol::{
 use crate::base::runtime;
 use crate::data::ddl::copies::await_holders;
 use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::dropping::forget_dropped;
 use crate::data::ddl::renewal;
 use crate::data::ddl::sequence::{Counter, raise_counters};
 use crate::data::ddl::wanted::has_details;
@@ -76,7 +77,12 @@ pub(super) fn answer(node: &Arc<NodeShared>, request: RestoreRequest) -> BoxFutu
                 for (hidden, field) in &expires {
                     set_expiry(node, hidden, field.as_deref()).await?;
                 }
-                swap_if_unchanged(node, &swaps, empty, &checked).await
+                let reply = swap_if_unchanged(node, &swaps, empty, &checked).await?;
+                for swap in &swaps {
+                    // The restored table's ttl may be removed next. The restore has succeeded, whatever this write does.
+                    let _ = forget_dropped(node, &swap.takes).await;
+                }
+                Ok(reply)
             }
             RestoreRequest::Facts(tables) => as_json(&facts(node, tables).await?),
             RestoreRequest::SetCopies { table, modes } => {
@@ -85,7 +91,7 @@ pub(super) fn answer(node: &Arc<NodeShared>, request: RestoreRequest) -> BoxFutu
                 })
             }
             RestoreRequest::PutAbsent { table, stored_version, records } => {
-                absent_records::put(node, &table, stored_version, records).await
+                as_json(&absent_records::put(node, &table, stored_version, records).await?)
             }
             RestoreRequest::Digest { table } => start_operation(node, "comparing", |node, _| async move {
                 match content_digest(&node, &table).await? {

@@ -72,7 +72,7 @@ pub enum RestoreRequest {
         /// `None`: the node holds no copy.
         modes: BTreeMap<NodeName, Option<CopyMode>>,
     },
-    /// Writes those of the records that the table lacks, and overwrites no record.
+    /// Writes those of the records that the table lacks, and overwrites no record. Answered in JSON.
     PutAbsent {
         /// The table.
         table: TableRef,

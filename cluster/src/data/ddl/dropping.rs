@@ -28,11 +28,11 @@ pub(crate) fn drop_table<'a>(
         let view = view_of(node)?;
         let table = view.schema().table(name.as_str()).filter(|_| name.check_not_reserved().is_ok());
         let ttl_ms = table.and_then(|table| table.def.options.ttl_ms);
-        let has_outdated_fact = table.is_some() && DroppedTable::ttl_ms_of(&view, name).is_some();
+        let exists = table.is_some();
         drop(view);
 
-        if has_outdated_fact {
-            node.write_op(Op::System(SystemOp::delete::<DroppedTable>(name.as_str()))).await?;
+        if exists {
+            forget_dropped(node, name).await?;
         }
         let dropped_at = node.change_schema(SchemaChange::DropTable(name.clone())).await?;
 
@@ -43,6 +43,15 @@ pub(crate) fn drop_table<'a>(
         }
         Ok(dropped_at)
     })
+}
+
+/// Deletes the fact about an earlier table of this name.
+pub(crate) async fn forget_dropped(node: &NodeShared, name: &TableName) -> Result<(), TableError> {
+    let is_known = DroppedTable::ttl_ms_of(&*view_of(node)?, name).is_some();
+    if is_known {
+        node.write_op(Op::System(SystemOp::delete::<DroppedTable>(name.as_str()))).await?;
+    }
+    Ok(())
 }
 
 async fn remember(node: &NodeShared, dropped: &DroppedTable) -> Result<(), TableError> {

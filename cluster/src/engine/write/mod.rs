@@ -37,6 +37,7 @@
 //!   the store writes the tables of names and locks (`system_ops.rs`, `engine/system/lock_queue.rs`;
 //!   decision 0033).
 
+pub(crate) mod absent;
 mod activation_check;
 pub(crate) mod as_checked;
 mod bag_forms;

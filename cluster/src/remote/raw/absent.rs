@@ -1,47 +1,37 @@
 //! Writes the records that a shard's part lacks.
 
 use bytes::Bytes;
+use futures::TryFutureExt as _;
 use tabularaft_schema::TableKind;
 
 use super::{RawTable, Shape, key_of};
 use crate::engine::error::WriteError;
-use crate::engine::write::{Op, Rejection, Request};
+use crate::engine::write::absent::Insertions;
+use crate::engine::write::{Op, Request};
 
 impl RawTable {
-    /// Overwrites no record, and returns how many records it has written. A bag is sent all records, since a write to a bag
+    /// Overwrites no record. A bag is sent all records, since a write to a bag
     /// replaces no other record. The client must have read linearizably, or a deleted record may look present.
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
-    pub async fn put_absent(&self, shape: Shape, records: Vec<Bytes>) -> Result<u64, WriteError> {
+    pub async fn put_absent(&self, shape: Shape, records: Vec<Bytes>) -> Result<Insertions, WriteError> {
         if shape.def.kind == TableKind::Bag {
-            return self.put(shape, records).await;
+            return Insertions::of(records, |batch| self.put(shape.clone(), batch).map_ok(drop)).await;
         }
 
         let absent = self.absent_of(&shape, records).await?;
-        let own = shape.declaration();
-        let mut written = 0;
-        let mut batches = vec![absent.as_slice()];
-        while let Some(batch @ [_, ..]) = batches.pop() {
-            let outcome = self
-                .0
-                .write(Some(&own), &|table| {
-                    let ops = batch.iter().cloned().map(|(key, value)| Op::InsertNew { table, key, value });
-                    Request::transaction(Vec::new(), ops.collect(), None)
-                })
-                .await;
+        Insertions::of(absent, |batch| self.insert_new(&shape, batch)).await
+    }
 
-            match outcome.map_err(WriteError::from) {
-                Ok(_) => written += batch.len() as u64,
-                // A client has just written a key.
-                Err(WriteError::Rejected(Rejection::KeyExists { .. })) if batch.len() > 1 => {
-                    batches.extend(batch.chunks(batch.len().div_ceil(2)));
-                }
-                Err(WriteError::Rejected(Rejection::KeyExists { .. })) => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(written)
+    async fn insert_new(&self, shape: &Shape, batch: Vec<(Bytes, Bytes)>) -> Result<(), WriteError> {
+        self.0
+            .write(Some(&shape.declaration()), &|table| {
+                let ops = batch.iter().cloned().map(|(key, value)| Op::InsertNew { table, key, value });
+                Request::transaction(Vec::new(), ops.collect(), None)
+            })
+            .await?;
+        Ok(())
     }
 
     /// Each record after its key.

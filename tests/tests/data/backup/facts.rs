@@ -17,15 +17,6 @@ struct Licence {
     ends: SystemTime,
 }
 
-#[derive(Record, Serialize, Deserialize)]
-#[record(table = "licence", copy = "disc", version = 2)]
-struct NextLicence {
-    #[key]
-    id: u64,
-    #[expires]
-    ends: SystemTime,
-}
-
 fn only_absent() -> RestoreOptions {
     RestoreOptions { on_existing: OnExisting::OnlyAbsent, ..defaults() }
 }
@@ -46,6 +37,10 @@ async fn a_dropped_table_returns_with_its_ttl_until_that_ttl_is_removed() {
     }
 
     admin.line("table set code --ttl none");
+    admin.line("table rename code kept");
+    admin.line(&restore);
+    assert_eq!(def_of(&node, "code").options.ttl_ms, None);
+
     admin.line("table drop code");
     admin.line(&restore);
     assert_eq!(def_of(&node, "code").options.ttl_ms, None);
@@ -71,8 +66,7 @@ async fn no_expiry_holds_against_a_running_program_and_is_refused_for_a_merge() 
         assert_eq!((copy.len(), copy.def().options.ttl_ms, copy.layout().expires()), (1, None, None));
     }
 
-    node.create_table::<NextLicence>().await.unwrap();
-    node.contract::<NextLicence>().await.unwrap();
+    Admin::of(&node).line("table contract licence --yes");
     assert_eq!(
         node.store_view().unwrap().table_named(&name("licence")).unwrap().layout().expires(),
         Some("ends")
@@ -137,6 +131,22 @@ async fn a_restore_of_the_absent_records_overwrites_no_write_however_the_two_ove
         let text = if n % 20 == 0 { "new".to_owned() } else { format!("word {n}") };
         assert_eq!(words.get(key.as_str()).unwrap(), Some(DiscWord::new(key, text)));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_taken_unique_value_keeps_only_its_own_record_absent() {
+    let node = node().await;
+    let admin = Admin::of(&node);
+    admin.line("table create user --kind set --copy disc --field id:u64 --field mail:u64 --key id");
+    admin.line("index add user mail --on mail --unique");
+    (0..5).for_each(|id| drop(admin.line(&format!(r#"put user {{"id":{id},"mail":{id}}}"#))));
+    let saved = Saved::of(&node).await;
+    admin.line("table clear user --yes");
+    admin.line(r#"put user {"id":9,"mail":2}"#);
+
+    let outcome = node.restore_with(&saved.file, &only_absent().into()).await.unwrap();
+    assert_eq!(outcome.report.tables[0].records, 4);
+    says(outcome.warnings.join("\n"), &["1 of the absent records were NOT restored"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -227,10 +227,10 @@ pub(crate) enum Command {
     /// come from any cluster.
     ///
     /// By default the command is refused if a table already has records or has another definition. Choose
-    /// --replace, --merge or --into then, and try the command with --dry-run first.
+    /// --only-absent, --merge, --replace or --into then, and try the command with --dry-run first.
     ///
-    /// A dropped table returns without its time to live and its expiry field, unless a running program
-    /// declares them or you give --exact-definition.
+    /// A dropped table returns with an unchanged time to live. Its other expiry rules return only if a running
+    /// program declares them or you give --exact-definition.
     ///
     /// If all nodes have lost their data, use `cluster form --from` instead, so that no client sees empty
     /// tables.

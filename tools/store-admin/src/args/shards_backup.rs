@@ -51,7 +51,7 @@ pub(crate) struct ShardsRestoreArgs {
     /// Add only the records whose keys a table lacks.
     ///
     /// No present record is overwritten. Records that were deleted on purpose since the backup return too. A
-    /// bag gets the union of both.
+    /// bag is merged, so all its records are written and counted.
     #[arg(long)]
     pub(crate) only_absent: bool,
     /// Print what would be restored, with all warnings, and change nothing

@@ -80,9 +80,9 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
 
 async fn add(shards: &Shards, OneShard { shard: (name, seeds), export }: OneShard) -> Outcome {
     match shards.add_or_adopt(&name, seeds, Some(export.export_to)).await? {
-        None => {
-            output::print(&format!("added shard {name}; `store-admin shards rebalance` gives it slots\n"))
-        }
+        None => output::print(&format!(
+            "added shard {name}; `store-admin shards rebalance` gives it slots, and `shards refill` those of a lost shard\n"
+        )),
         Some(report) => {
             output::print(&format!("adopted shard {name}\n"))?;
             shards_reconcile::show(&report)

@@ -151,8 +151,9 @@ fn tables_in(backup: &ShardsBackup, names: &[String]) -> Outcome<Vec<String>> {
         let table = name.strip_suffix(".sharded").unwrap_or(name);
         if !backup.tables().contains(table) {
             let known = Vec::from_iter(backup.tables().iter().cloned()).join(", ");
+            let way_out = backup.chosen().map_or("", |_| "; --at chooses an earlier backup");
             return Err(Failure::new(format_args!(
-                "there is no table {table} in the backup; it holds {known}"
+                "there is no table {table} in the backup; it holds {known}{way_out}"
             )));
         }
         tables.push(table.to_owned());

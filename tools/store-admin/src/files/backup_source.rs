@@ -133,7 +133,9 @@ impl BackupSource {
         if let Some(folder) = &self.copy {
             message = message.replace(&format!("{}/", folder.path().display()), "");
         }
-        if self.chosen.is_some() && matches!(failure, BackupFailure::File(_)) {
+        if self.chosen.is_some()
+            && matches!(failure, BackupFailure::File(_) | BackupFailure::NotInBackup { .. })
+        {
             message += "; --at chooses an earlier backup";
         }
         Failure::Said(message)

@@ -9,6 +9,7 @@ use crate::admin::backup::load::Received;
 use crate::admin::backup::plan::{How, Planned};
 use crate::admin::backup::report::{RestoreOutcome, RestoreReport, Restored, RestoredTable};
 use crate::admin::backup::warnings;
+use crate::engine::write::absent::Insertions;
 
 impl Restore<'_> {
     pub(super) fn outcome(&self) -> RestoreOutcome {
@@ -26,13 +27,19 @@ impl Restore<'_> {
         for planned in self.merged() {
             warnings.extend(warnings::of_merge(&planned.def.name, destination));
             if settings.dry_run {
-                warnings.extend(warnings::of_unchecked_merge(&planned.def.name, destination));
+                warnings.extend(warnings::of_unchecked_merge(
+                    &planned.def.name,
+                    destination,
+                    self.is_only_absent(),
+                ));
             }
         }
 
         if settings.dry_run && self.is_only_absent() && self.merged().next().is_some() {
             warnings.push(warnings::ABSENT_ARE_UNCOUNTED.to_owned());
         }
+
+        warnings.extend(self.received.iter().filter_map(|(table, it)| it.records.warning(table.as_str())));
 
         let report = RestoreReport {
             cluster: header.cluster_name.clone(),
@@ -92,7 +99,7 @@ impl Restore<'_> {
             table: self.saved.get(planned.position)?.def.name.clone(),
             into: planned.def.name.clone(),
             outcome,
-            records: written.map_or(saved_records, |written| written.records),
+            records: written.map_or(saved_records, |received| received.records.written),
             content: content.filter(|_| is_as_saved).map(|content| content.to_string()),
         })
     }
@@ -103,10 +110,10 @@ impl Restore<'_> {
         for planned in self.merged() {
             let table = &planned.def.name;
             match self.received.get(table) {
-                Some(Received { records, is_uncertain: true }) => {
+                Some(Received { records: Insertions { written: records, .. }, is_uncertain: true }) => {
                     written.push(format!("at least {records} records to table {table}"));
                 }
-                Some(Received { records: records @ 1.., .. }) => {
+                Some(Received { records: Insertions { written: records @ 1.., .. }, .. }) => {
                     written.push(format!("{records} records to table {table}"));
                 }
                 _ => {}

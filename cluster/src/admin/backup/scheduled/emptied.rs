@@ -22,11 +22,13 @@ pub(super) enum Fall {
 /// A table that has become empty or nearly empty after a backup.
 #[derive(Clone, Copy)]
 pub(super) struct EmptiedTable<'h> {
-    table: &'h str,
+    pub(super) table: &'h str,
     /// Only the part of this shard is meant.
     shard: Option<&'h str>,
     pub(super) records: u64,
     pub(super) fall: Fall,
+    /// Whether the next backup has records, as after a replacement of the table.
+    has_new_records: bool,
     /// The last backup with the records, and its place in the history.
     pub(super) backup: &'h StoredBackup,
     pub(super) place: usize,
@@ -76,7 +78,16 @@ impl<'h> EmptiedTable<'h> {
         } else {
             Fall::Steep
         };
-        Some(Self { table, shard, records: earlier.records, fall, backup: &before.backup, place })
+        let has_new_records = later.is_some_and(|later| later.records > 0);
+        Some(Self {
+            table,
+            shard,
+            has_new_records,
+            records: earlier.records,
+            fall,
+            backup: &before.backup,
+            place,
+        })
     }
 
     /// The first entry of each table and of each part.
@@ -111,11 +122,12 @@ impl<'h> EmptiedTable<'h> {
 impl fmt::Display for EmptiedTable<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let how = match self.fall {
-            Fall::Lost => "empty by the loss of its last copy",
-            Fall::Total => "empty",
-            Fall::Steep => "nearly empty",
+            Fall::Lost => "has become empty by the loss of its last copy",
+            Fall::Total if self.has_new_records => "has shrunk, and has only newer records",
+            Fall::Total => "has become empty",
+            Fall::Steep => "has become nearly empty",
         };
-        write!(f, "table {} has become {how}", self.table)?;
+        write!(f, "table {} {how}", self.table)?;
         self.shard.map_or(Ok(()), |shard| write!(f, " in shard {shard}"))
     }
 }

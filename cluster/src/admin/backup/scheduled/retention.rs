@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use super::contents::{BackupContents, RetentionSettings};
 use super::emptied::{EmptiedTable, Fall};
+use crate::base::text::joined;
 
 use super::stored::{StoredBackup, time_text};
 
@@ -75,9 +76,15 @@ impl<'h> Retention<'h> {
         }
     }
 
-    /// About the largest known loss that is not made up yet.
+    /// About the known losses that are not made up yet, with the command for the largest loss.
     pub(super) fn warning(&self, history: &[HistoryEntry], location: &str) -> Option<String> {
-        self.losses.iter().find_map(|it| it.warning(history, location))
+        let mut open = self.losses.iter().filter_map(|it| Some((it.table, it.warning(history, location)?)));
+        let (first, warning) = open.next()?;
+        let others: BTreeSet<&str> = open.map(|(table, _)| table).filter(|table| *table != first).collect();
+        if others.is_empty() {
+            return Some(warning);
+        }
+        Some(format!("{warning}; these tables have lost their records too: {}", joined(others, ", ")))
     }
 
     /// The backups that stay beyond `keep`, each as its time and its first reason.
