@@ -116,7 +116,6 @@ mod base;
 mod engine;
 pub mod error;
 // For the documentation alone.
-#[cfg(any(doc, doctest))]
 pub mod guide;
 pub mod remote;
 mod server;

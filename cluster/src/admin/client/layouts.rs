@@ -21,7 +21,8 @@ impl AdminClient {
     /// The layout that converts the records of this table from and to JSON.
     ///
     /// # Errors
-    /// Also [`AdminErrorKind::NotReady`] if the table has changed its shape since `table` was read. Ask again after reading
+    /// Also [`NotReady`](crate::admin::AdminErrorKind::NotReady) if the table has changed its shape
+    /// since `table` was read. Ask again after reading
     /// records to be sure that they were of this shape.
     ///
     /// # Cancel safety
