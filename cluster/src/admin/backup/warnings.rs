@@ -117,16 +117,18 @@ pub(super) fn of_unchecked_merge(
     only_absent: bool,
 ) -> Option<String> {
     let live = &destination.tables.get(table)?.def;
-    let unique = live.indexes.iter().filter(|index| index.unique && !only_absent);
+    let unique = live.indexes.iter().filter(|index| index.unique);
     let mut unchecked: Vec<String> = unique.map(|index| format!("the unique index {}", index.name)).collect();
     unchecked.extend(live.options.records_max.map(|most| format!("the limit of {most} records")));
     unchecked.extend(live.options.bytes_max.map(|most| format!("the limit of {most} bytes")));
     if unchecked.is_empty() {
         return None;
     }
+    let exception =
+        if only_absent { ", except that a record whose unique value is taken only stays absent" } else { "" };
     Some(format!(
         "table {table}: a dry run does not check the backup's records against {}; a record that the table refuses stops \
-         the merge, and the records written until then stay; to compare first, restore with --into {table}=NEW",
+         the merge, and the records written until then stay{exception}; to compare first, restore with --into {table}=NEW",
         joined(unchecked, " or ")
     ))
 }

@@ -1,9 +1,13 @@
 //! Writes records where the present records leave room for them, as a restore of the absent records does.
 
+use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
 use super::rejection::Rejection;
 use crate::engine::error::WriteError;
+
+/// With many conflicts, one write after the other would outlast the request of a restore between distant nodes.
+const IN_FLIGHT_MAX: usize = 64;
 
 /// What became of some records. Not public API.
 // Persistent, as JSON: add fields with a default, never change one.
@@ -24,7 +28,7 @@ impl Insertions {
     }
 
     /// `write` writes a batch atomically. A rejection does not say which record met a present record, so the batch is halved
-    /// until that record is alone. That ends after a few steps, however busy the table's clients are.
+    /// until that record is alone. So each record is sent about ten times at most, however busy the table is.
     pub(crate) async fn of<T: Clone, F>(
         records: Vec<T>,
         write: impl Fn(Vec<T>) -> F,
@@ -34,19 +38,29 @@ impl Insertions {
     {
         use Rejection::{KeyExists, UniqueViolation};
         let mut all = Self::default();
-        let mut batches = vec![records];
-        while let Some(mut batch) = batches.pop().filter(|batch| !batch.is_empty()) {
-            match write(batch.clone()).await {
-                Ok(()) => all.written += batch.len() as u64,
-                Err(WriteError::Rejected(KeyExists { .. } | UniqueViolation { .. })) if batch.len() > 1 => {
-                    batches.push(batch.split_off(batch.len() / 2));
-                    batches.push(batch);
+        let mut batches = Vec::from_iter((!records.is_empty()).then_some(records));
+        while !batches.is_empty() {
+            let sent = batches.split_off(batches.len().saturating_sub(IN_FLIGHT_MAX));
+            let writes: Vec<F> = sent.iter().cloned().map(&write).collect();
+            for (outcome, mut batch) in join_all(writes).await.into_iter().zip(sent) {
+                match outcome {
+                    Ok(()) => all.written += batch.len() as u64,
+                    Err(WriteError::Rejected(KeyExists { .. } | UniqueViolation { .. }))
+                        if batch.len() > 1 =>
+                    {
+                        batches.push(batch.split_off(batch.len() / 2));
+                        batches.push(batch);
+                    }
+                    Err(WriteError::Rejected(KeyExists { .. })) => {}
+                    Err(WriteError::Rejected(why @ UniqueViolation { .. })) => {
+                        all.include(Self {
+                            written: 0,
+                            duplicates: 1,
+                            first_duplicate: Some(why.to_string()),
+                        });
+                    }
+                    Err(error) => return Err(error),
                 }
-                Err(WriteError::Rejected(KeyExists { .. })) => {}
-                Err(WriteError::Rejected(why @ UniqueViolation { .. })) => {
-                    all.include(Self { written: 0, duplicates: 1, first_duplicate: Some(why.to_string()) });
-                }
-                Err(error) => return Err(error),
             }
         }
         Ok(all)
