@@ -10,7 +10,7 @@ use super::destination::layout_of;
 use super::error::BackupFailure;
 use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
-use super::progress::{OnProgress, while_running};
+use super::progress::OnProgress;
 use crate::admin::protocol::{
     AdminRequest, LayoutRequest, OperationStatus, Outcome, RestoreRequest, TableRef,
 };
@@ -76,10 +76,9 @@ pub(super) async fn add_later_indexes(
 
         let request = AdminRequest::IndexAdd { table: hidden.name.clone(), index: index.clone() };
         client
-            .operate(
-                &request,
-                while_running(|status| on_progress(&OperationStatus::running("indexing", status.progress))),
-            )
+            .operate_step(&request, |status| {
+                on_progress(&OperationStatus::running("indexing", status.progress))
+            })
             .await?;
     }
     Ok(())
@@ -162,7 +161,7 @@ pub(super) async fn compare(
 async fn digest(client: &AdminClient, hidden: &TableRef, bytes: u64) -> Result<ContentDigest, AdminError> {
     if bytes > DIGEST_AT_ONCE_BYTES_MAX {
         let request = AdminRequest::Restore(RestoreRequest::Digest { table: hidden.clone() });
-        match client.operate(&request, |_| {}).await {
+        match client.operate_step(&request, |_| {}).await {
             Ok(Outcome::ContentDigest(found)) => return Ok(found),
             Ok(_) => return Err(AdminError::internal("the comparison has ended without a digest")),
             Err(error) if error.is_unknown_request() => {}
@@ -195,7 +194,7 @@ pub(super) async fn prepare(
             takes: takes.clone(),
             options: std::mem::take(&mut options),
         };
-        match client.operate(&AdminRequest::Restore(request), while_running(&mut *on_progress)).await {
+        match client.operate_step(&AdminRequest::Restore(request), &mut *on_progress).await {
             Err(error) if error.kind == AdminErrorKind::Refused && !tolerates_refusal => {
                 return Err(AdminError::refused(format!(
                     "the program of {member} cannot bring table {takes} of the backup to its record type, so no table was \

@@ -240,7 +240,7 @@ impl<'a> Restore<'a> {
             let modes = self.destination.own_modes(&saved.def.name, table);
             if !modes.is_empty() {
                 let request = RestoreRequest::SetCopies { table: target.table.clone(), modes };
-                self.task.client.operate(&AdminRequest::Restore(request), |_| {}).await?;
+                self.task.client.operate_step(&AdminRequest::Restore(request), |_| {}).await?;
             }
         }
         Ok(())

@@ -249,28 +249,47 @@ impl AdminClient {
     pub(crate) async fn operate(
         &self,
         request: &AdminRequest,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<Outcome, AdminError> {
+        let operation = self.ask_for(request).await?;
+        // The operation was started, so its outcome is unknown if polling fails.
+        self.follow(operation, progress).await.map_err(|error| {
+            AdminError::unknown(format!(
+                "the status of the operation is not available, it may have been carried out ({error}); see `store-admin cluster status`"
+            ))
+        })?
+    }
+
+    /// As [`operate`](Self::operate), for a step of a restore. The step changes only a hidden table, so a failed poll leaves
+    /// nothing unknown, and the step's end is not the end of the caller's progress.
+    pub(crate) async fn operate_step(
+        &self,
+        request: &AdminRequest,
         mut progress: impl FnMut(&OperationStatus),
     ) -> Result<Outcome, AdminError> {
         let operation = self.ask_for(request).await?;
+        self.follow(operation, |status| {
+            if status.finished.is_none() {
+                progress(status)
+            }
+        })
+        .await?
+    }
+
+    /// The outer error is that of a poll.
+    async fn follow(
+        &self,
+        operation: OperationId,
+        mut progress: impl FnMut(&OperationStatus),
+    ) -> Result<Result<Outcome, AdminError>, AdminError> {
         let began = runtime::now();
         loop {
             runtime::sleep(poll_pause(runtime::now() - began)).await;
-            let now = self.progress_of(operation).await?;
+            let now: OperationStatus = self.ask_for(&AdminRequest::Progress { operation }).await?;
             progress(&now);
             if let Some(outcome) = now.finished {
-                return outcome;
+                return Ok(outcome);
             }
-        }
-    }
-
-    async fn progress_of(&self, operation: OperationId) -> Result<OperationStatus, AdminError> {
-        match self.ask(&AdminRequest::Progress { operation }).await {
-            Ok(AdminReply::Progress(progress)) => Ok(progress),
-            Ok(other) => Err(self.unexpected(&other)),
-            // The operation was started, so its outcome is unknown if polling fails.
-            Err(error) => Err(AdminError::unknown(format!(
-                "the status of the operation is not available, it may have been carried out ({error}); see `store-admin cluster status`"
-            ))),
         }
     }
 

@@ -12,7 +12,7 @@ use crate::admin::protocol::coordination_request::{Listing, NeedsListing, Provid
 use crate::admin::protocol::document::{IndexSummary, TableInfo, TableSummary};
 use crate::admin::protocol::watch_request::WatchPage;
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, CoordinationReply, OperationId, Page, ScanPlan, TableLayout,
+    AdminReply, AdminRequest, CoordinationReply, OperationId, OperationStatus, Page, ScanPlan, TableLayout,
 };
 use crate::coordination::locks::info::LockInfo;
 use crate::coordination::services::provider::Provider;
@@ -75,6 +75,7 @@ replies! {
     AdminReply::TableCreated { id, new } => (id, new), (TableId, bool);
     AdminReply::Written { records, log_index } => Written { records, log_index }, Written;
     AdminReply::Started(operation) => operation, OperationId;
+    AdminReply::Progress(status) => status, OperationStatus;
     AdminReply::ContentDigest(digest) => digest, ContentDigest;
     AdminReply::Layout(layout) => layout, TableLayout;
     AdminReply::Versions(members) => members, Vec<MemberVersions>;
