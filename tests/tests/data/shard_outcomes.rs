@@ -106,6 +106,11 @@ async fn a_program_backs_up_the_shards_and_restores_them_into_others() {
     let (_other_nodes, others) = start().await;
     let restorer = others.clone();
     let restored = tokio::spawn(async move { restorer.restore(&folder, false, |_| ()).await });
-    assert_eq!(restored.await.unwrap().unwrap(), taken);
+    let restored = restored.await.unwrap().unwrap();
+    assert_eq!((restored.tables, restored.records), (1, 200));
+    assert!(
+        matches!(&restored.warnings[..], [only] if only.contains("this ram table is on no disk")),
+        "{restored:?}"
+    );
     assert_eq!(create(&others).await.query().records().await, Ok(items(200).collect()));
 }
