@@ -18,7 +18,8 @@
 //!
 //! #[tokio::main]
 //! async fn main() -> Result<(), tabularaft::Error> {
-//!     let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
+//!     let first = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0");
+//!     let node = first.start().await?;
 //!     node.create_table::<Account>().await?;
 //!     let accounts = node.table::<Account>()?;
 //!

@@ -1,7 +1,7 @@
 //! The texts and the disguised values on which released programs depend. Persistent: never change.
 //!
-//! Some causes cross a socket only as words in a message. Whoever writes such a message takes the words from [`Cause`], and
-//! the type that decodes the message turns the words into the cause again. No other code looks at the wording of an error.
+//! Some causes cross a socket only as words in a message. The node takes these words from [`Cause`], and whoever decodes
+//! such a message turns the words into the cause again. No other code knows the words.
 //! `tests/fixtures/texts-v1/` has a message of a release for each cause. A new cause gets a variant on the wire, not a text.
 //!
 //! These values travel in fields that were made for something else. Add no further disguise: use a feature level.
@@ -10,7 +10,7 @@
 //! |---|---|---|
 //! | the digest of a table's definition | a record version, under a table id with [`DIGEST_BIT`] | `engine/write/as_checked.rs` |
 //! | `Durability::Written` | `Op::Nothing` as the last operation of a request | `engine/write/durability.rs` |
-//! | the option `stored_indexes` | the text "stored indexes" in `History::unexplained` | `schema/src/layout/` |
+//! | the option `stored_indexes` | the texts "stored indexes" and "stored indexes are declared" in `History::unexplained` | `schema/src/layout/` |
 //! | an index that a migration keeps | the activation of an active index | `engine/write/kept_indexes.rs` |
 
 use std::fmt;
