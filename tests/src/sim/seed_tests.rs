@@ -38,7 +38,8 @@ fn a_random_operator_breaks_no_promise() {
         let outcome = Plan::new(seed).with_operator().run();
         outcome.unwrap_or_else(|failure| panic!("{}\n{failure}", failure.trace.join("\n")))
     };
-    let reports: Vec<Report> = (0..9).map(run).collect();
+    // In the last seed, the advised restore meets a member whose snapshot waits for the replaced table.
+    let reports: Vec<Report> = (0..9).chain([28_010_059]).map(run).collect();
     let checked: u64 =
         reports.iter().map(|report| report.tally.of("checked: record that had to be there")).sum();
     assert!(checked > 500, "the model has excused nearly everything: {checked}");

@@ -18,7 +18,7 @@ use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, RestoreRequest, TableRef, TableSwap,
 };
 use crate::base::runtime;
-use crate::data::ddl::copies::await_holders;
+use crate::data::ddl::copies::await_disks_for_restore;
 use crate::data::ddl::declare::catch_up;
 use crate::data::ddl::dropping::forget_dropped;
 use crate::data::ddl::renewal;
@@ -203,9 +203,7 @@ async fn set_copies(
 
     // A table that began in memory survives a crash only from its first checkpoint on.
     if !same_table(&replica, hidden)?.def.copy.is_on_disk() {
-        for mode in [CopyMode::Disc, CopyMode::DiscOnly] {
-            await_holders(&replica, &hidden.name, mode, |own| own == mode, &|_, _| {}).await?;
-        }
+        await_disks_for_restore(&replica, &hidden.name).await?;
     }
     Ok(())
 }

@@ -239,17 +239,50 @@ pub(crate) async fn await_holders(
     holders.retain(|member| table.mode_on(&member.name).is_some_and(&chosen));
 
     for holder in holders {
-        if let Err(error) = CopyReport::ask(replica, &holder, table.id).await {
-            tracing::warn!(%error, node = %holder.name, "a node follows a change of mode when it is back");
-            continue;
-        }
+        await_holder(replica, &table, holder, mode, on_phase).await?;
+    }
+    Ok(())
+}
 
-        let target = CopyTarget::new(replica, holder, Arc::clone(&table), mode, on_phase);
-        match target.wait_until_complete(Awaited::Records).await {
-            // Below feature level 4, a learner gives a new table up shortly after its creation.
-            Err(_) if has_given_up(replica, &target.member, table.id) => {}
-            copy => on_phase("copied", whole(&copy?)),
+/// Waits until the members that hold a restore's hidden table on disk have a checkpoint of the table. A member that does not
+/// reach the table in the log counts as down: its snapshot may wait for the very table that the restore replaces.
+pub(crate) async fn await_disks_for_restore(
+    replica: &Arc<Replica>,
+    hidden: &TableName,
+) -> Result<(), TableError> {
+    let table = table_named(replica, hidden)?;
+    for holder in copy_room::holders_of(replica, &table) {
+        let Some(mode) = table.mode_on(&holder.name).filter(|mode| mode.is_on_disk()) else { continue };
+        let Err(error) = await_holder(replica, &table, holder.clone(), mode, &|_, _| {}).await else {
+            continue;
+        };
+
+        let report = CopyReport::ask(replica, &holder, table.id).await;
+        if !report.is_ok_and(|report| report.copy.is_none()) {
+            return Err(error);
         }
+        tracing::warn!(%error, node = %holder.name, "a node gets a restored table when it has caught up");
+    }
+    Ok(())
+}
+
+async fn await_holder(
+    replica: &Arc<Replica>,
+    table: &Arc<Table>,
+    holder: KnownMember,
+    mode: CopyMode,
+    on_phase: &OnPhase<'_>,
+) -> Result<(), TableError> {
+    if let Err(error) = CopyReport::ask(replica, &holder, table.id).await {
+        tracing::warn!(%error, node = %holder.name, "a node follows a change of mode when it is back");
+        return Ok(());
+    }
+
+    let target = CopyTarget::new(replica, holder, Arc::clone(table), mode, on_phase);
+    match target.wait_until_complete(Awaited::Records).await {
+        // Below feature level 4, a learner gives a new table up shortly after its creation.
+        Err(_) if has_given_up(replica, &target.member, table.id) => {}
+        copy => on_phase("copied", whole(&copy?)),
     }
     Ok(())
 }
