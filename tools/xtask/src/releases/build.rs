@@ -129,7 +129,7 @@ impl Build {
         command.arg(file).args(["--edition", text(package, "/edition"), "--cap-lints", "allow"]);
         command
             .env("CARGO_MANIFEST_DIR", Path::new(text(package, "/manifest_path")).with_file_name(""))
-.env("CARGO_PKG_NAME", text(package, "/name"))
+            .env("CARGO_PKG_NAME", text(package, "/name"))
             .env("CARGO_PKG_VERSION", text(package, "/version"))
             // The build script of store-admin sets it.
             .env("BUILT_FROM", "");
