@@ -108,6 +108,7 @@ async fn a_program_backs_up_the_shards_and_restores_them_into_others() {
     let restored = tokio::spawn(async move { restorer.restore(&folder, false, |_| ()).await });
     let restored = restored.await.unwrap().unwrap();
     assert_eq!((restored.tables, restored.records), (1, 200));
+    assert_eq!(restored.slots, taken.slots);
     assert!(
         matches!(&restored.warnings[..], [only] if only.contains("this ram table is on no disk")),
         "{restored:?}"
