@@ -58,6 +58,9 @@ impl ShardsManifest {
             format: u32,
         }
 
+        // An editor may have saved the file with a byte-order mark.
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+
         let damaged = |why: String| BackupError::Damaged { file: file.to_owned(), offset: 0, why };
         let AnyFormat { format } =
             serde_json::from_slice(text).map_err(|error| damaged(error.to_string()))?;
@@ -106,5 +109,18 @@ impl ShardsManifest {
             }
         }
         contents
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_manifest_reads_as_an_editor_saves_it() {
+        let saved =
+            "\u{feff}{\"format\":1,\r\n\"tables\":{\"user\":1},\"shards\":{\"a\":7},\"records\":3}\r\n";
+        let manifest = ShardsManifest::parse("manifest.json", saved.as_bytes()).unwrap();
+        assert_eq!((manifest.records, manifest.shards["a"]), (3, 7));
     }
 }
