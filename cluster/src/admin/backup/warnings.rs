@@ -125,7 +125,7 @@ pub(super) fn of_unchecked_merge(
         return None;
     }
     let exception =
-        if only_absent { ", except that a record whose unique value is taken only stays absent" } else { "" };
+        if only_absent { "; as an exception, a record whose unique value is taken is skipped" } else { "" };
     Some(format!(
         "table {table}: a dry run does not check the backup's records against {}; a record that the table refuses stops \
          the merge, and the records written until then stay{exception}; to compare first, restore with --into {table}=NEW",
