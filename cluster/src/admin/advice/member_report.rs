@@ -18,6 +18,8 @@ pub(in crate::admin) const DESCRIBE_MS: u64 = 1_000;
 /// How a member answered the request to describe itself.
 pub(in crate::admin) enum MemberReport {
     Description(Box<Description>),
+    /// The node of this name runs under another id, for example with its former data after an interrupted rejoin.
+    OtherId(Box<Description>),
     /// It runs, but does not describe itself: it has removed the asking node, or is restarting.
     Nothing,
     /// No process listens at its address.
@@ -34,7 +36,15 @@ impl MemberReport {
     pub(in crate::admin) fn description(&self) -> Option<&Description> {
         match self {
             Self::Description(description) => Some(description),
-            Self::Nothing | Self::OtherCluster(_) | Self::Gone | Self::Unreachable => None,
+            Self::OtherId(_) | Self::Nothing | Self::OtherCluster(_) | Self::Gone | Self::Unreachable => None,
+        }
+    }
+
+    /// What a backup at the member's address would read, under whichever id the node runs.
+    pub(super) fn backup_source(&self) -> Option<&Description> {
+        match self {
+            Self::OtherId(description) => Some(description),
+            _ => self.description(),
         }
     }
 
@@ -42,11 +52,14 @@ impl MemberReport {
         self.description().map(|description| description.applied.0)
     }
 
-    /// Interprets the answer, or the error, of a call to the address of the member with this id.
-    fn by(id: NodeId, answer: Result<Answer, PeerError>) -> Self {
+    /// Interprets the answer, or the error, of a call to the address of this member.
+    fn by(member: &KnownMember, answer: Result<Answer, PeerError>) -> Self {
         match answer {
-            Ok(Answer::Describe(description)) if description.incarnation.node == id => {
+            Ok(Answer::Describe(description)) if description.incarnation.node == member.id => {
                 Self::Description(description)
+            }
+            Ok(Answer::Describe(description)) if description.name == member.name => {
+                Self::OtherId(description)
             }
             // Another node runs at its address.
             Ok(Answer::Describe(_)) => Self::Unreachable,
@@ -64,11 +77,12 @@ impl MemberReport {
 
 /// Asks every member to describe itself.
 pub(in crate::admin) async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
-    let asked = replica.peers.members().into_iter().map(|KnownMember { id, address, .. }| async move {
-        if id == replica.node() {
-            return (id, MemberReport::Description(Box::new(describe(replica))));
+    let asked = replica.peers.members().into_iter().map(|member| async move {
+        if member.id == replica.node() {
+            return (member.id, MemberReport::Description(Box::new(describe(replica))));
         }
-        (id, MemberReport::by(id, replica.peers.call_within(&address, &Call::Describe, DESCRIBE_MS).await))
+        let answer = replica.peers.call_within(&member.address, &Call::Describe, DESCRIBE_MS).await;
+        (member.id, MemberReport::by(&member, answer))
     });
     futures::future::join_all(asked).await.into_iter().collect()
 }

@@ -94,6 +94,10 @@ impl<'a> RollCall<'a> {
         self.descriptions.get(&node)?.description()
     }
 
+    pub(super) fn backup_source(&self, node: NodeId) -> Option<&Description> {
+        self.descriptions.get(&node)?.backup_source()
+    }
+
     fn presence(&self, node: NodeId) -> Option<&Presence> {
         match self.further_answers.get(&node)? {
             FurtherAnswer::Presence(presence) => Some(presence),
@@ -143,7 +147,7 @@ impl<'a> RollCall<'a> {
             Some(MemberReport::Nothing) if without_data.contains(&node) => Attendance::WithoutData,
             _ if report.is_some_and(|report| report.is_damaged) => Attendance::Stopped,
             Some(MemberReport::Nothing) => Attendance::Starting,
-            Some(MemberReport::Unreachable) | None => Attendance::Unreachable,
+            Some(MemberReport::OtherId(_) | MemberReport::Unreachable) | None => Attendance::Unreachable,
         };
 
         let presence = self.presence(node);

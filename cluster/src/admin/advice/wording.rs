@@ -154,7 +154,7 @@ impl RollCall<'_> {
         let data_dir = self.standing(node).and_then(|standing| standing.data_dir.as_deref()).unwrap_or("DIR");
         // The log index keeps the file of an earlier incident from being taken for this one.
         let index =
-            self.description(node).map_or(self.view.applied_index(), |description| description.applied);
+            self.backup_source(node).map_or(self.view.applied_index(), |description| description.applied);
         let file = &format!("{name}-{index}.backup");
         let selection = tables.keys().flat_map(|table| words(&["--table", table.as_str()]));
 
@@ -232,7 +232,7 @@ impl RollCall<'_> {
 
     /// What a backup at this member can have.
     fn saved_tables(&self, node: NodeId) -> BTreeMap<TableId, TableName> {
-        let mut saved: BTreeMap<_, _> = match (self.description(node), self.member(node)) {
+        let mut saved: BTreeMap<_, _> = match (self.backup_source(node), self.member(node)) {
             (Some(description), _) => {
                 let loaded = description.tables.iter().filter(|held| !held.loading);
                 loaded.filter_map(|held| Some((held.id, TableName::new(&held.name).ok()?))).collect()
@@ -254,7 +254,7 @@ impl RollCall<'_> {
     fn has_all_tables(&self, node: NodeId) -> bool {
         let saved = self.saved_tables(node);
         let is_loading = self
-            .description(node)
+            .backup_source(node)
             .is_some_and(|description| description.tables.iter().any(|held| held.loading));
         !is_loading
             && self.view.schema().tables().all(|table| table.def.is_system() || saved.contains_key(&table.id))

@@ -235,7 +235,9 @@ fn node_status(
         _ if member.start == 0 => NodeState::Joining,
         MemberReport::Nothing => NodeState::Running,
         MemberReport::Gone => NodeState::Stopped,
-        MemberReport::OtherCluster(_) | MemberReport::Unreachable => NodeState::Unreachable,
+        MemberReport::OtherId(_) | MemberReport::OtherCluster(_) | MemberReport::Unreachable => {
+            NodeState::Unreachable
+        }
     };
     let report = report.description();
     let tables = report
