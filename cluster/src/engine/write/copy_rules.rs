@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableName};
-use tabularaft_store::{Store, View};
+use tabularaft_store::{Store, SystemState, View};
 use tokio::sync::OwnedMutexGuard;
 
 use super::held_copies::{self, Placement};
@@ -67,9 +67,8 @@ pub(super) fn check(view: &View, change: &SchemaChange) -> Result<(), Rejection>
         SchemaChange::SetDefaultCopy { table, mode: CopyMode::Ram } => (table, None),
         _ => return Ok(()),
     };
-    // The copy hooks of a node that is being admitted give up nothing.
-    let member = node.and_then(|node| view.system().member_named(node));
-    if member.is_some_and(|(_, member)| member.start == 0) {
+    // The copy hooks of a new node give up nothing.
+    if node.is_some_and(|node| is_first_join(view.system(), node)) {
         return Ok(());
     }
     // As long as the leader lacks the records, the copy that is given up may be the only one that has them.
@@ -77,4 +76,13 @@ pub(super) fn check(view: &View, change: &SchemaChange) -> Result<(), Rejection>
         Some(copy) if copy.is_loading() => Err(Rejection::TableLoading { table: name(copy) }),
         _ => Ok(()),
     }
+}
+
+/// Whether the node is being admitted under a new name. A joiner that replaces a member may still have that member's data.
+fn is_first_join(system: &SystemState, node: &NodeName) -> bool {
+    let Some((_, member)) = system.member_named(node) else { return false };
+    let replaces =
+        system.removed.values().any(|former| former.name == *node && former.at == member.admitted_at);
+
+    member.start == 0 && !replaces
 }

@@ -10,6 +10,7 @@ pub(crate) mod fairness;
 pub(crate) mod founding;
 mod harmless_copies;
 pub(crate) mod health;
+mod interrupted_rejoins;
 mod kept_indexes;
 pub(crate) mod last_copies;
 pub(crate) mod local_tables;

@@ -236,7 +236,7 @@ fn ram_records(world: &World, host: Host) -> Option<u64> {
     node(world, host)?.table::<RamWord>().ok()?.count().ok()
 }
 
-fn restore(world: &mut World, file: &Path, action: &AdvisedAction) {
+pub(super) fn restore(world: &mut World, file: &Path, action: &AdvisedAction) {
     let on_existing = if action.code == "restore" { OnExisting::Replace } else { OnExisting::default() };
     let file = file.to_owned();
     let options = RestoreOptions {
