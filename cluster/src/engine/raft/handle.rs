@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
@@ -65,6 +66,8 @@ pub(crate) struct RaftHandle {
     /// Goes around each call of `raft`, which logs in its caller's task too.
     pub(super) log: LogFilter,
     pub(super) metrics: MetricsReceiver,
+    /// openraft's own switch holds back only the elections after a timeout.
+    pub(super) may_campaign: Arc<AtomicBool>,
     pub(super) heard: HeardLeaders,
     pub(super) divergence: Arc<DivergenceCheck>,
     pub(super) restored_log: Arc<RestoredLogCheck>,
@@ -208,9 +211,14 @@ impl RaftHandle {
         Ok(())
     }
 
-    /// Sets whether this node starts an election when it hears from no leader.
+    /// Sets whether this node starts an election when it hears from no leader, or finds the leader's process gone.
     pub(crate) fn campaigns(&self, campaigns: bool) {
+        self.may_campaign.store(campaigns, Ordering::Release);
         self.raft.runtime_config().elect(campaigns);
+    }
+
+    pub(crate) fn may_campaign(&self) -> bool {
+        self.may_campaign.load(Ordering::Acquire)
     }
 
     /// Purges the log up to `index`, which a checkpoint on disk covers.

@@ -103,6 +103,7 @@ pub(crate) async fn start(
         raft,
         log,
         metrics,
+        may_campaign: Arc::new(parts.campaigns.into()),
         heard: HeardLeaders::default(),
         lag: Arc::new(Mutex::new(CommitLag::new(lag_window))),
         divergence: Arc::new(divergence),

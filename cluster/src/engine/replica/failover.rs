@@ -109,7 +109,7 @@ async fn elect(replica: &Weak<Replica>, raft: &RaftHandle, gone: u64) {
             // votes.
             continue;
         }
-        if raft.times.is_electing() {
+        if raft.times.is_electing() || !raft.may_campaign() {
             continue;
         }
         if !can_win(replica, &voters, gone).await {

@@ -11,6 +11,7 @@ pub(crate) mod founding;
 mod harmless_copies;
 pub(crate) mod health;
 mod interrupted_rejoins;
+mod joint_starts;
 mod kept_indexes;
 pub(crate) mod last_copies;
 pub(crate) mod local_tables;
