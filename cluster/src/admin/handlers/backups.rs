@@ -19,6 +19,7 @@ use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, ReadMode, Ta
 use crate::admin::state::HeldBackup;
 use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
+use crate::engine::error::WriteError;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::engine::transfer::stride::Stride;
@@ -174,14 +175,25 @@ pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> 
 
 async fn digest_at_leader(replica: &Replica, table: &TableRef) -> AdminResult {
     let call = Call::Admin(AdminRequest::ContentDigest { table: table.clone() }.encode());
-    match replica
-        .leader()
-        .call(&call, &[], DIGEST_TIMEOUT)
-        .await
-        .map_err(|error| AdminError::not_ready(error.to_string()))?
-    {
+    let leader = replica.leader();
+    let answer = runtime::unless(loss_of_leader(replica), leader.call(&call, &[], DIGEST_TIMEOUT)).await;
+    let answer = answer.ok_or_else(|| AdminError::not_ready(WriteError::NoLeader.to_string()))?;
+
+    match answer.map_err(|error| AdminError::not_ready(error.to_string()))? {
         Answer::Admin(reply) => AdminReply::decode(&reply),
         _ => Err(AdminError::not_ready("the leader takes no administrative request")),
+    }
+}
+
+/// Ends when the replica has heard no leader with a majority for as long as a write would wait. A replica that the node has
+/// replaced, for example after a full disk, never hears a leader again.
+async fn loss_of_leader(replica: &Replica) {
+    let mut heard_at = runtime::now();
+    while runtime::now() - heard_at < replica.config.write_timeout() {
+        runtime::sleep(runtime::ms(replica.config.heartbeat_ms)).await;
+        if replica.hearing().leader(replica.node()).is_some() {
+            heard_at = runtime::now();
+        }
     }
 }
 

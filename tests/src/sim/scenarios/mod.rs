@@ -27,6 +27,7 @@ mod new_tables;
 pub(crate) mod paused_leader;
 pub(crate) mod record_ends;
 mod rescue_advice;
+mod restores_at_learners;
 mod stalled_leaders;
 mod time_to_live;
 pub(crate) mod voters_lose_power;
