@@ -52,6 +52,9 @@ pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
                 if matches!(error, JoinError::RolledBack { .. }) {
                     rejoins.failures = rejoins.failures.saturating_add(1);
                     rejoins.last_error = Some(format!("its rejoin has failed, and is tried again: {error}"));
+                } else if matches!(error, JoinError::NotReady(_)) {
+                    // The cluster is the obstacle now. The earlier error would hide the status's advice about the cluster.
+                    rejoins.last_error = None;
                 }
                 tracing::error!(%error, "rejoining after the machine's crash failed, it is tried again");
             }

@@ -1,12 +1,13 @@
-//! The only member that has a table on disk dies while it rejoins. The cluster then knows the member's new id, while the
-//! member's next start returns to the former id and the former data.
+//! The rejoin of the only member that has a table on disk breaks off. The cluster then knows the member's new id, while the
+//! member returns to the former id and the former data.
 
 use tabularaft::admin::protocol::ReadMode;
 use tabularaft::{BackupOptions, CopyMode, TableError};
 
 use super::dropped_calls::{in_time, node};
 use super::last_copies::{
-    assert_warns, cluster, copy, is_ready, name, next_step, outline, records, short_log, stop, table, write,
+    assert_warns, cluster, copy, details_of, is_ready, name, next_step, outline, outrun_holder, records,
+    short_log, stop, table, write,
 };
 use super::rescue_advice::restore;
 use crate::sim::network::Host;
@@ -19,7 +20,7 @@ fn id_of_holder(world: &World) -> Option<u64> {
     members.iter().find(|member| member.name == name(HOLDER)).map(|member| member.id)
 }
 
-fn cluster_with_half_joined_holder() -> World {
+fn cluster_with_admitted_holder() -> World {
     let mut world = cluster(3, short_log());
     for host in 0..HOLDER {
         copy(&mut world, host, CopyMode::Ram);
@@ -28,12 +29,19 @@ fn cluster_with_half_joined_holder() -> World {
 
     world.machine(HOLDER).lose_power();
     write(&mut world, 0, "missed");
+    outrun_holder(&mut world);
 
     // The rejoin then takes long enough to be interrupted.
     world.lag(HOLDER, 30);
     world.machine(HOLDER).power_up();
     world.start(HOLDER, None);
     assert!(world.wait(30_000, |world| id_of_holder(world) > former_id), "the holder was not admitted");
+
+    world
+}
+
+fn cluster_with_half_joined_holder() -> World {
+    let mut world = cluster_with_admitted_holder();
     world.machine(HOLDER).kill();
     world.lag(HOLDER, 0);
 
@@ -85,4 +93,20 @@ fn the_advice_rescues_a_copy_whose_deletion_the_holder_has_missed() {
     restore(&mut world, &file, &step.last_resort[0]);
 
     assert!(world.wait(60_000, |world| records(world, 0) == Some(1) && is_ready(world, HOLDER)));
+}
+
+#[test]
+fn the_error_of_an_earlier_attempt_does_not_hide_the_advice_on_a_waiting_table() {
+    let mut world = cluster_with_admitted_holder();
+    for host in 0..HOLDER {
+        world.machine(host).kill();
+    }
+    restart(&mut world, HOLDER);
+    world.wait(60_000, |_| false);
+
+    for host in [0, HOLDER] {
+        let step = in_time(&mut world, host, details_of).next_step;
+        assert!(step.as_ref().is_none_or(|step| step.code != "member-error"), "{step:#?}");
+    }
+    assert_eq!(outline(&next_step(&mut world, 0).last_resort), ["restore n3"]);
 }
