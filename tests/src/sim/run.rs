@@ -300,7 +300,12 @@ impl Run {
         let deadline = self.stage.world.now_ms() + HEALING_MS;
         while !self.stage.is_healed() || self.operator.as_ref().is_some_and(|it| !it.is_done(&self.stage)) {
             if self.stage.world.now_ms() > deadline {
-                return Err(format!("not healed within {HEALING_MS} ms: {}", self.stage.world.diagnosis()));
+                let nodes = self.stage.world.diagnosis();
+                let sound = self.stage.situation().sound;
+                let commands = self.operator.as_ref().map(Operator::diagnosis).unwrap_or_default();
+                return Err(format!(
+                    "not healed within {HEALING_MS} ms: {nodes}\nsound machines: {sound:?}\n{commands}"
+                ));
             }
             self.stage.bring_back();
             self.follow_advice();

@@ -225,6 +225,12 @@ impl Operator {
         self.notes.lock().departures.has_unknown()
     }
 
+    /// The commands that have not ended, for the message of a failure.
+    pub(in crate::sim) fn diagnosis(&self) -> String {
+        let lanes: Vec<Lane> = self.running.iter().map(|(lane, _)| *lane).collect();
+        format!("commands under way: {lanes:?}")
+    }
+
     /// Whether all commands have ended, and every node is ready and not about to stop.
     pub(in crate::sim) fn is_done(&self, stage: &FleetState) -> bool {
         let serves = |node: &Node| {
