@@ -1,15 +1,14 @@
 //! The rejoin of the only member that has a table on disk breaks off. The cluster then knows the member's new id, while the
 //! member returns to the former id and the former data.
 
-use tabularaft::admin::protocol::ReadMode;
-use tabularaft::{BackupOptions, CopyMode, TableError};
+use tabularaft::{CopyMode, TableError};
 
 use super::dropped_calls::{in_time, node};
 use super::last_copies::{
     assert_warns, cluster, copy, details_of, is_ready, name, next_step, outline, outrun_holder, records,
     short_log, stop, table, write,
 };
-use super::rescue_advice::restore;
+use super::rescue_advice::{back_up, restore};
 use crate::sim::network::Host;
 use crate::sim::world::World;
 
@@ -85,11 +84,9 @@ fn the_advice_rescues_a_copy_whose_deletion_the_holder_has_missed() {
     let backup = step.actions.iter().find(|action| action.code == "back-up").unwrap();
     assert!(backup.tables.contains_key(&table()), "{step:#?}");
 
-    let options = BackupOptions { tables: backup.tables.keys().cloned().collect(), read: ReadMode::Local };
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
-    let target = file.clone();
-    in_time(&mut world, HOLDER, |node| async move { node.backup(target, &options).await }).unwrap();
+    back_up(&mut world, HOLDER, &file, backup);
     restore(&mut world, &file, &step.last_resort[0]);
 
     assert!(world.wait(60_000, |world| records(world, 0) == Some(1) && is_ready(world, HOLDER)));

@@ -236,6 +236,12 @@ fn ram_records(world: &World, host: Host) -> Option<u64> {
     node(world, host)?.table::<RamWord>().ok()?.count().ok()
 }
 
+pub(super) fn back_up(world: &mut World, host: Host, file: &Path, action: &AdvisedAction) {
+    let file = file.to_owned();
+    let options = BackupOptions { tables: action.tables.keys().cloned().collect(), read: ReadMode::Local };
+    in_time(world, host, |node| async move { node.backup(file, &options).await }).unwrap();
+}
+
 pub(super) fn restore(world: &mut World, file: &Path, action: &AdvisedAction) {
     let on_existing = if action.code == "restore" { OnExisting::Replace } else { OnExisting::default() };
     let file = file.to_owned();
@@ -258,12 +264,9 @@ fn assert_advice_rescues_ram_table(mut world: World) {
     let step = next_step(&mut world, 0);
     assert_eq!(outline(&step.actions), ["back-up n3"]);
 
-    let options =
-        BackupOptions { tables: step.actions[0].tables.keys().cloned().collect(), read: ReadMode::Local };
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
-    let target = file.clone();
-    in_time(&mut world, 2, |node| async move { node.backup(target, &options).await }).unwrap();
+    back_up(&mut world, 2, &file, &step.actions[0]);
 
     for action in &step.last_resort {
         restore(&mut world, &file, action);
