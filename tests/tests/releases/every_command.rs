@@ -113,6 +113,17 @@ const LOST_SHARDS: &str = "
     shards assign 1000-1023 --to a --yes
     shards refill shards.backup --to a";
 
+/// The JSON that release 0.1.4 has added. Only the copy of a learner can move.
+const COPY_REPORTS: &str = "
+    cluster demote n1@fleet
+    cluster demote n2@fleet
+    table create w --kind set --copy disc --field k:u64 --key k
+    del-copy w --on n2@fleet
+    copy-table w --to n1@fleet --copy disc-only --dry-run --json
+    copy-table w --to n1@fleet --copy disc-only --json
+    move-copy w --from n1@fleet --to n2@fleet --dry-run --json
+    move-copy w --from n1@fleet --to n2@fleet --json";
+
 #[derive(Default)]
 pub(crate) struct Session {
     /// Further command lines, for a release that has them.
@@ -190,6 +201,13 @@ impl Session {
             // The commands wait for the lost clusters until their timeout.
             let output = new_home.done(&format!("{} --timeout 5", line.replace("FIRST", &kept.address)));
             self.note(line, &output);
+        }
+    }
+
+    /// Prints the plans and the reports of copies, on a cluster of three.
+    pub(crate) fn run_copy_reports(&mut self, first: &NodeProcess) {
+        for line in COPY_REPORTS.trim().lines() {
+            self.done(first, line.trim(), "");
         }
     }
 

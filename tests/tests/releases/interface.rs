@@ -167,6 +167,9 @@ fn session_of(store_admin: &Path, application: &Path, commands: &BTreeSet<String
     if commands.contains("command shards reconcile") {
         session.run_since_level_four(store_admin);
     }
+    if commands.contains("flag copy-table --json") {
+        session.run_copy_reports(&cluster_of(store_admin, "")[0]);
+    }
     session.run_with_absent_seed(store_admin);
     session.run(&nodes[0], application);
     session
