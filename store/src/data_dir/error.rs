@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::os::atomic_file::SmallFileError;
+use crate::os::directory_sync::is_failed_sync;
 
 /// What to do about a note that cannot be trusted.
 pub(super) const WAY_OUT: &str =
@@ -101,6 +102,8 @@ pub enum DataDirError {
 
 impl DataDirError {
     pub(super) fn io(path: &Path, doing: &'static str, source: io::Error) -> Self {
+        // The step itself has succeeded, and the source names the fsync after the step.
+        let doing = if is_failed_sync(&source) { "use" } else { doing };
         Self::Io { path: path.to_owned(), doing, source }
     }
 }

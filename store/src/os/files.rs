@@ -4,11 +4,10 @@
 //! Exports are written for operators, to any place they choose, and do not use this interface.
 
 use std::ffi::OsString;
-use std::fmt;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use super::system;
 
@@ -288,7 +287,7 @@ impl FileSystem for OsFiles {
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        system::sync_dir(dir)
+        super::directory_sync::sync_dir(dir)
     }
 }
 

@@ -6,6 +6,8 @@
 pub mod activity;
 pub(crate) mod atomic_file;
 pub(crate) mod checksummed;
+#[doc(hidden)]
+pub mod directory_sync;
 pub(crate) mod drop_thread;
 #[cfg(feature = "test-hooks")]
 pub mod faulty_disk;

@@ -14,6 +14,7 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use tabularaft::remote::raw::{SLOTS, Shape, blocking};
 use tabularaft::sharded_rules::table_facts;
+use tabularaft::store::os::directory_sync::sync_dir;
 use tabularaft::{FileShare, Node, Progress, Record as _, ShardFiles, ShardsManifest};
 
 use super::report::ShardsBackupReport;
@@ -277,10 +278,12 @@ async fn restarts(shard: &Shard, summary: &FileSummary) -> Result<BTreeMap<Strin
 fn complete(manifest: &ShardsManifest, unfinished: &Path, folder: &Path) -> io::Result<()> {
     let path = unfinished.join(ShardFiles::MANIFEST);
     fs::write(&path, serde_json::to_vec(manifest)?)?;
-    File::open(path)?.sync_all()?;
-    File::open(unfinished)?.sync_all()?;
+    // Windows syncs only a file that is open for writing.
+    File::options().write(true).open(path)?.sync_all()?;
+    sync_dir(unfinished)?;
+
     fs::rename(unfinished, folder)?;
-    File::open(parent_of(folder)?)?.sync_all()
+    sync_dir(&parent_of(folder)?)
 }
 
 fn parent_of(folder: &Path) -> io::Result<PathBuf> {

@@ -1,10 +1,11 @@
 //! `secret …`
 
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::Path;
 
 use tabularaft::Secret;
+use tabularaft::store::os::directory_sync::sync_dir;
 
 use crate::args::SecretCommand;
 use crate::failure::{Context, Failure, Outcome};
@@ -54,7 +55,7 @@ fn replace(path: &Path, secret: &Secret, next_step: &str) -> Outcome {
         chown(&next, Some(before.uid()), Some(before.gid()))?;
         fs::set_permissions(&next, before.permissions())?;
         fs::rename(&next, &file)?;
-        Ok(File::open(folder)?.sync_all()?)
+        Ok(sync_dir(folder)?)
     };
     replaced().context(format_args!("cannot replace {}", path.display()))?;
     output::print(&format!(

@@ -12,16 +12,17 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use new_cluster::NewCluster;
+use old_cluster::OldCluster;
+use old_directory::OldDirectory;
+use old_program::OldProgram;
+use tabularaft::store::os::directory_sync::sync_dir;
 use tabularaft::{BackupError, BackupReader};
 use tempfile::TempDir;
 
 use crate::args::MigrateArgs;
 use crate::failure::{Context, Failure, Outcome};
 use crate::output;
-use new_cluster::NewCluster;
-use old_cluster::OldCluster;
-use old_directory::OldDirectory;
-use old_program::OldProgram;
 
 /// The largest record that any node accepts, so that no setting of the old nodes is needed.
 const RECORD_BYTES_MAX: u32 = 8 * 1024 * 1024;
@@ -41,7 +42,7 @@ pub(super) async fn run(args: &MigrateArgs) -> Outcome {
         [file] if file.is_file() => backup(&program, file, work.path(), &made).await?,
         sources => directories(&program, sources, work.path(), &made).await?,
     };
-    let renamed = fs::rename(&made, into).and_then(|()| fs::File::open(parent)?.sync_all());
+    let renamed = fs::rename(&made, into).and_then(|()| sync_dir(parent));
     renamed.context(format_args!("cannot write {}", into.display()))?;
     output::print(&format!("migrated into {}: {report}\n", into.display()))
 }
