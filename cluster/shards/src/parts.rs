@@ -303,7 +303,7 @@ impl UntypedTable for Parts {
                 async move { table.count(selection).await }
             });
             let count: u64 = counts.await.map_err(|stopped| stopped.cause)?.iter().sum();
-            Ok(count.min(selection.limit as u64))
+            Ok(count.min(selection.count_limit()))
         })
     }
 

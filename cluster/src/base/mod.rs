@@ -21,6 +21,7 @@ pub(crate) mod executor;
 pub(crate) mod handover;
 pub(crate) mod host;
 pub(crate) mod memory_limit;
+pub(crate) mod portable_limit;
 pub(crate) mod progress;
 pub(crate) mod progress_deadline;
 pub(crate) mod quickest;

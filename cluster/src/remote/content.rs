@@ -31,7 +31,7 @@ pub struct Content {
 impl Source {
     /// Counts page by page, so that no request takes longer as the table grows.
     pub(super) async fn tally(&self, selection: Selection) -> Result<Tally, ReadError> {
-        let limit = selection.limit as u64;
+        let limit = selection.count_limit();
         let paged = selection.for_tally();
         let mut sum = Tally::default();
         let mut after = None;

@@ -10,6 +10,7 @@ use tabularaft_store::IndexBounds;
 use super::shape::Shape;
 use super::slots::Slotted;
 use crate::admin::protocol::{Comparison, FieldFilter};
+use crate::base::portable_limit;
 use crate::data::indexes::walk::{IndexWalk, Narrowing};
 use crate::engine::error::ReadError;
 
@@ -29,6 +30,7 @@ pub struct Selection {
     /// In reverse order.
     pub reverse: bool,
     /// At most this many.
+    #[serde(with = "portable_limit")]
     pub limit: usize,
 }
 
@@ -36,6 +38,11 @@ impl Selection {
     /// The records between the bounds, in the order of their keys.
     pub fn of_keys(own: Shape, keys: IndexBounds) -> Self {
         Self::along(own, &Path::ALL, keys, false)
+    }
+
+    /// The limit of a count, which can exceed the `usize` of a 32-bit machine.
+    pub fn count_limit(&self) -> u64 {
+        portable_limit::widen(self.limit)
     }
 
     /// See [`Paging`] for `stops_at_limit`.

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::portable_limit;
+
 /// Why a call has no reply. `E` is the error type of its method. [`CallError::may_have_run`] says whether it is safe to repeat.
 // Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
@@ -67,6 +69,7 @@ pub enum CallError<E = String> {
         /// The size of its encoding.
         bytes: usize,
         /// The limit in bytes.
+        #[serde(with = "portable_limit")]
         limit: usize,
         /// Whether it is the reply.
         is_reply: bool,

@@ -16,6 +16,7 @@ use super::method::{Method, MethodInfo};
 use super::shape::shape_of;
 use super::wire::{BODY_BYTES_MAX, Encoding, RawError};
 use crate::base::debug::impl_debug;
+use crate::base::portable_limit;
 use crate::base::text::in_range;
 use crate::coordination::error::CallError;
 use crate::coordination::registry::limits::check_name;
@@ -65,6 +66,7 @@ pub struct ServiceInfo {
     /// How many calls run.
     pub running: usize,
     /// How many may.
+    #[serde(with = "portable_limit")]
     pub concurrency: usize,
     /// How many wait in its mailbox.
     pub waiting: usize,

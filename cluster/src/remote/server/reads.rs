@@ -99,7 +99,7 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         }),
         (_, Plan::Query(query)) if paging.wants_digest => return digest(query, reading, &passes),
         (_, Plan::Query(query)) if is_whole && query.filter.conjuncts().is_empty() => {
-            return Ok(Found::Count(copy.len().min(selection.limit as u64)));
+            return Ok(Found::Count(copy.len().min(selection.count_limit())));
         }
         (_, Plan::Query(query)) => return query.count(reading, &passes).map(Found::Count),
         (_, Plan::Index(walk)) => return walk.count(&own, reading, &passes).map(Found::Count),

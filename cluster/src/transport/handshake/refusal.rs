@@ -4,6 +4,8 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
 use thiserror::Error;
 
+use crate::base::portable_limit;
+
 /// Why a listener refuses a connection. It is sent to the dialer, so that both sides report the same reason.
 ///
 /// Persistent: add at the end, never change or reuse.
@@ -92,6 +94,7 @@ pub enum Refusal {
     )]
     Busy {
         /// The limit.
+        #[serde(with = "portable_limit")]
         limit: usize,
     },
     /// The node cannot serve this yet.
