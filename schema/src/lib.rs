@@ -24,6 +24,7 @@ mod index;
 mod json_stream;
 mod key;
 mod layout;
+mod lean;
 mod logical;
 mod module;
 mod name;
@@ -73,7 +74,6 @@ pub use table::definition::TableDef;
 pub use table::difference::Difference;
 pub use table::options::{TableOption, TableOptions};
 pub use table::table_kind::TableKind;
-
 /// Makes a struct, an enum or a newtype a field of records; see [the trait](trait@FieldShape).
 pub use tabularaft_derive::FieldShape;
 /// Makes a struct the record of a table; see [the trait](trait@Record).
@@ -85,6 +85,9 @@ pub type NodeId = u64;
 /// For the macros of this crate, and for the other crates of the store. Not public API.
 #[doc(hidden)]
 pub mod __private {
+    pub use inventory;
+    pub use serde;
+    pub use serde_json;
     pub use tabularaft_derive::book_page;
 
     pub use crate::catalog::layout_change::LayoutChange;
@@ -100,6 +103,8 @@ pub mod __private {
     pub use crate::json_stream::{Integers, JsonFault, checked_text, each_item};
     pub use crate::layout::expiry::{EXPIRY_INDEX, time_value, unix_ms_of};
     pub use crate::layout::path::FieldPath;
+    pub use crate::lean::collect::LeanCollect;
+    pub use crate::lean::sort::LeanSort;
     pub use crate::logical::integer::Integer;
     pub use crate::logical::logical_type::{LogicalType, Named};
     pub use crate::logical::marks::Mark;
@@ -109,12 +114,10 @@ pub mod __private {
     pub use crate::panics::unless_it_panics;
     pub use crate::record::declaration::{Declaration, Fit, Reader, SerdeCode};
     pub use crate::record::defaults::{default_of, null_if_read};
-    pub use crate::record::derive_support::migrate_records;
     pub use crate::record::derive_support::{
-        ListOfKeys, declare, each_index, fields_index, finish, function_index, index, indexed_path, named,
-        table,
+        ListOfKeys, declare, each_index, fields_index, finish, function_index, index, indexed_path,
+        migrate_records, named, table,
     };
     pub use crate::record::describe::{Lacks, Probe, tagged};
     pub use crate::record::stored::{Stored, StoredKey};
-    pub use {inventory, serde, serde_json};
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft::remote::raw::{SLOTS, Slotted, UntypedTable as _};
+use tabularaft::schema::__private::LeanSort;
 
 use crate::error::{ShardError, refused};
 use crate::inventory::Inventory;
@@ -114,7 +115,7 @@ impl Shards {
         let tables = catalog.record.tables;
         // If all slots were lost, only a shard without slots knows the tables.
         let mut models: Vec<_> = survey.answered.values().collect();
-        models.sort_by_key(|route| route.known.holding.held().next().is_none());
+        models.lean_sort_by_key(|route| route.known.holding.held().next().is_none());
         let models: Vec<_> = models.into_iter().map(|route| Arc::clone(&route.shard)).collect();
         create_missing_parts(&shard, &models, &tables).await?;
         // After the parts exist, so that the operator can answer a refusal with `copy-table`.

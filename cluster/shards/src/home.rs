@@ -2,6 +2,7 @@
 
 use tabularaft::remote::Client;
 use tabularaft::remote::raw::{self, RawTable};
+use tabularaft::schema::__private::LeanSort;
 use tabularaft::{ClusterPosition, ReadError, Record as _, Versioned};
 
 use crate::error::ShardError;
@@ -27,7 +28,7 @@ pub(crate) fn is_current(catalog: &Versioned<Catalog>, at: ClusterPosition) -> b
 pub(crate) async fn listing_of(client: &Client) -> Result<Listed, ReadError> {
     let cluster = raw::linearize(client).await?.cluster_id();
     let mut voters = client.voters();
-    voters.sort();
+    voters.lean_sort();
     Ok(Listed::new(cluster, voters))
 }
 

@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use tabularaft::schema::__private::LeanSort;
+
 use crate::records::Move;
 
 /// Moves as few slots as possible. At least one shard must not drain.
@@ -11,7 +13,7 @@ pub(crate) fn balanced(held: BTreeMap<String, Vec<u16>>, drains: impl Fn(&str) -
     let staying = held.keys().filter(|name| !drains(name)).count();
     let mut shards = Vec::from_iter(held);
     // The fullest ones keep the remainder.
-    shards.sort_by_key(|(name, slots)| (drains(name), Reverse(slots.len())));
+    shards.lean_sort_by_key(|(name, slots)| (drains(name), Reverse(slots.len())));
     let mut surplus = Vec::new();
     let mut lacking = Vec::new();
     for (rank, (name, mut slots)) in shards.into_iter().enumerate() {

@@ -2,15 +2,15 @@
 //! the first caller.
 #![expect(clippy::disallowed_methods, reason = "this is the source that the lint protects")]
 
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use arc_swap::ArcSwap;
+use futures::future::BoxFuture;
 use tokio::runtime::Handle;
-use tokio::task::{JoinError, JoinHandle, JoinSet};
+use tokio::task::{JoinHandle, JoinSet};
 
 use crate::base::host::Host;
+use crate::base::task::{AnyOutput, OwnedTask, Task};
 
 /// A runtime to spawn on. The default is the runtime of the caller: it is for clients, which have no start.
 #[derive(Debug, Clone, Default)]
@@ -24,8 +24,22 @@ impl From<Handle> for Executor {
 
 impl Executor {
     /// Starts a task that continues when its handle is dropped.
-    pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(&self, task: F) -> JoinHandle<F::Output> {
+    pub(crate) fn spawn<F: Future<Output: Send> + Send + 'static>(&self, task: F) -> Task<F::Output> {
+        self.spawn_boxed(Box::pin(task))
+    }
+
+    fn spawn_boxed<T: Send + 'static>(&self, task: BoxFuture<'static, T>) -> Task<T> {
+        Task::new(self.spawn_any(Box::pin(async move { Box::new(task.await) as AnyOutput })))
+    }
+
+    fn spawn_any(&self, task: BoxFuture<'static, AnyOutput>) -> JoinHandle<AnyOutput> {
         self.with(|runtime| runtime.spawn(task))
+    }
+
+    /// As [`spawn`](Self::spawn), for the task of a single request. This saves two allocations, but compiles tokio's
+    /// code again for each caller.
+    pub(crate) fn spawn_unboxed(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.with(|runtime| runtime.spawn(task));
     }
 
     /// Starts a task that is aborted when its handle is dropped.
@@ -37,7 +51,7 @@ impl Executor {
     }
 
     /// Starts a task that is aborted with the set.
-    pub(crate) fn spawn_in(&self, set: &mut JoinSet<()>, task: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn spawn_in(&self, set: &mut JoinSet<()>, task: BoxFuture<'static, ()>) {
         self.with(|runtime| set.spawn_on(task, runtime));
     }
 
@@ -68,34 +82,5 @@ impl Executor {
                 work(&host.enter(Handle::current))
             }
         }
-    }
-}
-
-/// A running task that is aborted when its owner goes away, so that none outlives what it works for.
-#[derive(Debug)]
-pub(crate) struct OwnedTask<T = ()>(JoinHandle<T>);
-
-impl<T> OwnedTask<T> {
-    /// The task ends at its next `.await`.
-    pub(crate) fn abort(&self) {
-        self.0.abort();
-    }
-
-    pub(crate) fn is_finished(&self) -> bool {
-        self.0.is_finished()
-    }
-}
-
-impl<T> Future for OwnedTask<T> {
-    type Output = Result<T, JoinError>;
-
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(context)
-    }
-}
-
-impl<T> Drop for OwnedTask<T> {
-    fn drop(&mut self) {
-        self.abort();
     }
 }

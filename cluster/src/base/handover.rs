@@ -83,15 +83,17 @@ pub(super) struct Chained {
 }
 
 /// The same future, to be spawned. Its output, its panic and its abortion work as those of any task.
-pub(crate) async fn chained<F: Future<Output: Send> + Send + 'static>(future: F) -> F::Output {
-    chained_on(None, future).await
+pub(crate) fn chained<F: Future<Output: Send> + Send + 'static>(
+    future: F,
+) -> impl Future<Output = F::Output> {
+    chained_on(None, Box::pin(future))
 }
 
 /// As [`chained`]. A wake from outside of a turn is offered to the thread first.
-pub(super) async fn chained_on<F: Future<Output: Send> + Send + 'static>(
+pub(super) async fn chained_on<T: Send + 'static>(
     thread: Option<Arc<dyn TurnThread>>,
-    future: F,
-) -> F::Output {
+    future: BoxFuture<'static, T>,
+) -> T {
     let (done, mut outcome) = oneshot::channel();
     let future = async move { drop(done.send(AssertUnwindSafe(future).catch_unwind().await)) };
     let task = Home(Arc::new(Chained {

@@ -13,6 +13,7 @@
 pub(crate) mod backoff;
 pub(crate) mod budget;
 pub(crate) mod bulk_window;
+pub(crate) mod concurrent;
 pub(crate) mod counters;
 pub(crate) mod debug;
 pub(crate) mod encoding;
@@ -37,5 +38,6 @@ pub mod simulation;
 #[allow(dead_code, unreachable_pub, reason = "a simulation alone uses the rest")]
 pub(crate) mod simulation;
 pub(crate) mod system;
+pub(crate) mod task;
 pub(crate) mod text;
 mod write_thread;

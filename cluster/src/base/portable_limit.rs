@@ -22,41 +22,28 @@ pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     u64::deserialize(deserializer).map(narrow)
 }
 
-/// The same form for an `Option<usize>`.
-pub(crate) mod optional {
-    use serde::{Deserialize, Deserializer, Serialize, Serializer};
-
-    pub(crate) fn serialize<S: Serializer>(limit: &Option<usize>, serializer: S) -> Result<S::Ok, S::Error> {
-        limit.map(super::widen).serialize(serializer)
-    }
-
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<usize>, D::Error> {
-        Ok(Option::deserialize(deserializer)?.map(super::narrow))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde::{Deserialize, Serialize};
 
     #[derive(Debug, PartialEq, Serialize, Deserialize)]
-    struct Limits(#[serde(with = "super")] usize, #[serde(with = "super::optional")] Option<usize>);
+    struct SentLimit(#[serde(with = "super")] usize);
 
     #[test]
     fn each_machine_sends_and_reads_the_bytes_of_a_64_bit_machine() {
         for (limit, wide) in [(0, 0), (300, 300), (usize::MAX, u64::MAX)] {
-            let limits = Limits(limit, Some(limit));
-            let bytes = postcard::to_stdvec(&(wide, Some(wide))).unwrap();
+            let sent = SentLimit(limit);
+            let bytes = postcard::to_stdvec(&wide).unwrap();
 
-            assert_eq!(postcard::to_stdvec(&limits).unwrap(), bytes);
-            assert_eq!(postcard::from_bytes(&bytes), Ok(limits));
+            assert_eq!(postcard::to_stdvec(&sent).unwrap(), bytes);
+            assert_eq!(postcard::from_bytes(&bytes), Ok(sent));
         }
     }
 
     #[test]
     fn a_limit_beyond_32_bits_is_neither_refused_nor_cut_to_its_low_bits() {
-        let bytes = postcard::to_stdvec(&(1_u64 << 32, None::<u64>)).unwrap();
-        let Limits(limit, _) = postcard::from_bytes(&bytes).unwrap();
+        let bytes = postcard::to_stdvec(&(1_u64 << 32)).unwrap();
+        let SentLimit(limit) = postcard::from_bytes(&bytes).unwrap();
         assert!(limit >= 0xffff_ffff);
     }
 }

@@ -11,13 +11,22 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use sync_wrapper::SyncFuture;
 use tokio::task::JoinHandle;
 
 use crate::base::host::Host;
 use crate::base::simulation::{self, Mutation};
+use crate::base::task::{AnyOutput, Task};
 
 /// A future that is compiled in this crate, and not again in each that awaits it; see decision 0030.
 pub(crate) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + Sync + 'a>>;
+
+/// Boxes a future, so that its code is compiled here and not in each module and crate that awaits it. The result is `Sync`,
+/// whatever the future holds.
+#[inline(never)]
+pub(crate) fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> SyncFuture<BoxFuture<'a, T>> {
+    SyncFuture::new(Box::pin(future))
+}
 
 /// Monotonic time.
 pub(crate) fn now() -> Instant {
@@ -146,7 +155,11 @@ pub(crate) fn random_fraction() -> f64 {
 
 /// Starts blocking work on a thread of its own. It continues when the handle is dropped. The thread is one of the current
 /// runtime, if there is one, which waits for it at its end.
-pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
+    Task::new(start_blocking(Box::new(move || Box::new(work()))))
+}
+
+fn start_blocking(work: Box<dyn FnOnce() -> AnyOutput + Send>) -> JoinHandle<AnyOutput> {
     if simulation::is_running() {
         // A thread would run at its own pace.
         return tokio::spawn(async move { work() });

@@ -130,7 +130,7 @@ impl Runtimes {
         task: F,
     ) -> impl Future<Output = ()> + use<F> {
         let thread = self.relief.as_ref().and_then(|relief| relief.write_thread.clone());
-        handover::chained_on(thread.map(|thread| thread as Arc<dyn TurnThread>), task)
+        handover::chained_on(thread.map(|thread| thread as Arc<dyn TurnThread>), Box::pin(task))
     }
 
     /// On both runtimes together.
@@ -144,18 +144,14 @@ impl Runtimes {
     }
 
     /// A task that the node relies on, whose panic is reported.
-    pub(crate) fn lasting(
-        &self,
-        name: &'static str,
-        task: BoxFuture<'static, ()>,
-    ) -> impl Future<Output = ()> + use<> {
+    pub(crate) fn lasting(&self, name: &'static str, task: BoxFuture<'static, ()>) -> BoxFuture<'static, ()> {
         let failed = self.failed.clone();
         let reported = async move {
             if AssertUnwindSafe(task).catch_unwind().await.is_err() {
                 report_failure(&failed, name);
             }
         };
-        reported.instrument(tracing::debug_span!("task", name))
+        reported.instrument(tracing::debug_span!("task", name)).boxed()
     }
 }
 
@@ -219,7 +215,11 @@ impl Tasks {
 
     /// Drops the task if the others were ended.
     pub(crate) fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-        let task = self.runtimes.lasting(name, task.boxed());
+        self.spawn_boxed(name, Box::pin(task));
+    }
+
+    fn spawn_boxed(&self, name: &'static str, task: BoxFuture<'static, ()>) {
+        let task = self.runtimes.lasting(name, task);
         if let Some(running) = self.running.lock().as_mut() {
             while running.try_join_next().is_some() {}
             self.runtimes.own.spawn_in(running, task);

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeName;
 
 use crate::base::runtime;
@@ -78,7 +79,7 @@ impl Journal {
     pub(crate) fn all(&self) -> Vec<Event> {
         let mut all = self.audits();
         all.extend(self.others.lock().iter().cloned());
-        all.sort_by_key(|event| event.unix_ms);
+        all.lean_sort_by_key(|event| event.unix_ms);
         all
     }
 }

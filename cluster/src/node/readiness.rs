@@ -6,6 +6,7 @@ use std::time::Duration;
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{TableView, View};
 
+use crate::base::concurrent::join_all;
 use crate::base::runtime::{self, Boxed};
 use crate::engine::error::{NotReady, ReadError};
 use crate::engine::raft::Hearing;
@@ -187,7 +188,7 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
         let address = replica.peers.address_of(*id).unwrap_or_else(|| address.clone());
         async move { *id == replica.node() || is_reachable(replica, &address).await }
     });
-    let present: Vec<bool> = futures::future::join_all(looked).await;
+    let present: Vec<bool> = join_all(looked).await;
     let name = |id: &u64| view.system().members.get(id).map(|member| member.name.clone());
     let missing =
         voters.iter().zip(&present).filter(|(_, present)| !**present).filter_map(|((id, _), _)| name(id));

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tokio::task::JoinHandle;
 
 use crate::base::backoff::Backoff;
 use crate::base::runtime;
+use crate::base::task::Task;
 use crate::engine::error::StartError;
 use crate::engine::replica::Replica;
 use crate::node::lifecycle::Lifecycle;
@@ -42,7 +42,7 @@ impl NodeShared {
     }
 
     /// Stops the node in a task of its own: dropping the caller's future does not leave it half stopped.
-    pub(crate) fn begin_shutdown(self: &Arc<Self>, cause: StopCause) -> JoinHandle<()> {
+    pub(crate) fn begin_shutdown(self: &Arc<Self>, cause: StopCause) -> Task<()> {
         self.stopping.send_replace(true);
         let node = Arc::clone(self);
         self.executor().spawn(async move {

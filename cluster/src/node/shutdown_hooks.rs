@@ -9,6 +9,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
+use crate::base::concurrent::join_all;
 use crate::base::debug::impl_debug;
 use crate::base::executor::Executor;
 use crate::base::runtime;
@@ -155,7 +156,7 @@ impl ShutdownPlan {
                 .filter(|hook| phases.contains(&hook.phase))
                 .map(|hook| hook.run(application, reason))
                 .collect();
-            failed.extend(futures::future::join_all(due).await.into_iter().flatten());
+            failed.extend(join_all(due).await.into_iter().flatten());
         }
         failed
     }

@@ -1,8 +1,9 @@
 //! How far a client is from each voter, so that it reads at a near voter. It does no I/O: the watcher drives it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use litemap::LiteMap;
 
 /// A voter is near if it answers within twice the time of the nearest voter, and this much more. Reads are spread over
 /// the near voters, which the noise of a measurement must not prevent.
@@ -12,7 +13,7 @@ const REMEASURE_AFTER: Duration = Duration::from_secs(600);
 const CONFIRM_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
-pub(super) struct VoterDistances(BTreeMap<Arc<str>, Distance>);
+pub(super) struct VoterDistances(LiteMap<Arc<str>, Distance>);
 
 struct Distance {
     round_trip: Option<Duration>,

@@ -1,8 +1,10 @@
 //! Which nodes of a client answer, and when each is greeted next. It does no I/O: the watcher drives it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanSort;
 
 use super::carrier::{ATTEMPT, silent};
 use super::distances::VoterDistances;
@@ -27,7 +29,7 @@ pub(super) struct NodeHealth {
     voters: Vec<Arc<str>>,
     voters_told_at: Option<Instant>,
     /// Exactly the seeds and the voters.
-    nodes: BTreeMap<Arc<str>, WatchedNode>,
+    nodes: LiteMap<Arc<str>, WatchedNode>,
     pub(super) distances: VoterDistances,
     /// Which of the near voters serves the reads.
     home: usize,
@@ -100,7 +102,7 @@ impl NodeHealth {
         }
 
         addresses.retain(|address| self.answers(address));
-        addresses.sort_by_key(|address| !self.is_fit(address));
+        addresses.lean_sort_by_key(|address| !self.is_fit(address));
         addresses
     }
 
@@ -290,7 +292,7 @@ impl NodeHealth {
     /// For a new watcher task: the greetings of the former task have ended with it.
     pub(super) fn forget_greetings(&mut self) {
         self.distances = VoterDistances::default();
-        self.nodes.values_mut().for_each(|node| node.is_being_greeted = false);
+        self.nodes.iter_mut().for_each(|(_, node)| node.is_being_greeted = false);
     }
 }
 

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
-use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 
 use super::carrier::{ATTEMPT, Carrier, most_telling, silent};
@@ -17,6 +16,7 @@ use super::message::{Ask, Head, Reply};
 use super::seen::Seen;
 use crate::admin::ClusterStatus;
 use crate::base::backoff::Backoff;
+use crate::base::concurrent::join_all;
 use crate::base::released_texts::Cause;
 use crate::base::runtime;
 use crate::engine::error::RemoteError;

@@ -21,8 +21,8 @@ use super::health::{DueGreeting, NodeHealth};
 use super::message::{Ask, Head, Reply};
 use super::state::SharedSeen;
 use crate::admin::client::link::hello;
-use crate::base::executor::OwnedTask;
 use crate::base::runtime;
+use crate::base::task::OwnedTask;
 use crate::transport::{Lane, Pool, TransportConfig};
 
 /// Each client draws its idle pause from this range, so that a fleet does not greet in step.

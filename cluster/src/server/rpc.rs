@@ -11,6 +11,7 @@ use crate::admin::AdminError;
 use crate::admin::handlers::watch_elsewhere;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::AdminReply;
+use crate::base::encoding::encode_message;
 use crate::base::executor::Executor;
 use crate::data::ddl::compare;
 use crate::engine::replica::copy_report::CopyReport;
@@ -88,8 +89,7 @@ impl Session for CallsSession {
                 self.executor.spawn(async move {
                     if let Some(node) = node.upgrade() {
                         let (answer, share) = crate::admin::serve(&node, from, request).await;
-                        let answer =
-                            postcard::to_stdvec(&Answer::Admin(answer)).expect("bytes can be encoded");
+                        let answer = encode_message(&Answer::Admin(answer)).expect("bytes can be encoded");
                         reply.send(share.attach(answer));
                     }
                 });
@@ -100,13 +100,14 @@ impl Session for CallsSession {
                     return;
                 };
                 let from = Arc::clone(&self.peer_address);
-                self.executor
-                    .spawn(async move { reply.send(crate::remote::serve(&node, &from, request).await) });
+                self.executor.spawn_unboxed(async move {
+                    reply.send(crate::remote::serve(&node, &from, request).await)
+                });
             }
             call if self.peer.role == Role::Member => {
                 let (node, cluster_id) = (self.node.clone(), self.peer.cluster_id);
                 let from = self.peer.identity.node_id;
-                self.executor.spawn(async move {
+                self.executor.spawn_unboxed(async move {
                     if let Some(node) = node.upgrade() {
                         let awaits_log = matches!(call, Call::ReadIndex { .. } | Call::Lock { .. });
                         let answer = answer(&node, cluster_id, from, call).await;
@@ -137,7 +138,7 @@ async fn forward(
         if replica.work.send(Work::Batch { batch, reply: answered }).await.is_err() {
             continue;
         }
-        replica.peers.runtimes().own.spawn(async move {
+        replica.peers.runtimes().own.spawn_unboxed(async move {
             let outcomes = answer.await.unwrap_or_default();
             if let Some(replica) = asked.upgrade() {
                 hurry(&replica, from, true);

@@ -5,6 +5,7 @@
 //! those that lie before its last contraction or transformation. What it does not remember proves nothing.
 
 use super::table_layout::Layout;
+use crate::lean::sort::LeanSort;
 use crate::record::migration::Migration;
 
 /// Persistent: a span is remembered as `versions 1 to 2` in [`History::unexplained`](super::history::History::unexplained).
@@ -79,7 +80,7 @@ fn span_of(entry: &str) -> Option<Span> {
 /// In ascending order, without empty spans, and with one span for those that touch.
 fn merged(mut spans: Vec<Span>) -> Vec<Span> {
     spans.retain(|(from, to)| from < to);
-    spans.sort_unstable();
+    spans.lean_sort();
     let mut merged: Vec<Span> = Vec::new();
     for (from, to) in spans {
         match merged.last_mut().filter(|(_, end)| *end >= from) {

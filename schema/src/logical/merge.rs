@@ -3,6 +3,7 @@
 use super::logical_type::{LogicalType, Named};
 use super::marks::Mark;
 use super::renames;
+use crate::lean::sort::LeanSort;
 
 /// How a program's type relates to the table's.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,7 +64,7 @@ impl Merge {
             merged.extend(added);
             let place = |field: &Named| field.counterpart(&merged, declared).map_or(usize::MAX, |(at, _)| at);
             let mut placed: Vec<_> = merged.iter().map(|field| (place(field), field.clone())).collect();
-            placed.sort_by_key(|(place, _)| *place);
+            placed.lean_sort_by_key(|(place, _)| *place);
             merged = placed.into_iter().map(|(_, field)| field).collect();
         }
         Ok(without_taken_aliases(merged))

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::error::{Error, MissingModules, ModuleError, Result};
+use crate::lean::sort::LeanSort;
 use crate::module::boot_hook::Boot;
 use crate::module::copy_hook::CopyModes;
 use crate::name::TableName;
@@ -111,7 +112,7 @@ macro_rules! register_module {
 pub fn registered_modules() -> Vec<&'static dyn Module> {
     let mut modules: Vec<_> =
         inventory::iter::<Registration>.into_iter().map(|registration| registration.0).collect();
-    modules.sort_by_key(|module| module.name());
+    modules.lean_sort_by_key(|module| module.name());
     modules
 }
 

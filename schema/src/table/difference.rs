@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::lean::sort::LeanSort;
+
 /// One property in which two things differ, with both values as text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Difference {
@@ -44,7 +46,7 @@ impl fmt::Display for Difference {
 pub(crate) fn between(ours: &BTreeMap<String, String>, theirs: &BTreeMap<String, String>) -> Vec<Difference> {
     let only_theirs = theirs.keys().filter(|field| !ours.contains_key(*field));
     let mut fields: Vec<_> = ours.keys().chain(only_theirs).collect();
-    fields.sort();
+    fields.lean_sort();
     let value = |side: &BTreeMap<String, String>, field| {
         side.get(field).cloned().unwrap_or_else(|| "none".to_owned())
     };

@@ -1,13 +1,13 @@
 //! Who keeps which tree of a database file from being swept.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 
 /// The holds on the generations of one file.
 #[derive(Default)]
 pub(super) struct GenerationHolds {
     /// Each has a [`Generation`](super::Generation).
     owned: BTreeSet<u64>,
-    leased: BTreeMap<u64, LeaseCount>,
+    leased: HashMap<u64, LeaseCount>,
     /// The sweep has begun with these trees, although the published view may still show them.
     condemned: BTreeSet<u64>,
 }

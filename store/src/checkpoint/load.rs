@@ -1,9 +1,9 @@
 //! Reading the checkpoint at start.
 
-use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::{TableDef, TableId, TableKind};
 
 use super::database::TablesFile;
@@ -17,9 +17,9 @@ use crate::replicated::cluster_state::ClusterState;
 /// The last checkpoint, with the tables as they are on disk.
 pub(crate) struct LoadedCheckpoint {
     pub(crate) cluster: ClusterState,
-    pub(crate) tables: BTreeMap<TableId, (SavedTable, Arc<DiskTable>)>,
+    pub(crate) tables: LiteMap<TableId, (SavedTable, Arc<DiskTable>)>,
     /// The stored indexes of each table, as of the same commit.
-    pub(crate) indexes: BTreeMap<TableId, Vec<(SavedIndex, Arc<DiskTable>)>>,
+    pub(crate) indexes: LiteMap<TableId, Vec<(SavedIndex, Arc<DiskTable>)>>,
 }
 
 /// Reads everything but the records; `None` if there has been no checkpoint yet.
@@ -27,7 +27,7 @@ pub(crate) fn load(file: &Arc<TablesFile>) -> Result<Option<LoadedCheckpoint>, S
     let transaction = file.read()?;
     let Some((cluster, saved)) = layout::read_meta(file, &transaction)? else { return Ok(None) };
 
-    let mut loaded = LoadedCheckpoint { cluster, tables: BTreeMap::new(), indexes: BTreeMap::new() };
+    let mut loaded = LoadedCheckpoint { cluster, tables: LiteMap::new(), indexes: LiteMap::new() };
     for (id, table) in saved.tables {
         let disk = file.referred_table(&transaction, &layout::table_name(id, table.generation))?;
         loaded.tables.insert(id, (table, disk));

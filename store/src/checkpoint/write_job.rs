@@ -1,8 +1,8 @@
 //! One checkpoint: what was frozen, and writing it.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use redb::{Table, WriteTransaction};
 use tabularaft_schema::TableId;
 
@@ -68,9 +68,9 @@ pub(crate) struct IndexJob {
 /// A checkpoint that is on disk. All its trees are opened in one read transaction.
 pub(crate) struct Checkpointed {
     /// The generation of each table, and the table itself if it was to be reopened.
-    pub(crate) tables: BTreeMap<TableId, (u64, Option<Arc<DiskTable>>)>,
+    pub(crate) tables: LiteMap<TableId, (u64, Option<Arc<DiskTable>>)>,
     /// The tree of each [`IndexJob`], by its generation.
-    pub(crate) indexes: BTreeMap<u64, Arc<DiskTable>>,
+    pub(crate) indexes: LiteMap<u64, Arc<DiskTable>>,
 }
 
 impl CheckpointJob {
@@ -141,14 +141,14 @@ impl CheckpointJob {
     fn reopen(&self, file: &Arc<TablesFile>) -> Result<Checkpointed, StoreError> {
         let transaction = file.read()?;
 
-        let mut tables = BTreeMap::new();
+        let mut tables = LiteMap::new();
         for table in &self.tables {
             let name = layout::table_name(table.id, table.generation);
             let disk = if table.reopen { file.disk_table(&transaction, &name)?.map(Arc::new) } else { None };
             tables.insert(table.id, (table.generation, disk));
         }
 
-        let mut indexes = BTreeMap::new();
+        let mut indexes = LiteMap::new();
         for index in &self.indexes {
             indexes.insert(index.held.number(), file.referred_table(&transaction, &index.tree_name())?);
         }

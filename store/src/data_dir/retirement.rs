@@ -14,6 +14,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 
 use super::directory::{DataDir, IDENTITY, LOCAL, LOG, TABLES};
 use super::error::{DataDirError, WAY_OUT};
@@ -220,7 +221,7 @@ impl DataDir {
                 _ => Retired { number, path, reason: String::new() },
             })
             .collect();
-        retired.sort_unstable_by_key(|retired| retired.number);
+        retired.lean_sort_by_key(|retired| retired.number);
         Ok(retired)
     }
 

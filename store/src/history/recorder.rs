@@ -1,8 +1,8 @@
 //! Records changes while the writer applies entries.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::{Layout, Schema, TableDef, TableId};
 
 use super::change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
@@ -31,7 +31,7 @@ pub(crate) struct Recorder {
     staged: Staged,
     /// Copies that were completed, with the first log index whose changes are recorded; reported with the next
     /// entry from there on.
-    loaded: BTreeMap<TableId, (u64, Arc<TableDef>)>,
+    loaded: LiteMap<TableId, (u64, Arc<TableDef>)>,
 }
 
 /// What is appended to the history when the next view is published.

@@ -1,8 +1,9 @@
 //! The history by table, so that a subscriber is neither woken nor overtaken by the changes of other tables.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::TableId;
 
 use super::change::HistoryEntry;
@@ -27,9 +28,9 @@ pub enum HistoryScope {
 #[derive(Clone, Default)]
 pub(super) struct Scopes {
     /// Oldest first; no list is empty.
-    entries: BTreeMap<HistoryScope, VecDeque<Arc<HistoryEntry>>>,
+    entries: LiteMap<HistoryScope, VecDeque<Arc<HistoryEntry>>>,
     /// Scopes of which only the changes from this log index on are known: an earlier change was removed, or not recorded.
-    pub(super) begins: BTreeMap<HistoryScope, u64>,
+    pub(super) begins: LiteMap<HistoryScope, u64>,
     /// The scopes whose readers have something new to read, perhaps with repetitions.
     pub(super) touched: Vec<HistoryScope>,
 }

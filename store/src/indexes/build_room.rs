@@ -1,8 +1,8 @@
 //! How much of the volume a build on disk may take, and the builds that wait for more room.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::{TableDef, TableId};
 
 use crate::sort::RESERVE_BYTES_MIN;
@@ -16,7 +16,7 @@ pub(super) fn room_for(build_bytes: u64, checkpoint_bytes: usize) -> u64 {
 
 /// The tables whose builds were given up because the volume was too full.
 #[derive(Default)]
-pub(super) struct PostponedBuilds(BTreeMap<TableId, Postponed>);
+pub(super) struct PostponedBuilds(LiteMap<TableId, Postponed>);
 
 struct Postponed {
     needed_bytes: u64,

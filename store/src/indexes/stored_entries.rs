@@ -3,9 +3,9 @@
 //! They are held as the records of a disc-only table are: the key is the value followed by the storage key, and the row is
 //! empty.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::TableId;
 
 use super::place::Place;
@@ -21,7 +21,7 @@ pub(super) const ENTRY_OVERHEAD_BYTES: usize = 32;
 pub(super) const TREE_OVERHEAD_BYTES: u64 = 16;
 
 /// The trees of all indexes as of one checkpoint, by their generations.
-pub(crate) type IndexTrees = BTreeMap<u64, Arc<DiskTable>>;
+pub(crate) type IndexTrees = LiteMap<u64, Arc<DiskTable>>;
 
 /// All entries of an index: those of the last checkpoint, under overlays of the changes since.
 pub(crate) struct StoredEntries {

@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_schema::__private::LeanSort;
 
 use super::LogError;
 use super::bounds::Bounds;
@@ -151,7 +152,7 @@ pub(super) fn list(dir: &Path, files: &dyn FileSystem) -> Result<Vec<u64>, LogEr
             _ => {}
         }
     }
-    numbers.sort_unstable();
+    numbers.lean_sort();
     Ok(numbers)
 }
 

@@ -10,6 +10,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 
 use super::files::{DiskFile, FileKind, FileSystem, Opening};
@@ -21,7 +22,7 @@ const ROOM_BYTES: u64 = 256 << 20;
 
 /// The files by their paths; `None` is a directory.
 #[derive(Debug)]
-pub(crate) struct OverlayFiles(Mutex<BTreeMap<PathBuf, Option<Arc<OverlayFile>>>>);
+pub(crate) struct OverlayFiles(Mutex<LiteMap<PathBuf, Option<Arc<OverlayFile>>>>);
 
 #[derive(Debug, Default)]
 struct OverlayFile {
@@ -134,7 +135,9 @@ impl FileSystem for OverlayFiles {
             .filter_map(|(path, file)| Some((to.join(path.strip_prefix(from).ok()?), file.clone())));
         let moved: Vec<_> = moved.collect();
         entries.retain(|path, _| !path.starts_with(from));
-        entries.extend(moved);
+        for (path, file) in moved {
+            entries.insert(path, file);
+        }
         Ok(())
     }
 

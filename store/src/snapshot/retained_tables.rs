@@ -7,8 +7,7 @@
 //! safe:   ... -> each node opens its data, and its ram tables continue with the records that they had
 //! ```
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use tabularaft_schema::TableId;
 
 use crate::entry::position::{LogIndex, Position};
@@ -25,7 +24,7 @@ pub struct RetainedTables {
     pub(crate) first_term: u64,
     /// The greatest version of a record with local content.
     pub(crate) local_version: u64,
-    tables: BTreeMap<TableId, RetainedTable>,
+    tables: LiteMap<TableId, RetainedTable>,
 }
 
 /// The records of one table.

@@ -2,9 +2,10 @@
 //! enough.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{CopyMode, NodeName, Schema, TableDef, TableId};
 
 use crate::checkpoint::TablesFile;
@@ -20,8 +21,8 @@ use crate::sort::SortSpace;
 pub struct Staging {
     pub(crate) cluster: ClusterState,
     pub(crate) node: NodeName,
-    pub(crate) loaded: BTreeMap<TableId, LoadedTable>,
-    held: BTreeMap<TableId, HeldTable>,
+    pub(crate) loaded: LiteMap<TableId, LoadedTable>,
+    held: LiteMap<TableId, HeldTable>,
     file: Option<Arc<TablesFile>>,
     threads: Arc<dyn Threads>,
     space: SortSpace,
@@ -52,7 +53,7 @@ impl Staging {
             let mode = table.mode_on(&node)?;
             Some((table.id, HeldTable { id: table.id, def: Arc::clone(&table.def), mode }))
         });
-        Ok(Self { held: held.collect(), cluster, node, loaded: BTreeMap::new(), file, threads, space })
+        Ok(Self { held: held.collect(), cluster, node, loaded: LiteMap::new(), file, threads, space })
     }
 
     /// The position of the snapshot.
@@ -69,7 +70,7 @@ impl Staging {
     /// The tables that this node holds according to the snapshot, those of the highest `load_order` first.
     pub fn tables(&self) -> Vec<HeldTable> {
         let mut tables: Vec<HeldTable> = self.held.values().cloned().collect();
-        tables.sort_by_key(|table| (Reverse(table.def.options.load_order), table.id));
+        tables.lean_sort_by_key(|table| (Reverse(table.def.options.load_order), table.id));
         tables
     }
 

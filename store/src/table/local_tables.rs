@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, TableDef, TableId};
 
 use crate::checkpoint::{
@@ -38,7 +40,7 @@ pub(crate) struct LocalTables {
     compacts: bool,
     failure: Arc<StoreFailure>,
     pub(crate) file: Option<Arc<TablesFile>>,
-    saved: BTreeMap<TableId, OnDisk>,
+    saved: LiteMap<TableId, OnDisk>,
     /// The greatest version that a local change has carried.
     pub(crate) version: u64,
 }
@@ -71,7 +73,7 @@ impl LocalTables {
             compacts: options.compacts,
             failure: Arc::clone(failure),
             file: None,
-            saved: BTreeMap::new(),
+            saved: LiteMap::new(),
             version: 0,
         }
     }
@@ -109,7 +111,7 @@ impl LocalTables {
         effects: &[Effect],
     ) -> Result<(), StoreError> {
         self.version = effects.iter().filter_map(Effect::version).max().unwrap_or(0).max(self.version);
-        let mut writes: BTreeMap<TableId, DiskRecords> = BTreeMap::new();
+        let mut writes: LiteMap<TableId, DiskRecords> = LiteMap::new();
         for effect in effects {
             let table = effect.table().and_then(|id| tables.get_mut(&id));
             let Some(table) = table else { continue };
@@ -165,7 +167,7 @@ impl LocalTables {
         {
             let bytes = records.payload_bytes() as u64;
             let write = Write { work: TableWork::Whole(records.clone()), whole: true, bytes };
-            self.write(BTreeMap::from([(table.id, write)]))?;
+            self.write(std::iter::once((table.id, write)).lean_collect())?;
         }
         if self.keeps(before) || self.keeps(mode) {
             table.body = self.body(table.id, &table.def, mode)?;
@@ -180,7 +182,7 @@ impl LocalTables {
     /// Removes what is on disk of a table.
     pub(crate) fn remove(&mut self, id: TableId) -> Result<(), StoreError> {
         match self.saved.remove(&id) {
-            Some(_) => self.write(BTreeMap::new()),
+            Some(_) => self.write(LiteMap::new()),
             None => Ok(()),
         }
     }
@@ -237,7 +239,7 @@ impl LocalTables {
     }
 
     /// Writes changes of some tables in one durable transaction.
-    fn write(&mut self, mut writes: BTreeMap<TableId, Write>) -> Result<(), StoreError> {
+    fn write(&mut self, mut writes: LiteMap<TableId, Write>) -> Result<(), StoreError> {
         let Some(file) = self.file.clone() else { return Ok(()) };
         let mut tables = Vec::with_capacity(self.saved.len() + writes.len());
         for (id, saved) in &self.saved {
@@ -249,7 +251,7 @@ impl LocalTables {
             tables.push(job(*id, write, Some(saved.generation), &file));
         }
         tables.extend(writes.into_iter().map(|(id, write)| job(id, write, None, &file)));
-        let bytes: BTreeMap<TableId, u64> = tables.iter().map(|table| (table.id, table.bytes)).collect();
+        let bytes: LiteMap<TableId, u64> = tables.iter().map(|table| (table.id, table.bytes)).collect();
         let cluster = ClusterState { last_version: self.version, ..ClusterState::default() };
         let job = CheckpointJob::new(cluster, tables);
         let Some(written) = job.write(&file, || true)? else { return Ok(()) };

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use tabularaft::remote::Client;
 use tabularaft::remote::raw::SLOTS;
+use tabularaft::schema::__private::LeanSort;
 
 use super::decision::{Verdict, decide};
 use super::export::{Leftovers, export, unused_file};
@@ -243,7 +244,7 @@ impl<'a> Execution<'a> {
         }
 
         self.report.withheld = verdicts.values().flat_map(|verdict| verdict.withheld.clone()).collect();
-        self.report.withheld.sort_unstable();
+        self.report.withheld.lean_sort();
         for (shard, known) in &settled {
             let is_clean = self.clean(shard, known).await.map_err(|error| error.at(&shard.name))?;
             if !is_clean || !known.holding.sealed.is_empty() {
@@ -318,7 +319,7 @@ impl<'a> Execution<'a> {
         verdicts: &BTreeMap<String, Verdict>,
     ) -> Result<Vec<String>, ShardError> {
         let mut models: Vec<_> = self.inquiry.found.values().filter(|found| found.holds_slots()).collect();
-        models.sort_by_key(|found| !self.inquiry.is_listed(found));
+        models.lean_sort_by_key(|found| !self.inquiry.is_listed(found));
         let models: Vec<_> = models.into_iter().map(|found| Arc::clone(&found.shard)).collect();
 
         let tables = &self.catalog.tables;
@@ -397,7 +398,7 @@ impl<'a> Execution<'a> {
             slots.retain(|slot| !is_held(slot) || self.report.withheld.contains(slot));
             possible.insert(name, slots);
         }
-        unfinished.sort();
+        unfinished.lean_sort();
         unfinished.dedup();
 
         let epoch = self.catalog.epoch;

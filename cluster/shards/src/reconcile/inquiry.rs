@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::{join, join_all};
 use tabularaft::remote::Client;
+use tabularaft::schema::__private::LeanSort;
 
 use super::options::ReconcileOptions;
 use super::probe::{Answer, Found, Prober};
@@ -86,7 +87,7 @@ impl Inquiry {
             if self.is_takeover {
                 // The originals last: creating or dropping a table raises no epoch, so a copy's old list may have theirs.
                 let mut sources: Vec<&Found> = self.found.values().collect();
-                sources.sort_by_key(|found| self.is_original(found));
+                sources.lean_sort_by_key(|found| self.is_original(found));
                 for directory in sources.into_iter().filter_map(|found| found.directory.as_ref()) {
                     merge(&mut self.catalog, directory);
                 }

@@ -1,10 +1,11 @@
 //! Asks every member to describe itself, and tells why a member does not.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 
+use crate::base::concurrent::join_all;
 use crate::engine::replica::Replica;
 use crate::engine::replica::description::describe;
 use crate::engine::rpc::client::KnownMember;
@@ -30,7 +31,7 @@ pub(in crate::admin) enum MemberReport {
     Unreachable,
 }
 
-pub(in crate::admin) type Descriptions = BTreeMap<NodeId, MemberReport>;
+pub(in crate::admin) type Descriptions = LiteMap<NodeId, MemberReport>;
 
 impl MemberReport {
     pub(in crate::admin) fn description(&self) -> Option<&Description> {
@@ -84,5 +85,5 @@ pub(in crate::admin) async fn describe_all(replica: &Arc<Replica>) -> Descriptio
         let answer = replica.peers.call_within(&member.address, &Call::Describe, DESCRIBE_MS).await;
         (member.id, MemberReport::by(&member, answer))
     });
-    futures::future::join_all(asked).await.into_iter().collect()
+    join_all(asked).await.into_iter().collect()
 }

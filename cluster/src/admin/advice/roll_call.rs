@@ -1,13 +1,14 @@
 //! Asks all members, and turns their answers into the facts of the rules.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::join_all;
+use litemap::LiteMap;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
 use tabularaft_store::{Member, MemberStatus, Position, View};
 
 use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::replica::copy_sources::Source;
 use crate::engine::replica::member_survey::MemberSurvey;
@@ -31,7 +32,7 @@ pub(in crate::admin) struct RollCall<'a> {
     pub(in crate::admin) reports: Vec<Reported>,
     /// Taken after the answers, so that the view of a leader has every entry of the former leaders.
     pub(super) view: Arc<View>,
-    further_answers: BTreeMap<NodeId, FurtherAnswer>,
+    further_answers: LiteMap<NodeId, FurtherAnswer>,
 }
 
 enum FurtherAnswer {
@@ -50,7 +51,7 @@ impl<'a> RollCall<'a> {
             descriptions,
             reports,
             view: replica.store.view(),
-            further_answers: BTreeMap::new(),
+            further_answers: LiteMap::new(),
         };
 
         let questions: Vec<_> =
@@ -116,7 +117,7 @@ impl<'a> RollCall<'a> {
             members: members
                 .map(|(node, member)| self.member_facts(*node, member, &electorate.gone))
                 .collect(),
-            tables: BTreeMap::new(),
+            tables: LiteMap::new(),
             has_waiting_table: false,
         };
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName};
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{BackupHeader, BackupTable};
@@ -135,7 +136,7 @@ impl Destination {
             let of_table = program.types.iter().filter(|own| own.def.name == *table);
             types.extend(of_table.map(|own| (own, members.as_slice())));
         }
-        types.sort_by_key(|(own, _)| own.layout.version());
+        types.lean_sort_by_key(|(own, _)| own.layout.version());
         types
     }
 

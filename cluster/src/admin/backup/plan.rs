@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{Layout, Record, TableDef, TableId, TableName};
 use tabularaft_store::{BackupRecord, BackupTable};
@@ -101,7 +102,7 @@ impl How {
 /// Plans every requested table, or refuses the whole restore.
 pub(super) fn plan(
     tables: &[BackupTable],
-    layouts: &BTreeMap<usize, Arc<Layout>>,
+    layouts: &LiteMap<usize, Arc<Layout>>,
     existing: &BTreeMap<TableName, Existing>,
     options: &RestoreOptions,
 ) -> Result<Vec<Planned>, BackupFailure> {

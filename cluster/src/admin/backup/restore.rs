@@ -9,29 +9,28 @@ mod outcome;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::{Layout, TableId, TableName};
-
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, TableSummary};
 
 use super::counters::Counters;
 use super::destination::Destination;
 use super::epoch::EpochStep;
 use super::error::BackupFailure;
-use super::progress::OnProgress;
-use crate::node::shared::NodeShared;
-
 use super::feed::Items;
 use super::hidden_table;
 use super::load::{LoadTarget, Loader, Received, ask_patiently};
 use super::new_table::NewTable;
 use super::options::{OnExisting, RestoreSettings};
 use super::plan::{How, Planned, check_group, plan};
+use super::progress::OnProgress;
 use super::report::RestoreOutcome;
 use super::shard_parts::{self, ShardHolding};
 use crate::admin::protocol::{AdminRequest, OperationStatus, RestoreRequest, TableRef, TableSwap};
 use crate::admin::{AdminClient, AdminError};
 use crate::base::progress::Progress;
 use crate::data::ddl::renewal::renew;
+use crate::node::shared::NodeShared;
 
 /// Where a restore goes, and how.
 #[derive(Clone, Copy)]
@@ -58,10 +57,10 @@ struct Restore<'a> {
     destination: Destination,
     epoch: EpochStep,
     planned: Vec<Planned>,
-    new_tables: BTreeMap<usize, NewTable>,
+    new_tables: LiteMap<usize, NewTable>,
     /// Where the records of each planned table go.
-    targets: BTreeMap<usize, LoadTarget>,
-    summaries: BTreeMap<usize, TableSummary>,
+    targets: LiteMap<usize, LoadTarget>,
+    summaries: LiteMap<usize, TableSummary>,
     slot_warnings: Vec<String>,
     /// Known once the loading has ended.
     received: BTreeMap<TableName, Received>,
@@ -114,13 +113,13 @@ pub(super) async fn restore(
 struct Definitions {
     header: BackupHeader,
     tables: Vec<BackupTable>,
-    layouts: BTreeMap<usize, Arc<Layout>>,
+    layouts: LiteMap<usize, Arc<Layout>>,
 }
 
 /// Also returns the item that follows the definitions.
 async fn definitions(items: &mut Items) -> Result<(Definitions, Option<BackupItem>), BackupFailure> {
     let mut tables = Vec::new();
-    let mut layouts = BTreeMap::new();
+    let mut layouts = LiteMap::new_vec();
     let mut header = None;
     loop {
         match items.recv().await.transpose()? {
@@ -151,15 +150,15 @@ impl<'a> Restore<'a> {
         let epoch = EpochStep::plan(&header, &destination, settings)?;
         Counters::check_skip(settings.skip_ids, destination.survey.is_some())?;
 
-        let mut new_tables = BTreeMap::new();
+        let mut new_tables = LiteMap::new_vec();
         for planned in &planned {
             let is_new = planned.how.loads() || planned.how == (How::DefinitionOnly { exists: false });
             if let Some(table) = saved.get(planned.position).filter(|_| is_new) {
                 new_tables.insert(planned.position, destination.new_table(settings, table, planned));
             }
         }
-        let targets = BTreeMap::new();
-        let summaries = BTreeMap::new();
+        let targets = LiteMap::new();
+        let summaries = LiteMap::new();
         Ok(Self {
             task,
             overview,

@@ -14,13 +14,13 @@ use crate::admin::protocol::coordination_request::{
 };
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::base::text::duration_text;
 use crate::coordination::calls::route::Target;
 use crate::coordination::error::CallError;
 use crate::coordination::locks::info::LockInfo;
-use crate::coordination::registry::access::create_system_table;
-use crate::coordination::registry::access::store_view;
+use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::services::provider::providers;
 use crate::coordination::singletons::placement::SingletonInfo;
@@ -31,7 +31,8 @@ use crate::node::shared::NodeShared;
 const HAND_OVER_POLL: Duration = Duration::from_millis(20);
 
 pub(crate) async fn answer(shared: &Arc<NodeShared>, request: CoordinationRequest) -> AdminResult {
-    use {CoordinationReply as Reply, CoordinationRequest as Ask};
+    use CoordinationReply as Reply;
+    use CoordinationRequest as Ask;
     check(&request).map_err(AdminError::invalid)?;
     replica(shared)?;
     let node = Node { inner: Arc::clone(shared) };
@@ -100,7 +101,7 @@ async fn describe(node: &Node, name: &str, timeout: Duration) -> Result<Vec<Prov
         }
         status
     });
-    Ok(futures::future::join_all(asked).await)
+    Ok(join_all(asked).await)
 }
 
 async fn call(node: &Node, call: JsonCall, timeout: Duration) -> Result<Result<String, String>, AdminError> {

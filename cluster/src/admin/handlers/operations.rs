@@ -1,8 +1,8 @@
 //! Work that takes longer than a request: it runs in the background, and the client polls its progress.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_schema::TableName;
 
@@ -22,16 +22,16 @@ pub(crate) struct Operations {
 struct State {
     /// Starts at a random number, so that a client of an earlier incarnation does not poll an unrelated operation.
     next: u64,
-    known: BTreeMap<u64, OperationStatus>,
+    known: LiteMap<u64, OperationStatus>,
     /// For running operations.
-    on_failure: BTreeMap<u64, OnFailure>,
+    on_failure: LiteMap<u64, OnFailure>,
 }
 
 type OnFailure = Box<dyn FnOnce(&AdminError) + Send>;
 
 impl Default for State {
     fn default() -> Self {
-        Self { next: runtime::random_u64() >> 1, known: BTreeMap::new(), on_failure: BTreeMap::new() }
+        Self { next: runtime::random_u64() >> 1, known: LiteMap::new(), on_failure: LiteMap::new() }
     }
 }
 
@@ -102,7 +102,7 @@ impl Reporter {
     }
 }
 
-fn forget_old(known: &mut BTreeMap<u64, OperationStatus>) {
+fn forget_old(known: &mut LiteMap<u64, OperationStatus>) {
     while known.len() > REMEMBERED_MAX {
         let Some(oldest) = known.iter().find(|(_, progress)| progress.finished.is_some()).map(|(id, _)| *id)
         else {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use futures::future::{BoxFuture, join_all};
-use tabularaft_schema::__private::LayoutChange;
+use futures::future::BoxFuture;
+use tabularaft_schema::__private::{LayoutChange, LeanSort};
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
 use tabularaft_store::{MemberStatus, SystemState, View};
 
@@ -17,6 +17,7 @@ use crate::admin::protocol::restore_request::{Program, ProgramType, Survey, Tabl
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, RestoreRequest, TableRef, TableSwap,
 };
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::data::ddl::copies::await_disks_for_restore;
 use crate::data::ddl::declare::catch_up;
@@ -143,10 +144,11 @@ pub(super) async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<
 
     // The first member with a record type migrates the table, and needs a copy for that.
     for (_, members) in &mut programs {
-        members.sort_by_key(|member| count_unlisted(system, member, &tables));
+        members.lean_sort_by_key(|member| count_unlisted(system, member, &tables));
     }
-    programs
-        .sort_by_key(|(_, members)| members.first().map(|member| count_unlisted(system, member, &tables)));
+    programs.lean_sort_by_key(|(_, members)| {
+        members.first().map(|member| count_unlisted(system, member, &tables))
+    });
 
     let cluster_id = system.cluster.as_ref().map_or(0, |cluster| cluster.id);
     let former_ids = system.recoveries.iter().map(|recovery| recovery.former_id).collect();

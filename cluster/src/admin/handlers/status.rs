@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
 
@@ -149,7 +150,7 @@ async fn of_member(
     // A leader counts as heard for `election_ms` after its majority has ended.
     let answering = voters.iter().filter_map(|id| descriptions.get(id)?.description()).count();
     let has_quorum = verdict.quorum.is_none() && answering > voters.len() / 2;
-    nodes.sort_by(|a, b| a.name.cmp(&b.name));
+    nodes.lean_sort_by(|a, b| a.name.cmp(&b.name));
     ClusterStatus {
         cluster: node.config.cluster_name.clone(),
         node: node.name.clone(),

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, NodeName, Record, TableName};
 use tabularaft_store::{Member, MemberStatus, TableView, View};
 
@@ -329,7 +330,7 @@ fn largest_tables(view: &View) -> Vec<TableMetrics> {
     let mut tables: Vec<_> = view.tables().map(|copy| (limit_ratio(copy), copy)).collect();
     // Below half of its limit a table competes by its size.
     let urgency = |ratio: Option<f64>| ratio.filter(|ratio| *ratio >= 0.5).map(f64::to_bits);
-    tables.sort_by_key(|(ratio, copy)| Reverse((urgency(*ratio), copy.bytes())));
+    tables.lean_sort_by_key(|(ratio, copy)| Reverse((urgency(*ratio), copy.bytes())));
     let shown = tables.into_iter().take(METERED_TABLES_MAX).map(|(limit_ratio, copy)| TableMetrics {
         name: copy.def().name.clone(),
         records: copy.len(),

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use futures::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeName;
 
 use super::health::{self, Health};
 use super::metrics::{self, Metrics};
+use crate::base::concurrent::join_all;
 use crate::engine::rpc::message::{Answer, Call};
 use crate::node::journal::Event;
 use crate::node::shared::NodeShared;
@@ -64,11 +65,14 @@ pub(crate) async fn events(node: &NodeShared) -> Vec<Event> {
     for (name, audits) in ask_others::<Vec<Event>>(node, &Call::AuditEvents).await {
         events.extend(audits.into_iter().flatten().map(|event| Event { node: Some(name.clone()), ..event }));
     }
-    events.sort_by_key(|event| event.unix_ms);
+    events.lean_sort_by_key(|event| event.unix_ms);
     events.split_off(events.len().saturating_sub(GATHERED_EVENTS_MAX))
 }
 
-async fn ask_others<T: DeserializeOwned>(node: &NodeShared, call: &Call) -> BTreeMap<NodeName, Option<T>> {
+async fn ask_others<T: DeserializeOwned + Send>(
+    node: &NodeShared,
+    call: &Call,
+) -> BTreeMap<NodeName, Option<T>> {
     let Some(replica) = &node.replica() else { return BTreeMap::new() };
     let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
     let asked = others.map(|member| async move {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -17,8 +18,7 @@ use crate::coordination::services::method::Method;
 use crate::data::member_view::snapshot::MemberInfo;
 use crate::engine::error::ReadError;
 use crate::node::handle::Node;
-use crate::transport::SharedSecret;
-use crate::transport::{Secret, TransportConfig};
+use crate::transport::{Secret, SharedSecret, TransportConfig};
 
 /// Calls services from outside a cluster, with its secret and an address book. Clones share both, and the connections.
 ///
@@ -100,7 +100,7 @@ impl Node {
         let calls = self.targets(recipients, service)?.into_iter().map(|(node, target)| async move {
             (node, self.proxy(target).fail_fast().timeout(timeout).call(method, request).await)
         });
-        Ok(futures::future::join_all(calls).await.into_iter().collect())
+        Ok(join_all(calls).await.into_iter().collect())
     }
 
     fn targets(

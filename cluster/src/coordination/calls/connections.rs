@@ -1,9 +1,9 @@
 //! The connections that a process has for its calls, and their counters.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeName;
@@ -25,7 +25,7 @@ pub(crate) struct ServiceConnections {
     pub(crate) pool: Pool,
     /// Sends the messages that their callers do not wait for.
     pub(super) executor: Executor,
-    links: Mutex<BTreeMap<String, Arc<PeerLink>>>,
+    links: Mutex<LiteMap<String, Arc<PeerLink>>>,
 }
 
 /// One address, over all connections to it.

@@ -1,14 +1,16 @@
 //! In which order components can start from nothing. A pure core.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use litemap::LiteMap;
 
 use crate::engine::system::records::ComponentRecord;
 
 /// The stages of a cold start, and the cycles that keep the other components from starting. A need that no component
 /// has declared as its offer does not count.
 pub(super) fn start_order(components: &[&ComponentRecord]) -> (Vec<Vec<String>>, Vec<Vec<String>>) {
-    let mut left: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    let mut unavailable: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    let mut left: LiteMap<&str, BTreeSet<&str>> = LiteMap::new();
+    let mut unavailable: LiteMap<&str, BTreeSet<&str>> = LiteMap::new();
     for ComponentRecord { name, offers, needs, .. } in components {
         left.entry(name).or_default().extend(needs.keys().map(String::as_str));
         for offer in offers {
@@ -19,7 +21,7 @@ pub(super) fn start_order(components: &[&ComponentRecord]) -> (Vec<Vec<String>>,
     loop {
         let waits_for =
             |needs: &BTreeSet<&str>| needs.iter().find_map(|need| unavailable.get(need)?.first().copied());
-        let waiting: BTreeMap<&str, &str> =
+        let waiting: LiteMap<&str, &str> =
             left.iter().filter_map(|(name, needs)| Some((*name, waits_for(needs)?))).collect();
         if waiting.len() == left.len() {
             return (stages, cycles(waiting));
@@ -32,7 +34,7 @@ pub(super) fn start_order(components: &[&ComponentRecord]) -> (Vec<Vec<String>>,
 }
 
 /// Each component waits for another one of them, so each path ends in a cycle.
-fn cycles(mut waiting: BTreeMap<&str, &str>) -> Vec<Vec<String>> {
+fn cycles(mut waiting: LiteMap<&str, &str>) -> Vec<Vec<String>> {
     let mut cycles = Vec::new();
     while let Some(mut at) = waiting.keys().next().copied() {
         let mut path = Vec::new();

@@ -2,21 +2,18 @@
 //!
 //! It waits for the outcomes of one batch before it sends the next, so two writes of a record keep their order.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use tabularaft_store::RowRef;
 
 use super::owned::{DirtyRecord, RecordId};
 use super::watchers::Topic;
-use crate::base::runtime;
-use crate::base::simulation;
+use crate::base::concurrent::join_all;
 use crate::base::simulation::Mutation;
-use crate::coordination::registry::access::announced;
-use crate::coordination::registry::access::create_system_table;
-use crate::coordination::registry::access::store_view;
-use crate::coordination::registry::access::write_system;
+use crate::base::{runtime, simulation};
+use crate::coordination::registry::access::{announced, create_system_table, store_view, write_system};
 use crate::engine::error::WriteError;
 use crate::engine::system::op::SystemOp;
 use crate::engine::system::read;
@@ -52,10 +49,10 @@ pub(super) async fn run(node: Arc<NodeShared>) {
 }
 
 async fn write_batch(node: &NodeShared, mut batch: Vec<DirtyRecord>) {
-    let tables: BTreeMap<_, _> =
+    let tables: LiteMap<_, _> =
         batch.iter().filter_map(|record| Some((record.id.0, record.value.as_ref()?.1))).collect();
     announced(node).await;
-    for table_def in tables.into_values() {
+    for (_, table_def) in tables {
         // The writes fail too then.
         let _ = create_system_table(node, table_def()).await;
     }
@@ -81,7 +78,7 @@ async fn write_batch(node: &NodeShared, mut batch: Vec<DirtyRecord>) {
             )
         })
         .collect();
-    let outcomes = futures::future::join_all(writes).await;
+    let outcomes = join_all(writes).await;
     let has_failed = outcomes
         .iter()
         .any(|outcome| !matches!(outcome, Ok(_) | Err(WriteError::Rejected(Rejection::NameTaken { .. }))));

@@ -1,6 +1,6 @@
 //! The names that this node has registered, and the calls that it is answering.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
 
@@ -20,7 +20,7 @@ pub(crate) struct LocalServices {
     /// Counts the accepted connections.
     pub(super) connections: AtomicU64,
     /// The number of the newest connection of each link.
-    links: Mutex<BTreeMap<u64, Weak<Mutex<u64>>>>,
+    links: Mutex<HashMap<u64, Weak<Mutex<u64>>>>,
 }
 
 /// A call ends when one of them is closed.

@@ -1,11 +1,12 @@
 //! The calls that wait for one service, and those that run.
 
-use crate::base::executor::Executor;
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+
+use crate::base::executor::Executor;
 
 /// A call: its handler, and the reply.
 pub(super) type CallFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -80,7 +81,7 @@ impl Mailbox {
             && !std::mem::replace(&mut state.is_starting, true)
         {
             drop(state);
-            executor.spawn(Arc::clone(self).start_calls(executor.clone()));
+            executor.spawn_unboxed(Arc::clone(self).start_calls(executor.clone()));
         }
     }
 
@@ -106,7 +107,7 @@ impl Mailbox {
                 self.finish(&executor, bytes);
             } else {
                 let (mailbox, own) = (Arc::clone(&self), executor.clone());
-                executor.spawn(async move {
+                executor.spawn_unboxed(async move {
                     call.await;
                     mailbox.finish(&own, bytes);
                 });

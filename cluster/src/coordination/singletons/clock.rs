@@ -1,9 +1,10 @@
 //! The time of day for jobs. A run is recorded for all nodes, so one that a wrong clock begins early would postpone the job
 //! everywhere. The node therefore compares its clock with those of the voters, and follows their majority.
 
-use futures::future::join_all;
+use tabularaft_schema::__private::LeanSort;
 
 use super::local::ClockComparison;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::membership::roster::details;
 use crate::node::shared::NodeShared;
@@ -54,7 +55,7 @@ async fn differences_ms(node: &NodeShared, own_unix_ms: u64) -> Vec<i64> {
 /// The median of all clocks. Of two in the middle, the one closer to this node's counts.
 fn correction_ms(mut differences_ms: Vec<i64>) -> i64 {
     differences_ms.push(0);
-    differences_ms.sort_unstable();
+    differences_ms.lean_sort();
     let middle =
         [(differences_ms.len() - 1) / 2, differences_ms.len() / 2].map(|at| differences_ms.get(at).copied());
     let median = middle.into_iter().flatten().min_by_key(|ms| ms.unsigned_abs());

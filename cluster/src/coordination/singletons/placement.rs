@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeName;
 use tabularaft_store::{Member, MemberStatus, View};
 
@@ -105,7 +106,7 @@ impl SingletonInfo {
         let is_upgrading = peers.map(|member| &member.labels.app_version).collect::<BTreeSet<_>>().len() > 1;
         let ring: Ring = versions.keys().cloned().collect();
         let mut eligible: Vec<NodeName> = ring.nodes(name, usize::MAX).into_iter().cloned().collect();
-        eligible.sort_by_key(|node| {
+        eligible.lean_sort_by_key(|node| {
             std::cmp::Reverse((pinned.as_ref() == Some(node), versions.get(node), is_upgrading && runs(node)))
         });
         let on_leader = candidates.iter().any(|row| row.record.on_leader);

@@ -1,11 +1,12 @@
 //! The digests of all members' copies at one log index.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::{LogIndex, StoreError, TableDigest, TableView, View};
 
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::error::WriteError;
 use crate::engine::replica::Replica;
@@ -23,7 +24,7 @@ const BARRIER_WAIT_MS: u64 = 30_000;
 /// The digests of one member; `None` if it gave none.
 pub(crate) struct MemberDigests {
     pub(crate) name: NodeName,
-    pub(crate) tables: Option<BTreeMap<TableId, Option<TableDigest>>>,
+    pub(crate) tables: Option<LiteMap<TableId, Option<TableDigest>>>,
 }
 
 impl MemberDigests {
@@ -71,7 +72,7 @@ pub(crate) async fn collect(
         };
         MemberDigests { name, tables }
     });
-    Ok((at.0, futures::future::join_all(asked).await))
+    Ok((at.0, join_all(asked).await))
 }
 
 /// This node's digests of all tables at the barrier.

@@ -8,6 +8,7 @@ use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{Store, StoreError};
 
 use super::compare::reading_ms;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
@@ -43,7 +44,7 @@ pub(crate) async fn collect(replica: &Arc<Replica>, skipped: &[NodeName]) -> Vec
 
     let mut members = replica.peers.members();
     members.retain(|member| !skipped.contains(&member.name));
-    futures::future::join_all(members.into_iter().map(|member| ask(replica, member, patience_ms))).await
+    join_all(members.into_iter().map(|member| ask(replica, member, patience_ms))).await
 }
 
 async fn ask(replica: &Arc<Replica>, member: KnownMember, patience_ms: u64) -> MemberIndexes {

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use futures::future::join_all;
 use tabularaft_schema::NodeName;
 use tabularaft_store::TableDigest;
 
 use super::compare::{self, READ_BYTES_PER_MS, reading_ms};
 use super::copy_room::holders_of;
 use super::copy_target::{CopyTarget, StepFailure};
+use crate::base::concurrent::join_all;
 use crate::base::text::joined;
 use crate::engine::error::TableError;
 use crate::engine::rpc::client::KnownMember;

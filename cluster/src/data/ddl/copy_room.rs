@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{CopyMode, NodeName, Table, TableName, TableOption};
 
+use crate::base::concurrent::join_all;
 use crate::base::text::size_text;
 use crate::engine::error::TableError;
 use crate::engine::replica::Replica;

@@ -1,6 +1,7 @@
 //! Drops a table, and remembers its `ttl` for a restore.
 
 use futures::future::BoxFuture;
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{Record as _, SchemaChange, TableName};
 use tabularaft_store::LogIndex;
 
@@ -58,7 +59,7 @@ async fn remember(node: &NodeShared, dropped: &DroppedTable) -> Result<(), Table
     node.create_reserved(DroppedTable::table_def()).await?;
 
     let mut known = read::all::<DroppedTable>(&*view_of(node)?).unwrap_or_default();
-    known.sort_by_key(|row| row.version);
+    known.lean_sort_by_key(|row| row.version);
     let oldest = known.iter().rev().skip(REMEMBERED_MAX - 1);
     let forgotten = oldest.map(|row| SystemOp::delete::<DroppedTable>(row.record.name.as_str()));
     let ops = forgotten.chain([SystemOp::put(dropped)]).map(Op::System).collect();

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use tabularaft_store::LogIndex;
 
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::{Answer, Call};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::__private::{Declaration, LayoutChange};
+use tabularaft_schema::__private::{Declaration, LayoutChange, LeanSort};
 use tabularaft_schema::{Layout, SchemaError, TableName, Value};
 use tabularaft_store::{Effect, TableView, View};
 
@@ -92,7 +92,7 @@ pub(super) async fn try_elsewhere(
         |member: &&MemberVersions| member.layouts.iter().flatten().any(|own| own.encodes_as(change.layout()));
     let mut readers = replica.peers.members();
     readers.retain(|reader| members.iter().filter(has_type).any(|member| member.node == reader.name));
-    readers.sort_by_key(|reader| {
+    readers.lean_sort_by_key(|reader| {
         replica.store.view().schema().mode_on(change.table().as_str(), &reader.name).is_none()
     });
     for reader in readers {

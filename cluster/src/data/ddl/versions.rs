@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use futures::future::join_all;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{Layout, NodeName, TableName};
 use tabularaft_store::MemberStatus;
 
 use super::wanted::layout_at;
+use crate::base::concurrent::join_all;
 use crate::base::runtime::Boxed;
 use crate::engine::error::WriteError;
 use crate::engine::replica::Replica;
@@ -36,7 +37,7 @@ impl MemberVersions {
     #[must_use]
     pub fn versions(&self) -> Option<Vec<u32>> {
         let mut versions: Vec<u32> = self.layouts.as_ref()?.iter().map(|layout| layout.version()).collect();
-        versions.sort_unstable();
+        versions.lean_sort();
         versions.dedup();
         Some(versions)
     }
@@ -92,7 +93,7 @@ pub(crate) fn of_members<'a>(
         };
         let mut members: Vec<_> =
             join_all(replica.peers.members().into_iter().map(ask)).await.into_iter().flatten().collect();
-        members.sort_by(|a, b| a.node.cmp(&b.node));
+        members.lean_sort_by(|a, b| a.node.cmp(&b.node));
         Ok(members)
     })
 }

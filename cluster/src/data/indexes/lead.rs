@@ -1,9 +1,9 @@
 //! The leader activates indexes that the node which added them has not activated.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use litemap::LiteMap;
 use tabularaft_schema::{SchemaChange, TableId, TableName};
 
 use super::report;
@@ -24,7 +24,7 @@ type IndexName = (TableId, String);
 /// While this node leads: activates indexes that are built, if the node that added them has not done so.
 #[derive(Default)]
 pub(crate) struct IndexCompletion {
-    built_since: BTreeMap<IndexName, Instant>,
+    built_since: LiteMap<IndexName, Instant>,
 }
 
 impl Reconcile for IndexCompletion {

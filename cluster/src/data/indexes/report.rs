@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::{IndexState, IndexView, TableView};
 
+use crate::base::concurrent::join_all;
 use crate::base::progress::Progress;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::KnownMember;
@@ -67,7 +68,7 @@ pub(super) async fn of_members(
         let report = reports.into_iter().find(|report| report.name == index)?;
         Some((name, report.state))
     });
-    futures::future::join_all(asked).await.into_iter().flatten().collect()
+    join_all(asked).await.into_iter().flatten().collect()
 }
 
 /// The [`reports`] of another member; none if it does not answer.

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::TableKind;
 use tabularaft_store::{IndexBounds, TableView};
 
@@ -81,7 +82,7 @@ impl<'q> OrderedPlanner<'q> {
         }
 
         paths.retain(|path| self.presorted(path) != Presorted::No);
-        paths.sort_by_cached_key(|path| Reverse((self.presorted(path), path.covered.len())));
+        paths.lean_sort_by_cached_key(|path| Reverse((self.presorted(path), path.covered.len())));
         paths
     }
 

@@ -6,7 +6,6 @@ use serde::Serialize;
 use tabularaft_store::IndexBounds;
 
 use super::order::PathOrder;
-use crate::base::portable_limit;
 
 /// The plan of a query, as [`Query::explain`](super::Query::explain) returns it: as text for people, and as
 /// fields.
@@ -26,7 +25,6 @@ pub struct Plan {
     /// The fields by which the records have to be sorted afterwards; none if they come in the wanted order.
     pub sort: Option<String>,
     /// At most this many records are returned.
-    #[serde(default, with = "portable_limit::optional")]
     pub limit: Option<usize>,
 }
 

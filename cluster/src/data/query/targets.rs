@@ -1,6 +1,6 @@
 //! The records that a query is about to delete or update, and where a step may end among them.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use bytes::Bytes;
 use tabularaft_schema::{TableDef, TableKind};
@@ -31,7 +31,7 @@ impl Targets {
             return;
         }
 
-        let mut places = BTreeMap::new();
+        let mut places = HashMap::new();
         self.storage_keys.sort_by_cached_key(|storage_key| {
             let next_place = places.len();
             let key = storage_key.slice_ref(key_of_storage_key(&self.def, storage_key));

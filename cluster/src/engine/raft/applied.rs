@@ -1,8 +1,8 @@
 //! Tells the node's tasks that entries were applied.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_store::{HistoryScope, Store};
 use tokio::sync::watch;
@@ -23,7 +23,7 @@ pub(crate) struct AppliedSignals {
     touched: Vec<HistoryScope>,
 }
 
-type ScopeSenders = Mutex<BTreeMap<HistoryScope, watch::Sender<()>>>;
+type ScopeSenders = Mutex<LiteMap<HistoryScope, watch::Sender<()>>>;
 
 /// Wakes each reader of the history only for the changes that it follows.
 pub(crate) struct ScopeSignals(Weak<ScopeSenders>);

@@ -3,9 +3,9 @@
 //! A large entry on a slow link is committed late, and nothing is wrong. On a link that drops large packets the
 //! append fails instead, and so does each further attempt.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 
@@ -13,7 +13,7 @@ use super::types::LogId;
 
 /// The delivery to each peer that has a link.
 #[derive(Default)]
-pub(super) struct Deliveries(Mutex<BTreeMap<NodeId, Weak<Delivery>>>);
+pub(super) struct Deliveries(Mutex<LiteMap<NodeId, Weak<Delivery>>>);
 
 /// The appends and snapshots to one follower.
 #[derive(Default)]

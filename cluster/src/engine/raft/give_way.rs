@@ -14,12 +14,12 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
-use futures::future::join_all;
 use tabularaft_schema::NodeId;
 
 use super::handle::RaftHandle;
 use super::network::Link;
 use super::stall::{Stage, Stall};
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::node::NodeConfig;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::impls::ProgressResponder;
 use openraft::raft::{ClientWriteResult, TransferLeaderRequest};
@@ -303,7 +304,7 @@ impl RaftHandle {
     }
 
     /// When this leader last heard from each other node; `None`: not since it became the leader.
-    pub(crate) fn last_contacts(&self) -> BTreeMap<NodeId, Option<std::time::Instant>> {
+    pub(crate) fn last_contacts(&self) -> LiteMap<NodeId, Option<std::time::Instant>> {
         let now = runtime::now();
         let metrics = self.metrics.borrow_watched();
         let others = metrics.heartbeat.iter().flatten().filter(|(node, _)| **node != metrics.id);

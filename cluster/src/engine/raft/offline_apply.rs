@@ -6,6 +6,7 @@ use std::io;
 use std::ops::Range;
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use openraft::EntryPayload;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::log::RaftLog;
@@ -105,11 +106,11 @@ pub(crate) fn read_batches(
 /// For each table, the first index from which on this log shows no change of its records up to the given index.
 pub(crate) fn last_changes(
     log: &RaftLog,
-    upto: &BTreeMap<TableId, LogIndex>,
-) -> io::Result<BTreeMap<TableId, LogIndex>> {
+    upto: &LiteMap<TableId, LogIndex>,
+) -> io::Result<LiteMap<TableId, LogIndex>> {
     let end = upto.values().max().map_or(0, |last| last.0 + 1);
     let purged = || log.bounds().purged.map(Position::log_index).unwrap_or_default();
-    let mut changed = BTreeMap::new();
+    let mut changed = LiteMap::new_vec();
     let mut next = purged().0 + 1;
     while next < end {
         let read = read_batches(log, next..end, READ_BYTES_MAX)?;
@@ -120,7 +121,9 @@ pub(crate) fn last_changes(
             let Some(payload) = payload else { continue };
             let batch = Batch::decode(&payload).map_err(io::Error::other)?;
             let tables = batch.effects.iter().filter_map(Effect::table);
-            changed.extend(tables.filter(|table| upto.get(table) >= Some(&at)).map(|table| (table, at)));
+            for table in tables.filter(|table| upto.get(table) >= Some(&at)) {
+                changed.insert(table, at);
+            }
         }
     }
     // Asked again at the end: entries that were purged meanwhile may not have been read.

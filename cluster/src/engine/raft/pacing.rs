@@ -1,11 +1,11 @@
 //! How often the leader sends to its learners. Raft sees only a slower network: no answer is invented, and no voter of either half
 //! of a joint configuration waits. See decision 0044.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use futures::{Stream, StreamExt as _, stream};
+use litemap::LiteMap;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
@@ -33,7 +33,7 @@ pub(crate) struct Pacing {
     heartbeat: Duration,
     /// Counts the periodic heartbeats; `None` once Raft stops.
     beats: watch::Sender<Option<u64>>,
-    gates: Mutex<BTreeMap<NodeId, Weak<Gate>>>,
+    gates: Mutex<LiteMap<NodeId, Weak<Gate>>>,
 }
 
 /// What the links to one peer share.

@@ -56,9 +56,7 @@ impl AsyncRuntime for RaftRuntime {
                 resume_unwind(panic)
             }
         });
-        // openraft gives no context here. It spawns from the start of Raft and from its own tasks, so on the node's runtime.
-        // openraft's tasks log to the subscriber of the task that starts them.
-        TokioRuntime::spawn(handover::chained(LogFilter::of_this_task().around(future)));
+        spawn_chained(Box::pin(future));
         outcome.map(|outcome| outcome.unwrap_or(Err(JoinError::Dropped))).boxed()
     }
 
@@ -117,6 +115,12 @@ impl AsyncRuntime for RaftRuntime {
         let working = runtime::blocking(work);
         async { working.await.map_err(std::io::Error::other) }
     }
+}
+
+/// openraft gives no context here. It spawns from the start of Raft and from its own tasks, so on the node's runtime.
+/// openraft's tasks log to the subscriber of the task that starts them.
+fn spawn_chained(task: BoxFuture<'static, ()>) {
+    TokioRuntime::spawn(handover::chained(LogFilter::of_this_task().around(task)));
 }
 
 /// Draws from the crate's one source of randomness.

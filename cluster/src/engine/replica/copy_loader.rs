@@ -1,27 +1,27 @@
 //! Loads the copies that a restart or a change of the schema left without content: ram tables, and new copies.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
-use futures::future::join_all;
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, Table, TableId, TableName};
 use tabularaft_store::{CopyState, LogIndex, MemberStatus, View, feature_level};
 
-use super::Replica;
 use super::copy_run::{Task, Wanted, copy};
 use super::copy_sources::{Source, why_waiting};
-use super::informants;
 use super::progress::{Obstacle, ObstacleCause};
 use super::reconcile::{Next, Reconcile};
 use super::restart_notes::note_restarts;
+use super::{Replica, informants};
 use crate::base::backoff::Backoff;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::config::downing::OnDown;
 use crate::engine::raft::{Hearing, RaftHandle, last_changes, voters_of};
-
 use crate::engine::transfer::room::{CopySize, Room};
 use crate::engine::transfer::{CopyError, OpenedCopy};
 use crate::engine::write::{Op, Request, held_copies};
@@ -34,10 +34,10 @@ const ASK_AGAIN_MS_MAX: u64 = 1_000;
 #[derive(Default)]
 pub(crate) struct CopyLoader {
     /// Since when this node, as the leader, has found no live copy of a table, and what it had applied then.
-    lost_since: BTreeMap<TableId, (Instant, LogIndex)>,
+    lost_since: LiteMap<TableId, (Instant, LogIndex)>,
     /// A copy of this index or later will do, because the table has not changed from there to its floor. So a member
     /// can give its disc copy although it has been away for longer than the log is kept.
-    unchanged_since: BTreeMap<(TableId, LogIndex), LogIndex>,
+    unchanged_since: HashMap<(TableId, LogIndex), LogIndex>,
     /// The tables that no member gave at the last attempt. A learner gives none until it has caught up.
     withheld: BTreeSet<TableId>,
     asking: Asking,
@@ -83,9 +83,9 @@ impl CopyLoader {
         replica: &Replica,
         wanted: &[Wanted],
         sources: &[Source],
-        mut reasons: BTreeMap<TableId, Obstacle>,
+        mut reasons: LiteMap<TableId, Obstacle>,
     ) {
-        let mut floors = BTreeMap::new();
+        let mut floors = LiteMap::new_vec();
         for wanted in wanted {
             let needed = if self.withheld.remove(&wanted.table.id)
                 && !is_on_a_voter(replica, &wanted.table, sources)
@@ -123,7 +123,7 @@ impl CopyLoader {
         let preferred = replica.loading.preferred(wanted.table.id);
         let is_preferred = |source: &Source| Some(&source.member.name) == preferred.as_ref();
         holders.retain(|source| source.applied() >= Some(needed) || is_preferred(source));
-        holders.sort_by_key(|source| !is_preferred(source));
+        holders.lean_sort_by_key(|source| !is_preferred(source));
         Some(Task { wanted, needed, holders: holders.into_iter().map(|source| &source.member).collect() })
     }
 
@@ -276,7 +276,7 @@ fn wanted(replica: &Replica) -> Vec<Wanted> {
     if let Some(list) = unannounced_list(replica, &view) {
         wanted.retain(|wanted| held_copies::is_listed(list, &wanted.table));
     }
-    wanted.sort_by_key(|Wanted { table, .. }| (Reverse(table.def.options.load_order), table.id));
+    wanted.lean_sort_by_key(|Wanted { table, .. }| (Reverse(table.def.options.load_order), table.id));
     wanted
 }
 
@@ -285,10 +285,10 @@ fn take_out_too_large(
     replica: &Replica,
     wanted: &mut Vec<Wanted>,
     sources: &[Source],
-) -> BTreeMap<TableId, Obstacle> {
+) -> LiteMap<TableId, Obstacle> {
     let schema = Arc::clone(replica.store.view().schema());
     let mut room = Room::of(&replica.store);
-    let mut reasons = BTreeMap::new();
+    let mut reasons = LiteMap::new_vec();
     wanted.retain(|Wanted { table, mode, .. }| {
         let Some((records, bytes)) = sources.iter().filter_map(|source| source.size_of(table.id)).max()
         else {

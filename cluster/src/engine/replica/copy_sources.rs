@@ -1,12 +1,12 @@
 //! Which members have the records of a table that this node lacks, or may have them.
 
-use futures::future::join_all;
 use tabularaft_schema::{CopyMode, NodeName, Table, TableId};
 use tabularaft_store::LogIndex;
 
 use super::Replica;
 use super::awaited_holder::AwaitedHolder;
 use super::progress::{Obstacle, ObstacleCause};
+use crate::base::concurrent::join_all;
 use crate::engine::rpc::client::KnownMember;
 use crate::engine::rpc::message::{Answer, Call, Description};
 

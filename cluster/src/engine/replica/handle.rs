@@ -1,10 +1,11 @@
 //! The replica: its parts, how they start and stop, and how a write enters them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_schema::{NodeId, NodeName, TableId, TableName};
 use tabularaft_store::log::RaftLog;
@@ -101,13 +102,13 @@ pub(crate) struct Replica {
     pub(super) is_pausing: AtomicBool,
     /// Held by the leader while it changes the members: nodes join and leave one at a time. It has the time at which
     /// the request arrived, for each member that this node has admitted.
-    pub(crate) membership: tokio::sync::Mutex<BTreeMap<NodeName, Instant>>,
+    pub(crate) membership: tokio::sync::Mutex<LiteMap<NodeName, Instant>>,
     pub(crate) member_disks: Arc<MemberDisks>,
     pub(crate) crash_state: CrashState,
     /// The reports of the failure detectors.
     pub(crate) matrix: watch::Sender<Matrix>,
     /// How long the last answered probe of each watched member took.
-    pub(crate) round_trips: Mutex<BTreeMap<NodeId, Duration>>,
+    pub(crate) round_trips: Mutex<LiteMap<NodeId, Duration>>,
     /// Why this node is no longer a member of its cluster, if so.
     removal: OnceLock<String>,
 }

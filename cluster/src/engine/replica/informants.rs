@@ -1,5 +1,6 @@
 //! Whom a node asks about the cluster. If each member asked all, the work would grow with the square of their number.
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 
 use super::Replica;
@@ -36,7 +37,7 @@ fn choose<T>(replica: &Replica, all: Vec<T>, id: fn(&T) -> NodeId) -> Vec<T> {
     let (mut chosen, mut learners): (Vec<T>, Vec<T>) =
         all.into_iter().partition(|node| electorate.has(id(node)));
     if replica.hearing().leader(replica.node()).is_none() {
-        learners.sort_by_cached_key(|_| runtime::random_u64());
+        learners.lean_sort_by_cached_key(|_| runtime::random_u64());
         chosen.extend(learners.into_iter().take(RANDOM_MEMBERS));
     }
     chosen

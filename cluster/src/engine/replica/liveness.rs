@@ -1,8 +1,9 @@
 //! Which members the leader considers down, because it has not heard from them for the grace period.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 
 /// A leader that has not checked for this long was paused itself, so the grace period of the other members starts
@@ -36,7 +37,7 @@ impl Liveness {
         &mut self,
         now: Instant,
         term: u64,
-        heard: &BTreeMap<NodeId, Option<Instant>>,
+        heard: &LiteMap<NodeId, Option<Instant>>,
         grace: Duration,
     ) -> BTreeSet<NodeId> {
         let unbroken = |watch: &Watch| watch.term == term && now.duration_since(watch.looked) < OWN_ABSENCE;
@@ -67,7 +68,7 @@ mod tests {
         let mut unreachable = BTreeSet::new();
         for second in from..=to {
             let now = began + seconds(second);
-            let heard = BTreeMap::from([(2, None), (3, Some(now))]);
+            let heard = LiteMap::from_iter([(2, None), (3, Some(now))]);
             unreachable = liveness.observe(now, term, &heard, GRACE);
         }
         unreachable
@@ -79,7 +80,7 @@ mod tests {
         assert!(looked(&mut liveness, began, 0, 59, 1).is_empty());
         assert_eq!(looked(&mut liveness, began, 60, 60, 1), BTreeSet::from([2]));
         let now = began + seconds(61);
-        let back = BTreeMap::from([(2, Some(now)), (3, Some(now))]);
+        let back = LiteMap::from_iter([(2, Some(now)), (3, Some(now))]);
         assert!(liveness.observe(now, 1, &back, GRACE).is_empty());
     }
 
@@ -96,7 +97,7 @@ mod tests {
     #[test]
     fn a_leader_that_was_stopped_itself_takes_nobody_for_silent() {
         let (mut liveness, began) = (Liveness::default(), runtime::now());
-        let heard = BTreeMap::from([(2, Some(began))]);
+        let heard = LiteMap::from_iter([(2, Some(began))]);
         liveness.observe(began, 1, &heard, GRACE);
         assert!(liveness.observe(began + seconds(500), 1, &heard, GRACE).is_empty());
     }

@@ -5,14 +5,14 @@
 //! safe:   ... -> the log is kept until the copy has caught up, has died, or is slower than the writers
 //! ```
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use futures::future::join_all;
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 
 use super::Replica;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::raft::RaftHandle;
 use crate::engine::rpc::error::PeerError;
@@ -29,7 +29,7 @@ pub(super) struct LogRetention {
     /// The log index of the oldest copy of all tables, or after which a follower still catches up from such a copy.
     copied_at: Option<u64>,
     /// When each joiner that holds the log back has last answered, or has begun to hold it back.
-    joiners: BTreeMap<NodeId, Instant>,
+    joiners: LiteMap<NodeId, Instant>,
 }
 
 impl LogRetention {
@@ -89,9 +89,9 @@ impl LogRetention {
 }
 
 /// The index after which each member that has not started yet needs the log. Empty on a learner.
-fn needs_of_joiners(replica: &Replica, raft: &RaftHandle) -> BTreeMap<NodeId, u64> {
+fn needs_of_joiners(replica: &Replica, raft: &RaftHandle) -> LiteMap<NodeId, u64> {
     let view = replica.store.view();
-    let mut needs = BTreeMap::new();
+    let mut needs = LiteMap::new_vec();
     for (&node, member) in &view.system().members {
         if member.start == 0 && replica.electorate().has(replica.node()) {
             let acknowledged = raft.acknowledged_by(node).map_or(0, |at| at.index);

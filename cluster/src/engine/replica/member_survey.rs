@@ -1,11 +1,11 @@
 //! Gathers the facts from which `copy_safety` judges a command.
 
-use futures::future::join_all;
 use tabularaft_schema::Table;
 use tabularaft_store::{CopyState, LogIndex};
 
 use super::Replica;
 use super::copy_sources::Source;
+use crate::base::concurrent::join_all;
 use crate::engine::copy_safety::{CopyContent, MemberCopy};
 use crate::engine::rpc::client::KnownMember;
 

@@ -1,11 +1,12 @@
 //! Deletes owned records whose owners have ended: each incarnation announces itself, and the leader deletes the
 //! records of earlier ones.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{Incarnation, MemberChange, MemberStatus, StoreError, SystemState, TableView, View};
 
@@ -14,8 +15,7 @@ use super::liveness::Liveness;
 use super::reconcile::{Next, Reconcile};
 use super::sliced_scan::{RecordOrder, SlicedScan};
 use super::task_writes::BulkWriter;
-use crate::base::runtime;
-use crate::base::simulation;
+use crate::base::{runtime, simulation};
 use crate::engine::raft::Leadership;
 use crate::engine::rpc::client::has_said_goodbye;
 use crate::engine::write::{Op, Request, conditional_deletions};
@@ -37,7 +37,7 @@ pub(crate) struct OwnerCleanup {
     liveness: Liveness,
     unheard: FaultLog,
     /// Each member's incarnation, and when this leader first saw that incarnation.
-    seen_since: BTreeMap<NodeId, (u64, Instant)>,
+    seen_since: LiteMap<NodeId, (u64, Instant)>,
     /// The owners at the last scan that found nothing to delete.
     clean: Option<Owners>,
     /// The incarnations at the last run.
@@ -203,7 +203,7 @@ fn next_orphans(
     last_version: u64,
 ) -> Result<Vec<Request>, StoreError> {
     // Grouped by owner if that has not ended: it may still be running, and then has to find out what was deleted.
-    let mut found: BTreeMap<Option<Incarnation>, Vec<(Bytes, u64)>> = BTreeMap::new();
+    let mut found: LiteMap<Option<Incarnation>, Vec<(Bytes, u64)>> = LiteMap::new();
     scan.read_slice(copy, &mut |stored| {
         let Some(owner) = stored.owner().filter(|_| stored.version() <= last_version) else { return };
         let has_ended = has_ended(system, owner);

@@ -1,8 +1,9 @@
 //! Progress of copy loading and of record rewriting, for callers that wait.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::sync::OnceLock;
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_schema::{NodeName, TableId, TableName};
 use tabularaft_store::LogIndex;
@@ -14,7 +15,7 @@ use crate::base::progress::Progress;
 #[derive(Default)]
 pub(crate) struct Loading {
     tables: Mutex<HashMap<TableId, Entry>>,
-    pub(super) obstacles: Mutex<BTreeMap<TableId, Obstacle>>,
+    pub(super) obstacles: Mutex<LiteMap<TableId, Obstacle>>,
     /// The `hold_only` list with which this node has started, if it has one.
     pub(crate) hold_only: OnceLock<BTreeSet<TableName>>,
     /// What this node had applied when it first found itself ready.
@@ -125,7 +126,7 @@ impl Loading {
 /// Progress of the rewriting of tables, for callers that wait for its end on the leader.
 #[derive(Default)]
 pub(crate) struct Rewriting {
-    done: Mutex<BTreeMap<TableId, u64>>,
+    done: Mutex<LiteMap<TableId, u64>>,
 }
 
 impl Rewriting {

@@ -12,7 +12,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use tabularaft_schema::__private::{EXPIRY_INDEX, time_value, unix_ms_of};
+use tabularaft_schema::__private::{EXPIRY_INDEX, LeanSort, time_value, unix_ms_of};
 use tabularaft_schema::{IndexValues, TableId, Value};
 use tabularaft_store::{IndexBounds, IndexScan, IndexView, RESTORING_PREFIX, StoreError, TableView, View};
 
@@ -173,7 +173,7 @@ async fn majority_time_ms(replica: &Replica) -> Option<u64> {
     while let Some(Some(time)) = runtime::until(deadline, asking.next()).await {
         times.extend(time);
     }
-    times.sort_unstable();
+    times.lean_sort();
     times.into_iter().nth_back(majority - 1)
 }
 

@@ -14,11 +14,11 @@
 //!
 //! Tables are scanned in slices, which take turns. So a large table delays neither the clock nor the other tables.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use tabularaft_schema::TableId;
 use tabularaft_store::{RESTORING_PREFIX, StoreError, TableView, View};
 
@@ -54,7 +54,7 @@ pub(crate) struct Expiry {
     time: Option<ClusterTime>,
     began_unix_ms: Option<u64>,
     /// The last pass over each table.
-    passes: BTreeMap<TableId, Pass>,
+    passes: LiteMap<TableId, Pass>,
 }
 
 /// A pass over a table, up to the last slice whose deletions are sent.
@@ -79,7 +79,7 @@ impl Reconcile for Expiry {
         writer.flush().await.map_err(Failure::from).and(outcome).unwrap_or_else(|why| {
             tracing::debug!(%why, "records whose time has passed are not deleted yet");
             // The passes count deletions that may not have happened, so another pass has to follow each pass.
-            self.passes.values_mut().for_each(|pass| pass.gone_upto = 0);
+            self.passes.iter_mut().for_each(|(_, pass)| pass.gone_upto = 0);
             Next::Soon
         })
     }
@@ -191,7 +191,7 @@ async fn delete_expired(
     view: Arc<View>,
     table: TableId,
     written_by_ms: u64,
-    passes: &mut BTreeMap<TableId, Pass>,
+    passes: &mut LiteMap<TableId, Pass>,
 ) -> Result<bool, Failure> {
     let Some(version) = view.written_by(written_by_ms) else { return Ok(false) };
     let Some(copy) = view.table(table).filter(|copy| copy.is_ready()).cloned() else { return Ok(false) };

@@ -1,8 +1,8 @@
 //! Tells the operator why a table is not being loaded. `membership::rules::advising` decides the way out.
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeName, TableId, TableName};
 
 use super::Replica;
@@ -33,12 +33,12 @@ pub(crate) fn tables(replica: &Replica) -> Vec<(TableName, Waiting)> {
     });
 
     let mut waiting: Vec<_> = current.collect();
-    waiting.sort_by(|(first, _), (second, _)| first.cmp(second));
+    waiting.lean_sort_by(|(first, _), (second, _)| first.cmp(second));
     waiting
 }
 
 /// The tables that wait for a member now.
-pub(crate) fn awaited_holders(replica: &Replica) -> BTreeMap<TableId, AwaitedHolder<NodeName>> {
+pub(crate) fn awaited_holders(replica: &Replica) -> LiteMap<TableId, AwaitedHolder<NodeName>> {
     let view = replica.store.view();
     let obstacles = replica.loading.obstacles.lock();
     let current = obstacles.iter().filter(|(id, _)| view.table(**id).is_some_and(|copy| !copy.is_ready()));

@@ -1,11 +1,11 @@
 //! Connections from this incarnation of the node to the other nodes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tabularaft_schema::NodeId;
-use tabularaft_schema::NodeName;
+use litemap::LiteMap;
+use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, MemberStatus, Store, SystemState, View};
 use tokio::sync::watch;
 
@@ -160,7 +160,7 @@ impl Peers {
     }
 
     /// Signals when an address is learned or found to be wrong.
-    pub(crate) fn learned(&self) -> watch::Receiver<BTreeMap<NodeId, (u64, String)>> {
+    pub(crate) fn learned(&self) -> watch::Receiver<LiteMap<NodeId, (u64, String)>> {
         self.book.changes()
     }
 

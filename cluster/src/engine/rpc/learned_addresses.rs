@@ -2,8 +2,7 @@
 //! available without a leader: nodes that have moved find each other, elect a leader, and then write their
 //! addresses to the log.
 
-use std::collections::BTreeMap;
-
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeId;
 use tabularaft_store::Incarnation;
@@ -26,7 +25,7 @@ pub(crate) struct NodeAddress {
 /// The addresses learned since the replica started.
 #[derive(Default)]
 pub(crate) struct LearnedAddresses {
-    by_node: watch::Sender<BTreeMap<NodeId, (u64, String)>>,
+    by_node: watch::Sender<LiteMap<NodeId, (u64, String)>>,
 }
 
 impl LearnedAddresses {
@@ -41,8 +40,10 @@ impl LearnedAddresses {
             let is_news = is_news(book, reported);
             if is_news {
                 book.insert(reported.node, (reported.start, reported.address.clone()));
-                while book.len() > ADDRESSES_MAX {
-                    book.pop_first();
+                if book.len() > ADDRESSES_MAX
+                    && let Some((&oldest, _)) = book.first()
+                {
+                    book.remove(&oldest);
                 }
             }
             is_news
@@ -58,7 +59,7 @@ impl LearnedAddresses {
     }
 
     /// Signals each change.
-    pub(crate) fn changes(&self) -> watch::Receiver<BTreeMap<NodeId, (u64, String)>> {
+    pub(crate) fn changes(&self) -> watch::Receiver<LiteMap<NodeId, (u64, String)>> {
         self.by_node.subscribe()
     }
 
@@ -78,7 +79,7 @@ impl LearnedAddresses {
     }
 }
 
-fn is_news(book: &BTreeMap<NodeId, (u64, String)>, reported: &NodeAddress) -> bool {
+fn is_news(book: &LiteMap<NodeId, (u64, String)>, reported: &NodeAddress) -> bool {
     let is_usable =
         reported.node != 0 && !reported.address.is_empty() && reported.address.len() <= ADDRESS_BYTES_MAX;
     is_usable && book.get(&reported.node).is_none_or(|(start, _)| *start < reported.start)

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 use tabularaft_store::Incarnation;
 
@@ -154,7 +155,7 @@ pub(crate) fn subjects(
 ) -> Vec<NodeId> {
     let hash = |node: NodeId| xxhash_rust::xxh3::xxh3_64(&node.to_le_bytes());
     let mut ring: Vec<NodeId> = members.filter(|node| *node != own).collect();
-    ring.sort_by_key(|node| hash(*node).wrapping_sub(hash(own)));
+    ring.lean_sort_by_key(|node| hash(*node).wrapping_sub(hash(own)));
     let last = ring.iter().enumerate().filter(|(_, node)| !is_suspected(**node)).nth(SUBJECTS - 1);
     ring.truncate(last.map_or(usize::MAX, |(at, _)| at + 1));
     ring

@@ -1,6 +1,6 @@
 //! Who holds a lock after a change. A pure core, which the leader runs.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 
 use crate::engine::system::op::LockChange;
 use crate::engine::system::records::{LockRecord, LockTicket, SessionRecord};
@@ -20,7 +20,7 @@ pub(crate) struct NextGrant<'a> {
 pub(crate) fn apply(
     mut held: Option<LockRecord>,
     change: LockChange,
-    sessions: &BTreeMap<u64, SessionRecord>,
+    sessions: &HashMap<u64, SessionRecord>,
     grant: NextGrant,
 ) -> Result<Option<LockRecord>, Rejection> {
     if let LockChange::Revoke { token } = change

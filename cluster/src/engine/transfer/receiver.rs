@@ -18,11 +18,12 @@ use super::outage::Outage;
 use super::room::{CopySize, NoRoom, Room};
 use super::stride::Stride;
 use super::view_leases::IDLE;
-use crate::base::executor::OwnedTask;
+use crate::base::concurrent::join_all;
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::released_texts::Cause;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
+use crate::base::task::OwnedTask;
 use crate::engine::rpc::client::Peers;
 use crate::engine::rpc::error::PeerError;
 use crate::engine::rpc::message::{self, GROUP};
@@ -165,7 +166,7 @@ impl OpenedCopy {
                     self.fetch(table, builder, &|progress| on_progress(table.id, progress)).await
                 });
             }
-            let fetched = futures::future::join_all(fetches).await;
+            let fetched = join_all(fetches).await;
             if count > 1 {
                 self.stride.lock().note(bytes as usize, runtime::now() - began);
             }

@@ -1,14 +1,15 @@
 //! Views that are held for other nodes, which copy from this one, and for clients that page through a table.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_store::{LogIndex, View};
 
-use crate::base::executor::{Executor, OwnedTask};
+use crate::base::executor::Executor;
 use crate::base::runtime;
+use crate::base::task::OwnedTask;
 
 /// A view that was not used for this long is released.
 pub(crate) const IDLE: Duration = Duration::from_secs(60);
@@ -17,7 +18,7 @@ pub(crate) const IDLE: Duration = Duration::from_secs(60);
 pub(crate) struct ViewLeases<T = Arc<View>> {
     limit: usize,
     executor: Executor,
-    held: Arc<Mutex<BTreeMap<u64, Held<T>>>>,
+    held: Arc<Mutex<LiteMap<u64, Held<T>>>>,
 }
 
 struct Held<T> {
@@ -81,7 +82,7 @@ impl ViewLeases {
 }
 
 /// Releases a view whose client has gone away.
-async fn expire<T>(held: Weak<Mutex<BTreeMap<u64, Held<T>>>>, token: u64) {
+async fn expire<T>(held: Weak<Mutex<LiteMap<u64, Held<T>>>>, token: u64) {
     let due = || Some(held.upgrade()?.lock().get(&token)?.used + IDLE);
     while let Some(due) = due().filter(|due| *due > runtime::now()) {
         runtime::sleep_until(Some(due)).await;

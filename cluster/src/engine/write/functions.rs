@@ -1,6 +1,6 @@
 //! Functions that the leader runs on single records, registered by name in every program of the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::sync::OnceLock;
 
 use serde::Serialize;
@@ -215,7 +215,7 @@ macro_rules! register_function {
 
 /// The function of this name, if this program has it.
 pub(crate) fn find(name: &str) -> Option<&'static dyn AnyFunction> {
-    static ALL: OnceLock<BTreeMap<&'static str, &'static dyn AnyFunction>> = OnceLock::new();
+    static ALL: OnceLock<HashMap<&'static str, &'static dyn AnyFunction>> = OnceLock::new();
     let all = ALL.get_or_init(|| registered().map(|function| (function.name(), function)).collect());
     all.get(name).copied()
 }

@@ -1,9 +1,9 @@
 //! Index entries that a request adds or removes, for the guards of transactions that have read through an index.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use tabularaft_schema::{IndexValues, TableId};
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{IndexView, TableView};
@@ -18,7 +18,7 @@ use super::rejection::Rejection;
 /// Few indexes are read in transactions, and finding the entries that a write moves costs as much as applying it.
 /// So an index is tracked from its first guard on. Guards of older views are checked by the records that have changed.
 #[derive(Debug, Default)]
-pub(crate) struct Followed(BTreeMap<TableId, BTreeMap<Arc<str>, u64>>);
+pub(crate) struct Followed(LiteMap<TableId, LiteMap<Arc<str>, u64>>);
 
 /// An index entry that was added or removed, or a record that was deleted with all others under its key.
 pub(super) struct ChangedEntry {
@@ -58,7 +58,9 @@ pub(super) fn changed_entries(
         let Some(copy) = pending.state.view.table(*table) else { continue };
         let before = pending.state.row(copy, key)?;
         for index in copy.indexes() {
-            let Some((name, _)) = followed.get_key_value(index.def().name.as_str()) else { continue };
+            let Some(name) = followed.keys().find(|name| name.as_ref() == index.def().name.as_str()) else {
+                continue;
+            };
             gather(copy, index, before.as_ref(), &mut old);
             gather(copy, index, row.as_ref(), &mut new);
             let gone = old.iter().filter(|value| !new.contains(value));

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, TableDef, Upgrade};
 use tabularaft_store::{DuplicateFinder, Duplicates, SortSpace, Sorted, Sorter, StoreError, TableView};
 
@@ -122,7 +123,7 @@ impl MigratedIndex {
                 }
             }
 
-            holders.sort_unstable();
+            holders.lean_sort();
             holders.drain(..).for_each(|key| finder.push(&value, &key));
         }
         Ok(finder.finish())

@@ -11,12 +11,12 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use tabularaft_schema::{SchemaChange, Table, TableId};
 use tabularaft_store::{Effect, SortSpace, TableView, View};
-use tokio::task::JoinHandle;
 
 use super::activation_check::ActivationCheck;
 use super::record_check::{RecordCheck, WrittenKeys};
 use super::rejection::{Rejection, name, not_applicable};
 use super::transform_check::{Reshaping, ReshapingCheck};
+use crate::base::task::Task;
 use crate::base::{runtime, simulation};
 
 /// What a step may cost while all writes wait, and what the scan of a step in the background costs.
@@ -48,7 +48,7 @@ struct OpenCheck {
     of: UncheckedChange,
     /// Each change of a table's definition replaces this allocation, also one that a later change undoes.
     table: Arc<Table>,
-    step: JoinHandle<Stepped>,
+    step: Task<Stepped>,
     /// Invariant: the keys of all records of the table that were decided since the view of `step`.
     written: WrittenKeys,
     /// What the last step may cost. It doubles whenever more was written, so that steady writes cannot put that step off for ever.
@@ -212,7 +212,7 @@ fn in_background(
     mut check: Box<dyn RecordCheck>,
     copy: &Arc<TableView>,
     written: WrittenKeys,
-) -> JoinHandle<Stepped> {
+) -> Task<Stepped> {
     // In a simulation, small tables take several steps too.
     let cost_max = if simulation::is_running() { copy.len().max(32) / 2 } else { COST_IN_BACKGROUND };
     let copy = Arc::clone(copy);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use tabularaft_schema::TableId;
 
 use super::hot::row_lock_table::RecordKey;
@@ -33,7 +34,7 @@ pub(crate) struct Overlay {
     /// The values of unique indexes that these changes claim.
     pub(super) claims: UniqueClaims,
     /// What tables with a limit hold, entries in flight included.
-    counts: BTreeMap<TableId, Count>,
+    counts: LiteMap<TableId, Count>,
 }
 
 impl Overlay {

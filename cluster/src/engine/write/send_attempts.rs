@@ -14,6 +14,7 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use tabularaft_store::{Incarnation, RequestId};
 
 /// Beyond this number, incarnations that may no longer write are dropped.
@@ -22,7 +23,7 @@ const INCARNATIONS_MAX: usize = 64;
 /// The attempts of requests that arrived more than once.
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
-    by_incarnation: BTreeMap<Incarnation, Sent>,
+    by_incarnation: LiteMap<Incarnation, Sent>,
 }
 
 #[derive(Debug, Default)]

@@ -1,6 +1,6 @@
 //! The leader's decisions about names, sessions and locks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeSet, HashMap};
 
 use tabularaft_schema::{KeyFor, Record, Schema, SchemaChange};
 use tabularaft_store::TableView;
@@ -105,7 +105,7 @@ fn change_lock(
     let before = get::<LockRecord>(pending, name)?.map(|(lock, _)| lock);
     let asking = if let LockChange::Acquire { ticket, .. } = &change { Some(ticket) } else { None };
     let tickets = before.iter().flat_map(|lock| lock.waiters.iter().chain([&lock.holder])).chain(asking);
-    let mut sessions = BTreeMap::new();
+    let mut sessions = HashMap::new();
     for id in tickets.map(|ticket| ticket.session).collect::<BTreeSet<_>>() {
         sessions.extend(get::<SessionRecord>(pending, id)?.map(|(session, _)| (id, session)));
     }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use futures::future::join_all;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{Member, View};
 
 use super::presence::presence_of;
+use crate::base::concurrent::join_all;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::raft::RaftHandle;
 use crate::engine::replica::Replica;

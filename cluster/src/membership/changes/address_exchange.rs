@@ -12,6 +12,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::engine::replica::{Replica, informants};
@@ -71,7 +72,7 @@ async fn ask(replica: &Replica, hints: &[String]) -> bool {
     let asked = to_ask
         .iter()
         .map(|address| replica.peers.call_within(address, &call, replica.config.patience_ms(ANSWER_MS)));
-    for answer in futures::future::join_all(asked).await {
+    for answer in join_all(asked).await {
         match answer {
             Ok(Answer::Addresses(addresses)) => {
                 for address in addresses.iter().take(crate::engine::rpc::learned_addresses::ADDRESSES_MAX) {

@@ -21,6 +21,7 @@ use tabularaft_store::Position;
 
 use super::crash_rejoin_decision::{Heard, Verdict, as_voter, verdict};
 use super::not_member::rejoin_later;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::message::{Answer, Call, Electorate, Presence};
@@ -118,7 +119,7 @@ async fn ask(replica: &Replica) -> Heard {
             break;
         }
         let asking = to_ask.into_iter().map(|(id, address)| account(replica, id, address));
-        let accounts = futures::future::join_all(asking).await;
+        let accounts = join_all(asking).await;
         to_ask = BTreeMap::new();
         for (id, address, presence) in accounts.into_iter().flatten() {
             let electorate = presence.electorate.clone();
@@ -134,7 +135,7 @@ async fn ask(replica: &Replica) -> Heard {
     // A voter that has lost its data may have asked any member for a new id, also one without a vote.
     let others = replica.peers.addresses().into_iter().filter(|known| !asked.contains(&known.node));
     let asking = others.map(|known| account(replica, known.node, known.address));
-    let accounts = futures::future::join_all(asking).await.into_iter().flatten();
+    let accounts = join_all(asking).await.into_iter().flatten();
     let gone = accounts.map(|(_, _, presence)| presence.electorate.gone);
     heard.electorates.extend(gone.map(|gone| Electorate { gone, ..Electorate::default() }));
     heard

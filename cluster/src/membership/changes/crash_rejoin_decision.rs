@@ -13,6 +13,7 @@
 
 use std::collections::BTreeMap;
 
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 use tabularaft_store::Position;
 
@@ -35,7 +36,7 @@ pub(crate) enum Verdict {
 #[derive(Default)]
 pub(crate) struct Heard {
     /// The nodes that answered, by the id used to ask them, with their addresses: voters and reported leaders.
-    pub(crate) present: BTreeMap<NodeId, (String, Presence)>,
+    pub(crate) present: LiteMap<NodeId, (String, Presence)>,
     /// What these nodes know of the voters, and what the crash-recovering node itself knows.
     pub(crate) electorates: Vec<Electorate>,
     /// As `electorates`, but only from nodes whose machines have not crashed.

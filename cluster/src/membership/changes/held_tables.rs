@@ -3,9 +3,10 @@
 //! From feature level 4 the learner has the cluster store the list, and the leader derives the copies from it: see
 //! [`held_copies`]. Below that level the learner changes its copies itself, after each table has got its name.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
+use litemap::LiteMap;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{MemberChange, View, feature_level};
 
@@ -19,7 +20,7 @@ use crate::node::shared::NodeShared;
 pub(crate) struct HeldTables {
     node: Weak<NodeShared>,
     /// A table is decided once for each name, so what an operator changes lasts until a rename or a restart.
-    decided: BTreeMap<TableId, TableName>,
+    decided: LiteMap<TableId, TableName>,
     /// Whether the cluster has the list, and each table from before that is decided. The leader decides all later ones.
     is_left_to_leader: bool,
     /// The last warning in the log.
@@ -28,7 +29,7 @@ pub(crate) struct HeldTables {
 
 impl HeldTables {
     pub(crate) fn new(node: Weak<NodeShared>) -> Self {
-        Self { node, decided: BTreeMap::new(), is_left_to_leader: false, warned: None }
+        Self { node, decided: LiteMap::new(), is_left_to_leader: false, warned: None }
     }
 
     /// Returns false if a change is to be tried again.

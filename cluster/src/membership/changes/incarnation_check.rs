@@ -20,6 +20,7 @@ use tabularaft_store::{Incarnation, Member, Position};
 
 use super::address_exchange;
 use super::removal_watch::{RoundRobin, other_members};
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::engine::replica::Replica;
@@ -91,7 +92,7 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
     // carry the cluster id: a node that has left answers for another cluster, in which the same id may be its own.
     let peers = replica.peers.anonymous(replica.peers.cluster_id());
     let asked = places.iter().map(|address| ask(&peers, replica, address, START_MS));
-    let answers = futures::future::join_all(asked).await;
+    let answers = join_all(asked).await;
     peers.close().await;
     match answers.into_iter().flatten().max() {
         None | Some(IncarnationStatus::Current) => true,

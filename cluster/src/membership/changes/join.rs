@@ -1,12 +1,11 @@
 //! The joiner's side of the reboot cycle.
 
 use std::collections::BTreeSet;
-
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
@@ -17,6 +16,7 @@ use super::join_peer::JoinPeer;
 use super::join_request::{Welcome, check};
 use super::last_copy;
 use super::local_records::{self, GivenUp};
+use crate::base::concurrent::join_all;
 use crate::base::progress_deadline::ProgressDeadline;
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
@@ -27,8 +27,7 @@ use crate::engine::replica::{Replica, disk_failure};
 use crate::engine::rpc::leader::{LeaderClient, LeaderError};
 use crate::engine::rpc::member_outcome::{Joined, RemoveOptions};
 use crate::engine::rpc::message::{Answer, Call};
-use crate::membership::changes::incarnation::open_replica;
-use crate::membership::changes::incarnation::start_member_tasks;
+use crate::membership::changes::incarnation::{open_replica, start_member_tasks};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use litemap::LiteMap;
 use tabularaft_schema::__private::unless_it_panics;
 use tabularaft_store::feature_level;
 
@@ -86,7 +87,7 @@ impl JoinCheck {
 }
 
 /// All checks of a node by key: the application's and ours.
-pub(crate) struct JoinChecks(BTreeMap<String, JoinCheck>);
+pub(crate) struct JoinChecks(LiteMap<String, JoinCheck>);
 
 impl JoinChecks {
     pub(crate) fn new(
@@ -97,7 +98,7 @@ impl JoinChecks {
         if added.len() > CHECKS_MAX {
             return Err(format!("there are {} join checks, a node has at most {CHECKS_MAX}", added.len()));
         }
-        let mut checks: BTreeMap<_, _> = built_in(config, transport.feature_level)
+        let mut checks: LiteMap<_, _> = built_in(config, transport.feature_level)
             .into_iter()
             .map(|check| (check.key.clone(), check))
             .collect();

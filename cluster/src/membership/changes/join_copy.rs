@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LogIndex, Staging, StoreError};
 
@@ -116,7 +117,7 @@ pub(super) async fn sources(node: &NodeShared, peers: &Peers, [leader, peer]: [S
     voters.retain(|known| presence.electorate.has(known.node) && known.node != presence.node);
     // The admission may not have replaced this node's former id yet.
     voters.retain(|known| known.address != peers.own_address());
-    voters.sort_by_cached_key(|known| (known.address == leader, runtime::random_u64()));
+    voters.lean_sort_by_cached_key(|known| (known.address == leader, runtime::random_u64()));
     let mut sources: Vec<_> = voters.into_iter().map(|known| known.address).collect();
     sources.insert(if presence.leads { sources.len() } else { 0 }, peer);
     sources

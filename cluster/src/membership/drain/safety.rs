@@ -6,6 +6,7 @@ use futures::future::BoxFuture;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Member, MemberStatus};
 
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::error::WITHOUT_QUORUM;
 use crate::engine::raft::RaftHandle;
@@ -55,7 +56,7 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
             others.iter().map(|(id, member)| why_unfit(&replica, **id, member, index, own_order)).collect();
         let mut fit = Vec::new();
         let mut unfit = Vec::new();
-        for ((id, _), why) in others.iter().zip(futures::future::join_all(asked).await) {
+        for ((id, _), why) in others.iter().zip(join_all(asked).await) {
             match why {
                 Some(why) => unfit.push(why),
                 None => fit.push(**id),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 
 use crate::engine::config::failure_detector::{DetectorMethod, FailureDetectorConfig};
@@ -13,7 +14,7 @@ const ALLOWANCE_INTERVALS_MAX: u32 = 8;
 
 pub(super) struct Detector {
     config: FailureDetectorConfig,
-    subjects: BTreeMap<NodeId, Subject>,
+    subjects: LiteMap<NodeId, Subject>,
 }
 
 struct Subject {
@@ -33,11 +34,11 @@ struct Subject {
 
 impl Detector {
     pub(super) fn new(config: FailureDetectorConfig) -> Self {
-        Self { config, subjects: BTreeMap::new() }
+        Self { config, subjects: LiteMap::new() }
     }
 
     /// Watches these nodes, at these distances, and no others.
-    pub(super) fn watch(&mut self, now: Instant, subjects: &BTreeMap<NodeId, Duration>) {
+    pub(super) fn watch(&mut self, now: Instant, subjects: &LiteMap<NodeId, Duration>) {
         self.subjects.retain(|node, _| subjects.contains_key(node));
         let expected = Duration::from_millis(self.config.interval_ms);
         for (&node, &distance) in subjects {
@@ -72,7 +73,7 @@ impl Detector {
         let late = now.saturating_duration_since(due);
         let most = Duration::from_millis(self.config.interval_ms) * ALLOWANCE_INTERVALS_MAX;
         let pause = self.pause();
-        for subject in self.subjects.values_mut() {
+        for (_, subject) in &mut self.subjects {
             subject.allowance = (subject.allowance / 2).max(late * 2).min(most);
             subject.silent_since = now.min(subject.silent_since + late);
             // A timer is always a little late, which must not postpone the deadline for ever.

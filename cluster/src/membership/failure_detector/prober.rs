@@ -1,7 +1,6 @@
 //! Sends and answers the probes between members. Both directions carry the matrix; in a large cluster only if a short probe
 //! finds that the two differ.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -9,6 +8,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Member, SystemState};
 use tokio::sync::watch;
@@ -35,7 +35,7 @@ type Probed = (NodeId, bool, Option<(Matrix, Duration)>);
 struct Prober {
     detector: Detector,
     in_flight: FuturesUnordered<BoxFuture<'static, Probed>>,
-    waiting: BTreeMap<NodeId, usize>,
+    waiting: LiteMap<NodeId, usize>,
     periodic_at: Instant,
     news_at: Option<Instant>,
     /// The reports that short probes have carried.
@@ -129,7 +129,7 @@ impl Prober {
         Self {
             detector: Detector::new(replica.config.failure_detector.clone()),
             in_flight: FuturesUnordered::new(),
-            waiting: BTreeMap::new(),
+            waiting: LiteMap::new(),
             periodic_at: runtime::now(),
             news_at: None,
             told: Matrix::default(),
@@ -194,7 +194,7 @@ impl Prober {
     }
 
     /// The members to watch from now on, with their distances.
-    fn choose_subjects(&mut self, replica: &Replica) -> BTreeMap<NodeId, Duration> {
+    fn choose_subjects(&mut self, replica: &Replica) -> LiteMap<NodeId, Duration> {
         let system = Arc::clone(replica.store.view().system());
         if !Arc::ptr_eq(&system, &self.system) {
             replica
@@ -206,7 +206,7 @@ impl Prober {
         let subjects = matrix::subjects(replica.node(), started, |node| links.get(&node) == Some(&false));
         let zone = |node| system.members.get(&node).and_then(Member::zone);
         let distance = |node| replica.config.failure_detector.distance(zone(replica.node()), zone(node));
-        let subjects: BTreeMap<_, _> = subjects.into_iter().map(|node| (node, distance(node))).collect();
+        let subjects: LiteMap<_, _> = subjects.into_iter().map(|node| (node, distance(node))).collect();
         self.detector.watch(runtime::now(), &subjects);
         replica.round_trips.lock().retain(|node, _| subjects.contains_key(node));
         self.system = system;

@@ -6,6 +6,7 @@ use tabularaft_discovery::Form;
 
 use super::decision::{Contact, Known, Round, ordinal};
 use super::state::KNOWN_MAX;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::rpc::client::Peers;
@@ -45,7 +46,7 @@ pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
     node.membership.formation.known.lock().lower_candidate = None;
     let (own, peers) = (describe(node), node.peers_without_id(None));
     let probes: Vec<_> = addresses.iter().map(|address| contact(&peers, &own, address)).collect();
-    let contacts = futures::future::join_all(probes).await;
+    let contacts = join_all(probes).await;
     let round = Round { own, listed, contacts: addresses.into_iter().zip(contacts).collect() };
     node.membership.formation.known.lock().is_first_seed = round.is_first_seed();
     for (_, theirs) in round.others() {

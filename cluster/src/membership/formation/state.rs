@@ -1,10 +1,10 @@
 //! What a node keeps for its discovery, over all its incarnations.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, LocalNode};
 use tabularaft_schema::NodeName;
@@ -43,7 +43,7 @@ pub(crate) struct Formation {
     pub(crate) restraint: Restraint,
     pub(super) known: Mutex<Known>,
     /// For each node of another cluster with our name: the warning, and until when it is shown.
-    pub(super) other_clusters: Mutex<BTreeMap<NodeName, (String, Instant)>>,
+    pub(super) other_clusters: Mutex<LiteMap<NodeName, (String, Instant)>>,
 }
 
 /// What an operator has said last.

@@ -1,17 +1,17 @@
 //! What the leader does without being asked: it marks dead members as down, replaces and removes them, spreads the
 //! voters over zones, and hands over to a voter that suits better.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, Position, RemovalReason};
 
 use super::succession::Succession;
 use super::{details, leadership};
-use crate::base::runtime;
-use crate::base::simulation;
+use crate::base::{runtime, simulation};
 use crate::engine::config::node::NodeConfig;
 use crate::engine::raft::RaftHandle;
 use crate::engine::replica::Replica;
@@ -33,9 +33,9 @@ pub(crate) struct Autopilot {
     node: Weak<NodeShared>,
     liveness: Liveness,
     /// Since when each node has answered without a gap.
-    answers_since: BTreeMap<NodeId, Instant>,
+    answers_since: LiteMap<NodeId, Instant>,
     /// Since when each node that copies its tables has not answered.
-    joiners: BTreeMap<NodeId, Instant>,
+    joiners: LiteMap<NodeId, Instant>,
     succession: Succession,
     /// The end of the log at the previous round.
     previous_end: Option<Position>,
@@ -47,8 +47,8 @@ impl Autopilot {
             node,
             leads_since: runtime::now(),
             liveness: Liveness::default(),
-            answers_since: BTreeMap::new(),
-            joiners: BTreeMap::new(),
+            answers_since: LiteMap::new(),
+            joiners: LiteMap::new(),
             succession: Succession::default(),
             previous_end: None,
         }

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use futures::future::join_all;
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Position, View, feature_level};
 
+use crate::base::concurrent::join_all;
 use crate::base::progress::Progress;
 use crate::base::{runtime, simulation, system};
 use crate::engine::raft::RaftHandle;
@@ -21,7 +23,6 @@ use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::node::health;
 use crate::node::shared::NodeShared;
-use tabularaft_schema::{NodeId, NodeName, TableName};
 
 /// The only release that does not understand [`Call::Details`].
 const FIRST_RELEASE: &str = "0.1.0";
@@ -100,7 +101,7 @@ pub(crate) struct Standing {
 }
 
 /// The functions of the members that have answered.
-pub(crate) async fn programs(replica: &Replica, reports: &[Reported]) -> BTreeMap<NodeName, Functions> {
+pub(crate) async fn programs(replica: &Replica, reports: &[Reported]) -> LiteMap<NodeName, Functions> {
     let asked = reports.iter().map(|reported| async move {
         Some((reported.details.name.clone(), reported.program(replica).await?))
     });

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures::future::join_all;
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 
 use super::details::{self, Reported};
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::replica::Replica;
 use crate::engine::replica::reconcile::{Next, Reconcile};
@@ -65,7 +67,7 @@ async fn ask_voters(replica: &Replica) -> VoterSpace {
     let others = replica.peers.members().into_iter().filter(|member| is_asked(member.id));
     let within_ms = replica.config.patience_ms(ASK_MS);
     let reports = join_all(others.map(|member| details::of_other(replica, member, within_ms))).await;
-    let reports: BTreeMap<NodeId, Reported> =
+    let reports: LiteMap<NodeId, Reported> =
         reports.into_iter().filter_map(|report| Some((report.of?.node, report))).collect();
 
     let has_space = |node| match node == own {
@@ -89,7 +91,7 @@ async fn ask_voters(replica: &Replica) -> VoterSpace {
 fn of_majority<T: Ord>(sets: &[BTreeMap<NodeId, String>], value: impl Fn(NodeId) -> T) -> Option<T> {
     let reached = sets.iter().filter_map(|voters| {
         let mut values: Vec<T> = voters.keys().map(|node| value(*node)).collect();
-        values.sort();
+        values.lean_sort();
         values.into_iter().nth_back(voters.len() / 2)
     });
     reached.min()

@@ -1,15 +1,17 @@
 //! Hands the leadership to another voter.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{BoxFuture, join_all};
+use futures::future::BoxFuture;
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 use tabularaft_store::Member;
 
 use super::details;
+use crate::base::concurrent::join_all;
 use crate::base::{runtime, simulation};
 use crate::engine::config::membership::MembershipConfig;
 use crate::engine::error::MembershipError;
@@ -88,9 +90,8 @@ pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Mem
     others.retain(|(node, member)| voters.contains(node) && is_eligible(member) && is_wanted(**node, member));
 
     let candidates: Vec<NodeId> = others.iter().map(|(node, _)| **node).collect();
-    let abilities =
-        if candidates.len() > 1 { abilities(replica, &candidates).await } else { BTreeMap::new() };
-    others.sort_by_key(|(node, member)| {
+    let abilities = if candidates.len() > 1 { abilities(replica, &candidates).await } else { LiteMap::new() };
+    others.lean_sort_by_key(|(node, member)| {
         (
             abilities.get(*node).copied(),
             rank(&replica.config.membership, member),
@@ -117,7 +118,7 @@ pub(crate) async fn hand_over(replica: &Replica, is_wanted: impl Fn(NodeId, &Mem
 }
 
 /// The abilities of those voters that answer in time.
-async fn abilities(replica: &Replica, voters: &[NodeId]) -> BTreeMap<NodeId, Ability> {
+async fn abilities(replica: &Replica, voters: &[NodeId]) -> LiteMap<NodeId, Ability> {
     let within_ms = replica.config.patience_ms(REPORT_MS);
     let members = replica.peers.members().into_iter().filter(|member| voters.contains(&member.id));
     let asked = members.map(|member| {

@@ -4,8 +4,9 @@
 //! stored names an update function: a table needs one if the program of any member registers it for that table.
 
 use std::cmp::{Ordering, Reverse};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{IndexOn, NodeName, Schema, TableName};
 use tabularaft_store::{IndexState, View};
@@ -130,7 +131,7 @@ fn by_inclusion(includes: bool, is_included: bool) -> Option<Ordering> {
 }
 
 /// For the status: what the leader lacks, and whether a voter has it.
-pub(crate) fn warning(replica: &Replica, programs: &BTreeMap<NodeName, Functions>) -> Option<String> {
+pub(crate) fn warning(replica: &Replica, programs: &LiteMap<NodeName, Functions>) -> Option<String> {
     let leader = replica.hearing().leader(replica.node())?;
     let leader = replica.store.view().system().members.get(&leader)?.name.clone();
 

@@ -3,9 +3,8 @@
 
 use std::sync::Weak;
 
-use futures::future::join_all;
-
 use super::details::{self, Reported};
+use crate::base::concurrent::join_all;
 use crate::engine::error::Mismatch;
 use crate::engine::replica::{Replica, informants};
 use crate::node::shared::NodeShared;

@@ -4,15 +4,16 @@
 //! hand-over climbs in that order, so the leadership comes to rest.
 
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use futures::future::join_all;
+use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 use tabularaft_store::View;
 
 use super::details;
 use super::leadership::{self, Rank};
 use super::needed_functions::Functions;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
 use crate::engine::raft::voters_of;
 use crate::engine::replica::Replica;
@@ -55,7 +56,7 @@ fn motive(own: Merits<'_>, builds_unique_index: bool, other: Merits<'_>) -> Opti
 #[derive(Default)]
 pub(super) struct Succession {
     /// By node id and start. They hold until the node restarts or the schema changes, so an idle leader asks nobody.
-    programs: BTreeMap<(NodeId, u64), Functions>,
+    programs: LiteMap<(NodeId, u64), Functions>,
 }
 
 impl Succession {
@@ -108,12 +109,14 @@ impl Succession {
             Some((key, program.await??))
         });
         let learned = join_all(asked).await;
-        self.programs.extend(learned.into_iter().flatten());
+        for (incarnation, program) in learned.into_iter().flatten() {
+            self.programs.insert(incarnation, program);
+        }
     }
 
-    fn motives(&self, replica: &Replica, view: &View) -> BTreeMap<NodeId, Motive> {
+    fn motives(&self, replica: &Replica, view: &View) -> LiteMap<NodeId, Motive> {
         let config = &replica.config.membership;
-        let Some(member) = replica.own_member(view) else { return BTreeMap::new() };
+        let Some(member) = replica.own_member(view) else { return LiteMap::new() };
         let functions = Functions::of_this_program(view);
         let own = Merits { functions: &functions, rank: leadership::rank(config, member) };
         let replicated = view.tables().filter(|copy| !copy.def().options.local_content);

@@ -281,7 +281,8 @@ fn for_waiting_tables(facts: &ClusterFacts, leader: NodeId) -> Option<Advice> {
             let in_memory = facts.restorable_tables().filter(|(id, table)| {
                 table.is_loaded_at(node) && !table.is_on_disk_of(node) && !tables.contains(id)
             });
-            let others = BackupSources::from([(node, in_memory.map(|(id, _)| id).collect())]);
+            let mut others = BackupSources::new();
+            others.insert(node, in_memory.map(|(id, _)| id).collect());
 
             advice.steps.push(Step::BackUp(node));
             advice.last_resort = [replacement].into_iter().chain(restores(others, leader, true)).collect();

@@ -1,7 +1,8 @@
 //! What one node has learned about all members, as the rules for recovering and advising need it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use litemap::LiteMap;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
 
@@ -20,7 +21,7 @@ pub(crate) struct ClusterFacts {
     pub(crate) voters_max: usize,
     pub(crate) members: Vec<MemberFacts>,
     /// The replicated tables.
-    pub(crate) tables: BTreeMap<TableId, TableFacts>,
+    pub(crate) tables: LiteMap<TableId, TableFacts>,
     /// Whether a table waits for a member: at the leader, or without a leader at any member.
     pub(crate) has_waiting_table: bool,
 }

@@ -1,14 +1,15 @@
 //! Decides from which survivor a cluster is recovered, and which tables must come from backups.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use litemap::LiteMap;
 use tabularaft_schema::{NodeId, TableId};
 
 use super::cluster_facts::{ClusterFacts, MemberFacts, TableFacts};
 
 /// The tables to take from the backup of each member.
-pub(crate) type BackupSources = BTreeMap<NodeId, Vec<TableId>>;
+pub(crate) type BackupSources = LiteMap<NodeId, Vec<TableId>>;
 
 /// Prefers the most tables on disk, then the highest term, then the highest index. The index alone could choose a deposed
 /// leader, whose long log lacks acknowledged writes. `None`: no running member has a data directory that opens.

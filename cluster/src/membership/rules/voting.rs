@@ -18,6 +18,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 
 /// What the leader knows of a member when it decides who votes.
@@ -110,7 +111,7 @@ impl VoterChoice {
     fn among(candidates: &[Candidate]) -> Self {
         let mut pool = candidates.to_vec();
         pool.retain(|it| it.may_vote && (it.votes || it.is_able));
-        pool.sort_by_key(|it| (!it.leads, !it.votes, !it.is_able, it.node));
+        pool.lean_sort_by_key(|it| (!it.leads, !it.votes, !it.is_able, it.node));
 
         Self {
             pool,

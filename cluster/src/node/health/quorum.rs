@@ -1,5 +1,6 @@
 //! How many voters the cluster can count on. A pure core.
 
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 
 use crate::engine::rpc::matrix::Matrix;
@@ -8,7 +9,7 @@ use crate::engine::rpc::message::Electorate;
 /// As many of the fit voters as all reach each other. Two that reach only the leader elect no other one.
 pub(crate) fn connected(fit: &[NodeId], matrix: &Matrix) -> Vec<NodeId> {
     let mut by_cuts = fit.to_vec();
-    by_cuts.sort_by_key(|voter| fit.iter().filter(|other| matrix.is_cut(*voter, **other)).count());
+    by_cuts.lean_sort_by_key(|voter| fit.iter().filter(|other| matrix.is_cut(*voter, **other)).count());
     let mut connected = Vec::new();
     for voter in by_cuts {
         if !connected.iter().any(|other| matrix.is_cut(voter, *other)) {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_schema::__private::LeanSort;
 
 use super::access::Sender;
 use super::tables::{Origin, open, seen};
@@ -78,7 +79,7 @@ pub(in crate::remote) fn answer_sender<'a>(
 /// The encoded [`Answer`] to a request of a newer release.
 pub(in crate::remote) fn not_understood() -> Vec<u8> {
     let answer = Answer::Failed("this node does not understand the request".to_owned());
-    postcard::to_stdvec(&answer).expect("text can be encoded")
+    encode_message(&answer).expect("text can be encoded")
 }
 
 /// The encoded [`Answer`] of a node that tells nothing of its state.
@@ -211,7 +212,7 @@ pub(crate) fn voters(node: &NodeShared, replica: &Replica) -> Vec<String> {
     let system = Arc::clone(replica.store.read().system());
     let leader = replica.hearing().leader(replica.node());
     let mut voters: Vec<_> = replica.electorate().sets.into_iter().flat_map(|set| set.into_keys()).collect();
-    voters.sort_by_key(|id| (Some(*id) != leader, *id));
+    voters.lean_sort_by_key(|id| (Some(*id) != leader, *id));
     voters.dedup();
     let serves = |id: &u64| {
         system.members.get(id).is_some_and(|member| !member.draining)

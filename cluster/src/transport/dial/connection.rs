@@ -3,10 +3,8 @@
 use std::fmt;
 use std::future::Future;
 use std::net::SocketAddr;
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering},
-};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -14,10 +12,9 @@ use tokio::sync::Mutex as FairMutex;
 use tracing::{Instrument, debug_span};
 
 use super::pending::{self, Calls, PendingCall};
-use crate::base::executor::OwnedTask;
 use crate::base::handover::chained;
 use crate::base::runtime;
-use crate::transport::Refusal;
+use crate::base::task::OwnedTask;
 use crate::transport::error::NotSentWhy;
 use crate::transport::handshake::hello::Accepted;
 use crate::transport::handshake::steps::{self, Halves};
@@ -27,7 +24,7 @@ use crate::transport::wire::outbox::{Order, Outbox};
 use crate::transport::wire::parts::Incoming;
 use crate::transport::wire::window::Window;
 use crate::transport::wire::writer::Side;
-use crate::transport::{Closed, ConnectError, Hello, PeerIdentity, RequestError, TransportConfig};
+use crate::transport::{Closed, ConnectError, Hello, PeerIdentity, Refusal, RequestError, TransportConfig};
 
 /// How long the next part of a large reply may take once the deadline of a poll has passed.
 const PART_TIMEOUT: Duration = Duration::from_secs(4);

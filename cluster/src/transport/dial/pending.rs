@@ -8,6 +8,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tabularaft_schema::__private::LeanSort;
 use tokio::sync::oneshot;
 
 use crate::transport::error::NotSentWhy;
@@ -117,7 +118,7 @@ impl Calls {
     /// Fails all calls that still wait. The outbox is closed, so no call is added any more.
     fn fail_all(&self, why: &Closed) {
         let mut callers: Vec<_> = std::mem::take(&mut self.waiting.lock().callers).into_iter().collect();
-        callers.sort_unstable_by_key(|(id, _)| *id);
+        callers.lean_sort_by_key(|(id, _)| *id);
         for (id, caller) in callers {
             let error = if self.outbox.may_have_sent(id) {
                 RequestError::Disconnected { peer: self.addr.to_string(), why: why.clone() }

@@ -1,16 +1,16 @@
 //! Connections to all peers, each made once and shared.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{Instrument, debug_span};
 
-use crate::base::executor::OwnedTask;
+use crate::base::concurrent::join_all;
 use crate::base::runtime;
-
+use crate::base::task::OwnedTask;
 use crate::transport::{ConnectError, Connection, Hello, Lane, TransportConfig};
 
 /// Makes the hello for a new connection on this lane to the node with this id. Called for each dial, since the
@@ -42,7 +42,7 @@ type Outcome = Result<Connection, ConnectError>;
 
 #[derive(Default)]
 struct Slots {
-    by_key: BTreeMap<Key, Slot>,
+    by_key: LiteMap<Key, Slot>,
     /// The number of the last attempt, so that the outcome of a cancelled one is not mistaken for another's.
     last_attempt: u64,
     /// When the idle connections are closed next.
@@ -155,12 +155,11 @@ impl Pool {
     /// Dropping the future closes the connections at once, without sending what is queued.
     pub(crate) async fn close_all(&self) {
         let slots = std::mem::take(&mut self.shared.slots.lock().by_key);
-        let closing = slots.into_values().filter_map(|slot| match slot.state {
+        let closing = slots.into_iter().filter_map(|(_, slot)| match slot.state {
             State::Connected(connection) => Some(connection),
             State::Dialing { .. } | State::Failed { .. } => None,
         });
-        let closed =
-            futures::future::join_all(closing.map(|connection| async move { connection.close().await }));
+        let closed = join_all(closing.map(|connection| async move { connection.close().await }));
         // The writers have a deadline of their own, but the application may block their runtime.
         runtime::within(2 * self.shared.config.close_timeout, closed).await;
     }
@@ -209,8 +208,9 @@ impl Slots {
         }
         self.sweep_at = Some(now + IDLE);
         self.by_key.retain(|(_, lane), slot| {
-            std::mem::take(&mut slot.is_used) || !matches!(lane, Lane::Calls | Lane::Bulk | Lane::Probes)
+            slot.is_used || !matches!(lane, Lane::Calls | Lane::Bulk | Lane::Probes)
         });
+        self.by_key.iter_mut().for_each(|(_, slot)| slot.is_used = false);
     }
 
     /// Drops closed connections, and addresses that were not dialed again soon after their pause: those of nodes

@@ -1,8 +1,8 @@
 //! The addresses from which members connect.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 
 /// How many addresses are remembered: those noted last.
@@ -18,7 +18,7 @@ pub(crate) struct KnownAddresses {
 #[derive(Debug, Default)]
 struct Noted {
     last: u64,
-    by_address: BTreeMap<IpAddr, u64>,
+    by_address: LiteMap<IpAddr, u64>,
 }
 
 impl KnownAddresses {

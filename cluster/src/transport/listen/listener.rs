@@ -4,21 +4,19 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::oneshot;
-use tokio::sync::watch;
+use futures::FutureExt;
+use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tracing::{Instrument, debug, debug_span, info_span, warn};
 
-use crate::base::backoff::Backoff;
-use crate::base::executor::OwnedTask;
-use crate::transport::fault_log::{FaultLog, Report};
-use crate::transport::handshake::refusal::Refusal;
-use futures::FutureExt;
-
 use super::newcomers::{Displaced, Newcomers, Slot};
 use super::served;
+use crate::base::backoff::Backoff;
 use crate::base::runtime;
+use crate::base::task::OwnedTask;
 use crate::transport::error::HandshakeError;
+use crate::transport::fault_log::{FaultLog, Report};
+use crate::transport::handshake::refusal::Refusal;
 use crate::transport::handshake::steps::{self, Arrival};
 use crate::transport::net::socket::{self, Acceptor, Inbound, Stream};
 use crate::transport::{Admission, Closed, Hello, Lane, SessionFactory, TransportConfig, TransportError};
@@ -141,7 +139,7 @@ async fn accept_all(socket: Acceptor, shared: Arc<Shared>, orders: watch::Receiv
                     let span = debug_span!("peer", remote = %inbound.remote);
                     let newcomer = shared.newcomers.admit(inbound.remote.ip(), inbound.files);
                     let connection = serve_socket(stream, inbound, Arc::clone(&shared), newcomer, orders.clone());
-                    shared.config.runtimes.own.spawn_in(&mut connections, connection.instrument(span));
+                    shared.config.runtimes.own.spawn_in(&mut connections, connection.instrument(span).boxed());
                 }
                 Err(error) => {
                     warn!(%error, "cannot accept a connection");

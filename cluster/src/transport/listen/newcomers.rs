@@ -4,11 +4,11 @@
 //! All clients of a node may dial at the same moment. So that they displace neither each other nor a member, there are first
 //! as many common slots as the node may have clients, as far as the open files allow.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use litemap::LiteMap;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -52,7 +52,7 @@ struct Slots {
 struct Taken {
     last: u64,
     /// In the order in which they came.
-    by_number: BTreeMap<u64, Newcomer>,
+    by_number: LiteMap<u64, Newcomer>,
 }
 
 #[derive(Debug)]
@@ -157,7 +157,7 @@ mod tests {
             taken.by_number.get_mut(&number).unwrap().stage = stage_of(number);
             drop(displaced);
         }
-        taken.by_number.into_keys().collect()
+        taken.by_number.keys().copied().collect()
     }
 
     #[test]

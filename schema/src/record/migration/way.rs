@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::registered::{Migration, MigrationStep};
 use crate::error::{MigrationError, RecordError};
 use crate::layout::table_layout::Layout;
+use crate::lean::sort::LeanSort;
 use crate::logical::logical_type::Named;
 use crate::logical::merge::check_conversion;
 use crate::name::TableName;
@@ -105,7 +106,7 @@ fn migrated_way(
     mut due: Vec<&Migration>,
 ) -> Result<Vec<Step>, MigrationError> {
     // Those from this very version, or else those that start first. The longest of them is tried first.
-    due.sort_by_key(|migration| {
+    due.lean_sort_by_key(|migration| {
         let (start, end) = migration.versions();
         (start != from.version, start, Reverse(end))
     });

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus, StatusDetails};
+use tabularaft::schema::__private::LeanSort;
 
 use super::{Columns, bytes, count, duration, escaped};
 
@@ -157,7 +158,7 @@ fn node_name(status: &ClusterStatus, node: &NodeStatus) -> String {
 
 fn copies(status: &ClusterStatus) -> Columns {
     let mut copies: Vec<_> = status.nodes.iter().flat_map(|node| &node.tables).collect();
-    copies.sort_by(|a, b| (&a.table, &a.node).cmp(&(&b.table, &b.node)));
+    copies.lean_sort_by(|a, b| (&a.table, &a.node).cmp(&(&b.table, &b.node)));
     let mut columns = Columns::new(["TABLE", "NODE", "COPY", "STATE", "RECORDS", "BYTES"]).right(&[4, 5]);
     for copy in copies {
         columns.row([

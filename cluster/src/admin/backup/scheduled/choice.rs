@@ -1,6 +1,7 @@
 //! Chooses the backup that a restore reads.
 
-use std::collections::BTreeMap;
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanSort;
 
 use super::emptied::EmptiedTable;
 use super::listing::Listing;
@@ -111,7 +112,7 @@ impl BackupLocation {
         let wanted = listing.backups.iter().filter(|it| {
             cluster.is_none_or(|wanted| it.cluster == plain(wanted) || it.cluster_id.starts_with(wanted))
         });
-        let mut newest = BTreeMap::new();
+        let mut newest = LiteMap::new_vec();
         for backup in wanted {
             let known = newest.entry(&backup.cluster_id).or_insert(backup);
             if backup.order_key() > known.order_key() {
@@ -119,10 +120,10 @@ impl BackupLocation {
             }
         }
         if newest.len() <= 1 {
-            return Ok(newest.into_values().next());
+            return Ok(newest.values().next().cloned());
         }
 
-        let clusters = newest.into_values().map(|it| {
+        let clusters = newest.values().map(|it| {
             let time = time_text(it.created_unix_ms);
             format!("{} ({}, {} records at {time})", it.cluster_id, it.cluster, it.records)
         });
@@ -187,7 +188,7 @@ impl Candidates<'_> {
 
         // The listing is ordered by time, and a given time selects by time.
         if until_unix_ms.is_none() {
-            self.readable.sort_by_key(StoredBackup::order_key);
+            self.readable.lean_sort_by_key(StoredBackup::order_key);
         }
         highest_epoch
     }

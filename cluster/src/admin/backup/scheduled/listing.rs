@@ -1,6 +1,8 @@
 //! The files of a location, sorted by what their names say.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
+
+use tabularaft_schema::__private::LeanSort;
 
 use super::stored::{Scope, StoredBackup, stem_of};
 
@@ -39,7 +41,7 @@ impl Listing {
             }
         }
         listing.backups.extend(unmarked.into_values());
-        listing.backups.sort_by_key(|backup| backup.created_unix_ms);
+        listing.backups.lean_sort_by_key(|backup| backup.created_unix_ms);
 
         for (name, _) in files {
             let Some(begun) = name.strip_suffix(".part") else { continue };
@@ -56,7 +58,7 @@ impl Listing {
         let deleted = self.deleted.iter().map(|other| (other, false));
         let mut markers: Vec<_> =
             present.chain(deleted).filter(|(other, _)| other.is_of_same_cluster(backup)).collect();
-        markers.sort_by_key(|(other, _)| other.order_key());
+        markers.lean_sort_by_key(|(other, _)| other.order_key());
         markers
     }
 }
@@ -67,7 +69,7 @@ fn add_shard_files(
     files: &[(String, u64)],
     manifests: &mut BTreeMap<&str, StoredBackup>,
 ) -> Vec<(String, StoredBackup)> {
-    let mut by_stem: BTreeMap<&str, &mut StoredBackup> =
+    let mut by_stem: HashMap<&str, &mut StoredBackup> =
         manifests.iter_mut().map(|(name, manifest)| (stem_of(name), manifest)).collect();
     let mut orphans = Vec::new();
     for (name, bytes) in files {
@@ -83,10 +85,10 @@ fn add_shard_files(
 
 /// The oldest first: the backups of one cluster by their ranks, and the clusters among each other by time.
 pub(super) fn in_order(mut backups: Vec<StoredBackup>) -> Vec<StoredBackup> {
-    backups.sort_by_key(StoredBackup::order_key);
+    backups.lean_sort_by_key(StoredBackup::order_key);
 
     // No backup was taken later than its successor, whatever the clock has said.
-    let mut successor_times = BTreeMap::new();
+    let mut successor_times = HashMap::new();
     let mut timed = Vec::new();
     for backup in backups.into_iter().rev() {
         let unix_ms = successor_times.entry(backup.cluster_id.clone()).or_insert(u64::MAX);
@@ -94,6 +96,6 @@ pub(super) fn in_order(mut backups: Vec<StoredBackup>) -> Vec<StoredBackup> {
         timed.push((*unix_ms, backup));
     }
 
-    timed.sort_by_key(|(unix_ms, backup)| (*unix_ms, backup.order_key()));
+    timed.lean_sort_by_key(|(unix_ms, backup)| (*unix_ms, backup.order_key()));
     timed.into_iter().map(|(_, backup)| backup).collect()
 }

@@ -1,11 +1,12 @@
 //! A folder or a bucket with scheduled backups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use litemap::LiteMap;
 
 use super::contents::BackupContents;
 use super::folder::Folder;
@@ -115,9 +116,9 @@ impl BackupLocation {
     pub async fn list_with_reasons(&self) -> Result<Vec<StoredBackup>, BackupFailure> {
         let listing = self.listing().await?;
         let mut backups = self.list_of(&listing).await;
-        let clusters: BTreeMap<_, _> = backups.iter().map(|it| ((&it.cluster, &it.cluster_id), it)).collect();
+        let clusters: LiteMap<_, _> = backups.iter().map(|it| ((&it.cluster, &it.cluster_id), it)).collect();
         let mut reasons = BTreeMap::new();
-        for sample in clusters.into_values() {
+        for (_, sample) in clusters {
             reasons.extend(self.reasons_beside(&listing, sample).await.unwrap_or_default());
         }
 
@@ -195,7 +196,7 @@ impl BackupLocation {
         last: &StoredBackup,
         known: &[HistoryEntry],
     ) -> Result<(Vec<HistoryEntry>, Vec<String>), BackupFailure> {
-        let known: BTreeMap<_, _> = known.iter().map(|entry| (entry.backup.marker_name(), entry)).collect();
+        let known: HashMap<_, _> = known.iter().map(|entry| (entry.backup.marker_name(), entry)).collect();
         let mut history = Vec::new();
         let mut damaged = Vec::new();
         for (backup, is_present) in listing.markers_beside(last) {

@@ -1,14 +1,16 @@
 //! Which verified backups of a cluster are kept. No rule asks what time it is, so a wrong clock deletes nothing.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use litemap::LiteMap;
+use tabularaft_schema::__private::LeanSort;
 
 use super::contents::{BackupContents, RetentionSettings};
 use super::emptied::{EmptiedTable, Fall};
-use crate::base::text::joined;
-
 use super::stored::{StoredBackup, time_text};
+use crate::base::text::joined;
 
 const KEEP: &str = "keep";
 const DAY_MS: u64 = 86_400_000;
@@ -30,7 +32,7 @@ pub(super) struct HistoryEntry {
 #[derive(Default)]
 pub(super) struct Retention<'h> {
     /// Each backup with the settings that keep it.
-    pub(super) backups: BTreeMap<usize, Vec<String>>,
+    pub(super) backups: LiteMap<usize, Vec<String>>,
     /// Also the marker after each backup that is kept for an emptied table: only that marker shows the loss.
     pub(super) markers: BTreeSet<usize>,
     /// The known losses whose backups are kept and not too old for a warning, the largest first.
@@ -62,7 +64,7 @@ impl<'h> Retention<'h> {
         let recent_since_ms = oldest_recent.map_or(0, |entry| entry.backup.created_unix_ms);
         all.retain(|it| it.fall == Fall::Lost && kept.backups.contains_key(&it.place));
         all.retain(|it| recent_since_ms.saturating_sub(it.backup.created_unix_ms) <= WARN_FOR_MS);
-        all.sort_by_key(|it| Reverse(it.records));
+        all.lean_sort_by_key(|it| Reverse(it.records));
         Self { losses: all, ..kept }
     }
 
@@ -117,7 +119,7 @@ fn kept_for_emptied_tables<'h>(
     count: u32,
 ) -> Vec<EmptiedTable<'h>> {
     let latest = EmptiedTable::once_each(all.clone());
-    all.sort_by_key(|it| Reverse(it.records));
+    all.lean_sort_by_key(|it| Reverse(it.records));
     let [lost, total, steep] = [Fall::Lost, Fall::Total, Fall::Steep]
         .map(|fall| EmptiedTable::once_each(all.iter().copied().filter(|it| it.fall == fall)));
     let rows = [lost, total, latest, steep];

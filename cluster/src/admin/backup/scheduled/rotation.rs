@@ -1,6 +1,6 @@
 //! Stores a cluster's next backup in a location, and deletes the backups that are no longer kept.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -32,7 +32,7 @@ pub(super) struct Rotation {
     /// As last read. Markers never change.
     history: Mutex<Vec<HistoryEntry>>,
     /// The files that may be on their way in, each with its size and since when it has had that size.
-    short_files: Mutex<BTreeMap<String, (u64, Instant)>>,
+    short_files: Mutex<HashMap<String, (u64, Instant)>>,
 }
 
 impl Rotation {

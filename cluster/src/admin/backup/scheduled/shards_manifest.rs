@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_store::{BackupError, BackupHeader, LogIndex};
 
 use super::contents::BackupContents;
@@ -79,7 +80,7 @@ impl ShardsManifest {
 
     fn is_whole(&self) -> bool {
         let mut slots: Vec<u16> = self.files.values().flat_map(|file| &file.slots).copied().collect();
-        slots.sort_unstable();
+        slots.lean_sort();
         let records = self.files.values().flat_map(|file| file.records.values());
 
         slots.into_iter().eq(0..SLOTS)

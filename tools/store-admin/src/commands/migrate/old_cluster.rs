@@ -9,6 +9,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
+use tabularaft::schema::__private::LeanSort;
 use tabularaft::{CopyMode, NodeName, TableName};
 
 use super::old_directory::OldDirectory;
@@ -69,7 +70,7 @@ impl OldCluster {
         for dir in dirs {
             ordered.push((dir.last_position()?, dir));
         }
-        ordered.sort_by_key(|(last, _)| *last);
+        ordered.lean_sort_by_key(|(last, _)| *last);
         // Each node reports whether the others vote. What the more up-to-date ones report comes last, and counts.
         let mut votes = BTreeMap::new();
         for (_, dir) in &ordered {
@@ -92,7 +93,7 @@ impl OldCluster {
             };
             members.push(OldMember { dir, votes, copies: BTreeMap::new(), local: Vec::new() });
         }
-        members.sort_by_key(|member| !member.votes);
+        members.lean_sort_by_key(|member| !member.votes);
         check_majority(&members, &votes)?;
         let dump = work.join("all.ndjson");
         for (number, member) in members.iter_mut().enumerate() {

@@ -7,6 +7,7 @@ use std::error::Error;
 
 use hyper::Uri;
 use object_store::client::HttpError;
+use tabularaft_schema::__private::LeanSort;
 
 const MESSAGE_CHARS_MAX: usize = 300;
 /// An access key id has 20 characters, and the other credentials have more.
@@ -63,7 +64,7 @@ impl Secrets {
             }
         }
         // One secret may be a part of another.
-        secrets.sort_by_key(|secret| Reverse(secret.len()));
+        secrets.lean_sort_by_key(|secret| Reverse(secret.len()));
         Self(secrets)
     }
 
