@@ -2,22 +2,22 @@
 
 use std::marker::PhantomData;
 
-use chrono::{Datelike as _, Timelike as _};
 use serde::de::value::{SeqDeserializer, U32Deserializer, U64Deserializer};
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Error as _, Visitor};
 use serde::{Deserialize, Deserializer as _, forward_to_deserialize_any};
 
+use super::integer::Integer;
 use super::logical_type::{LogicalType, Named};
-use super::scalars;
 use super::serializer_parts::Failed;
+use super::value_start::{ValueStart, duration_numbers, time_numbers};
 use crate::error::RecordError;
-use crate::record::value::Value;
 use crate::record::value_codec::Reader;
 
 /// The record of these bytes. `of` is the struct of its fields.
 pub(crate) fn read_record<R: DeserializeOwned>(of: &LogicalType, bytes: &[u8]) -> Result<R, RecordError> {
     let mut reader = Reader::new(bytes);
-    let record = read(PhantomData, of, &mut reader, true).map_err(|Failed(error)| error)?;
+    let record =
+        R::deserialize(WholeRecord(Items::of_record(of, &mut reader))).map_err(|Failed(error)| error)?;
     reader.finish().map(|()| record)
 }
 
@@ -87,11 +87,39 @@ fn read<'de, S: DeserializeSeed<'de>>(
     }
 }
 
+/// A record is always a struct, so its type is not compiled for the other forms that [`One`] can visit.
+struct WholeRecord<'a, 'de>(Items<'a, 'de>);
+
+impl<'de> de::Deserializer<'de> for WholeRecord<'_, 'de> {
+    type Error = Failed;
+
+    fn is_human_readable(&self) -> bool {
+        false
+    }
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
+        self.0.visit(visitor)
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Failed> {
+        visitor.visit_newtype_struct(self)
+    }
+
+    forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 i128 u8 u16 u32 u64 u128 f32 f64 char str string bytes byte_buf option unit unit_struct seq tuple
+        tuple_struct map struct enum identifier ignored_any
+    }
+}
+
 /// One value.
 struct One<'a, 'de> {
     of: &'a LogicalType,
     reader: &'a mut Reader<'de>,
-    /// No length stands before the fields: those of a record, or the none of a variant without data.
+    /// No length stands before the fields of a variant without data.
     is_bare: bool,
 }
 
@@ -113,25 +141,15 @@ impl<'de> One<'_, 'de> {
             return self.deserialize_any(visitor);
         }
         let bytes = self.reader.bytes()?;
-        let wrong = || self.of.mistyped("other bytes");
-        let numbers = match (self.of, count) {
-            (LogicalType::Duration, _) => {
-                let duration = scalars::duration(bytes).ok_or_else(wrong)?;
-                let numbers = [duration.as_secs(), duration.subsec_nanos().into()];
-                return SeqDeserializer::new(numbers.into_iter()).deserialize_any(visitor);
+        match self.of {
+            LogicalType::Bytes | LogicalType::ByteArray(_) => {
+                SeqDeserializer::new(bytes.iter().copied()).deserialize_any(visitor)
             }
-            (LogicalType::Bytes | LogicalType::ByteArray(_), _) => {
-                return SeqDeserializer::new(bytes.iter().copied()).deserialize_any(visitor);
+            LogicalType::Duration => {
+                SeqDeserializer::new(duration_numbers(bytes)?.into_iter()).deserialize_any(visitor)
             }
-            (_, Some(2)) => scalars::time(bytes).map(|time| vec![time.timestamp(), time.nanosecond().into()]),
-            // The date, the time and the offset of a `time::OffsetDateTime`.
-            _ => scalars::time(bytes).map(|time| {
-                let rest =
-                    [time.ordinal(), time.hour(), time.minute(), time.second(), time.nanosecond(), 0, 0, 0];
-                std::iter::once(time.year().into()).chain(rest.map(i64::from)).collect()
-            }),
-        };
-        SeqDeserializer::new(numbers.ok_or_else(wrong)?.into_iter()).deserialize_any(visitor)
+            of => SeqDeserializer::new(time_numbers(of, bytes, count)?.into_iter()).deserialize_any(visitor),
+        }
     }
 }
 
@@ -143,55 +161,37 @@ impl<'de> de::Deserializer<'de> for One<'_, 'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Failed> {
-        let (of, wrong) = (self.of, || self.of.mistyped("other bytes"));
-        match of {
-            LogicalType::Bool => visitor.visit_bool(self.reader.bool()?),
-            LogicalType::Integer(integer) if integer.bits == 128 => {
-                let number = integer.number(&self.reader.bytes()?.into()).ok_or_else(wrong)?;
-                match integer.signed {
-                    true => visitor.visit_i128(number.signed().ok_or_else(wrong)?),
-                    false => visitor.visit_u128(number.unsigned().ok_or_else(wrong)?),
-                }
+        let of = self.of;
+        // The usual fields need no call.
+        let start = match of {
+            LogicalType::String => return visitor.visit_borrowed_str(self.reader.string()?),
+            LogicalType::Integer(Integer { signed: false, bits: ..=64, .. }) => {
+                return visitor.visit_u64(self.reader.u64()?);
             }
-            LogicalType::Integer(integer) if integer.signed => visitor.visit_i64(self.reader.i64()?),
-            LogicalType::Integer(_) => visitor.visit_u64(self.reader.u64()?),
-            LogicalType::F32 | LogicalType::F64 => {
-                let number = self.reader.f64()?;
-                of.checked(Value::F64(number))?;
-                visitor.visit_f64(number)
+            _ => ValueStart::read(of, self.reader)?,
+        };
+
+        match start {
+            ValueStart::Bool(value) => visitor.visit_bool(value),
+            ValueStart::I64(number) => visitor.visit_i64(number),
+            ValueStart::U64(number) => visitor.visit_u64(number),
+            ValueStart::I128(number) => visitor.visit_i128(number),
+            ValueStart::U128(number) => visitor.visit_u128(number),
+            ValueStart::F64(number) => visitor.visit_f64(number),
+            ValueStart::Bytes(bytes) => visitor.visit_borrowed_bytes(bytes),
+            ValueStart::Str(text) => visitor.visit_borrowed_str(text),
+            ValueStart::String(text) => visitor.visit_string(text),
+            ValueStart::None => visitor.visit_none(),
+            ValueStart::Some(of) => visitor.visit_some(One { of, ..self }),
+            ValueStart::SomeJson(text) => {
+                visitor.visit_some(&mut serde_json::Deserializer::from_str(text)).map_err(Failed::custom)
             }
-            LogicalType::Bytes | LogicalType::ByteArray(_) | LogicalType::Uuid => {
-                visitor.visit_borrowed_bytes(self.reader.bytes()?)
-            }
-            _ if of.is_scalar() => {
-                visitor.visit_string(of.scalar_text(self.reader.bytes()?).ok_or_else(wrong)?)
-            }
-            LogicalType::Optional(inner) => match (self.reader.is_some()?, &**inner) {
-                (false, _) => visitor.visit_none(),
-                (true, LogicalType::Json | LogicalType::Tagged(_)) => {
-                    let mut json = serde_json::Deserializer::from_str(self.reader.string()?);
-                    visitor.visit_some(&mut json).map_err(Failed::custom)
-                }
-                (true, of) => visitor.visit_some(One { of, ..self }),
-            },
-            LogicalType::List(_) | LogicalType::Set(_) | LogicalType::Array(..) => {
-                let count = self.reader.items()? as usize;
-                Items { of, reader: self.reader, place: 0, count }.visit(visitor)
-            }
-            LogicalType::Map(..) => {
-                let count = self.reader.items()? as usize;
+            ValueStart::Items(count) => Items { of, reader: self.reader, place: 0, count }.visit(visitor),
+            ValueStart::Entries(count) => {
                 visitor.visit_map(Items { of, reader: self.reader, place: 0, count })
             }
-            LogicalType::Tuple(items) => self.fields(items.len(), visitor),
-            LogicalType::Struct(fields) => self.fields(fields.len(), visitor),
-            LogicalType::Enum(_) => {
-                if !of.is_unit_enum() {
-                    // The length; the data of the variant ends with it.
-                    self.reader.items()?;
-                }
-                visitor.visit_enum(self)
-            }
-            _ => visitor.visit_borrowed_str(self.reader.string()?),
+            ValueStart::Fields(count) => self.fields(count, visitor),
+            ValueStart::Enum => visitor.visit_enum(self),
         }
     }
 
@@ -295,13 +295,42 @@ struct Items<'a, 'de> {
     count: usize,
 }
 
-impl<'de> Items<'_, 'de> {
+impl<'a, 'de> Items<'a, 'de> {
+    fn of_record(of: &'a LogicalType, reader: &'a mut Reader<'de>) -> Self {
+        let count = if let LogicalType::Struct(fields) = of { fields.len() } else { 0 };
+        Self { of, reader, place: 0, count }
+    }
+
     fn visit<V: Visitor<'de>>(mut self, visitor: V) -> Result<V::Value, Failed> {
         let value = visitor.visit_seq(&mut self)?;
-        match self.place == self.count {
-            true => Ok(value),
-            false => Err(self.of.mistyped(format!("{} items", self.count)).into()),
+        if self.place == self.count { Ok(value) } else { Err(self.too_many()) }
+    }
+
+    #[cold]
+    fn too_many(&self) -> Failed {
+        self.of.mistyped(format!("{} items", self.count)).into()
+    }
+
+    /// Advances to the next item of a list, a tuple or a struct, and returns its type.
+    #[inline]
+    fn next_type(&mut self) -> Option<&'a LogicalType> {
+        let place = self.advance()?;
+        match self.of {
+            LogicalType::Struct(fields) => fields.get(place).map(|field| &field.of),
+            LogicalType::Tuple(items) => items.get(place),
+            other => other.item(),
         }
+    }
+
+    /// Names the item that was read last.
+    #[cold]
+    fn within_last(&self, Failed(error): Failed) -> Failed {
+        let place = self.place - 1;
+        let field = if let LogicalType::Struct(fields) = self.of { fields.get(place) } else { None };
+        Failed(match field {
+            Some(field) => error.within_name(&field.name),
+            None => error.within_item(place),
+        })
     }
 
     /// The place of the next item, if there is one.
@@ -316,17 +345,11 @@ impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
     type Error = Failed;
 
     fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Failed> {
-        let Some(place) = self.advance() else { return Ok(None) };
-        let (of, name) = match self.of {
-            LogicalType::Struct(fields) => fields.get(place).map(|field| (&field.of, &field.name)).unzip(),
-            LogicalType::Tuple(items) => (items.get(place), None),
-            other => (other.item(), None),
-        };
-        let within = |error: RecordError| match name {
-            Some(name) => error.within_name(name),
-            None => error.within_item(place),
-        };
-        of.map(|of| read(seed, of, self.reader, false).map_err(|error| error.map(within))).transpose()
+        let Some(of) = self.next_type() else { return Ok(None) };
+        match read(seed, of, self.reader, false) {
+            Ok(item) => Ok(Some(item)),
+            Err(error) => Err(self.within_last(error)),
+        }
     }
 
     fn size_hint(&self) -> Option<usize> {

@@ -30,3 +30,4 @@ pub(crate) mod tagged;
 pub(crate) mod tagged_input;
 mod tagged_versions;
 mod text;
+mod value_start;

@@ -2,13 +2,14 @@
 
 use std::any::TypeId;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use litemap::LiteMap;
 use parking_lot::RwLock;
 
 use crate::error::RecordError;
+use crate::key::encoded::Key;
 use crate::layout::history::History;
 use crate::layout::table_layout::Layout;
 use crate::logical::deserializer::read_record;
@@ -46,6 +47,26 @@ pub struct Declaration {
 /// Checks that a Rust type can read an encoded record.
 pub type Reader = fn(&[u8]) -> Result<(), RecordError>;
 
+/// The items of a [`Record`] as values. A function that takes these is compiled once, and not for each record type.
+#[derive(Clone, Copy)]
+pub(crate) struct RecordType {
+    table: &'static str,
+    stored_indexes: bool,
+    table_def: fn() -> TableDef,
+    reader: Reader,
+}
+
+impl RecordType {
+    pub(crate) fn of<R: Record>() -> Self {
+        Self {
+            table: R::TABLE,
+            stored_indexes: R::STORED_INDEXES,
+            table_def: R::table_def,
+            reader: |record| R::decode(record).map(drop),
+        }
+    }
+}
+
 /// What the derive knows about the serde code of a record.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SerdeCode {
@@ -67,18 +88,25 @@ pub enum Fit {
 }
 
 impl Declaration {
-    pub(crate) fn new<R: Record>(fields: Vec<Named>, by_hand: Option<Vec<usize>>, serde: SerdeCode) -> Self {
-        let def = R::table_def();
+    /// `by_hand` has an item for each field, unless `Record` itself is written by hand.
+    pub(crate) fn new(
+        of: RecordType,
+        fields: Vec<Named>,
+        by_hand: Option<&[bool]>,
+        serde: SerdeCode,
+    ) -> Self {
+        let by_hand = by_hand.map(places_of_true);
+        let def = (of.table_def)();
         let is_postcard = !serde.skips && fields.iter().all(|field| field.of.is_postcard());
         let version = def.shape.version;
         let layout = Layout::from_parts(version, version, Some(def.name.to_string()), fields, true);
         // A client sends this layout as its declaration.
-        let layout = layout.with_stored_indexes(R::STORED_INDEXES);
+        let layout = layout.with_stored_indexes(of.stored_indexes);
         let is_opaque = layout.root.has(LogicalType::is_json) || !by_hand.as_ref().is_some_and(Vec::is_empty);
         Self {
-            declared: Arc::new(layout.clone().with_history(History::of(&def, R::STORED_INDEXES))),
+            declared: Arc::new(layout.clone().with_history(History::of(&def, of.stored_indexes))),
             bare: Arc::new(layout.without_details()),
-            reader: is_opaque.then_some(|record| R::decode(record).map(drop)),
+            reader: is_opaque.then_some(of.reader),
             has_derived: serde.has_derived,
             def,
             layout: Arc::new(layout),
@@ -107,12 +135,12 @@ impl Declaration {
 
     /// The declaration of a type that implements [`Record`] by hand.
     pub(crate) fn by_hand<R: Record>() -> &'static Self {
-        static ALL: RwLock<BTreeMap<TypeId, &'static Declaration>> = RwLock::new(BTreeMap::new());
+        static ALL: RwLock<LiteMap<TypeId, &'static Declaration>> = RwLock::new(LiteMap::new());
         if let Some(known) = ALL.read().get(&TypeId::of::<R>()) {
             return known;
         }
         let fields = Layout::of_shape(&R::table_def().shape).fields().to_vec();
-        let new = Self::new::<R>(fields, None, SerdeCode::default());
+        let new = Self::new(RecordType::of::<R>(), fields, None, SerdeCode::default());
         let mut all = ALL.write();
         all.entry(TypeId::of::<R>()).or_insert_with(|| Box::leak(Box::new(new)))
     }
@@ -127,24 +155,28 @@ impl Declaration {
     pub(crate) fn encode<R: Record>(&self, record: &R) -> Result<Vec<u8>, RecordError> {
         let mut bytes = match self.is_postcard {
             true => postcard::to_io(record, Vec::with_capacity(USUAL_RECORD_BYTES))
-                .map_err(|error| RecordError::Encode { table: R::TABLE, problem: error.to_string() })?,
+                .map_err(|error| unencodable(R::TABLE, &error))?,
             false => write_record(record, &self.layout.root).map_err(RecordError::at_top)?,
         };
         if self.has_derived && self.is_postcard {
-            self.check_postcard(record, &bytes)?;
+            Self::check_postcard(R::TABLE, &bytes, write_record(record, &self.layout.root))?;
         }
         if !R::ORDERED {
             bytes = self.layout.convert(&bytes, &self.layout)?;
         }
         if self.has_derived || !self.by_hand.as_ref().is_some_and(Vec::is_empty) {
-            self.verify(record, &bytes)?;
+            self.verify(RecordType::of::<R>(), &|| record.key(), &bytes)?;
         }
         Ok(bytes)
     }
 
     /// Postcard writes whatever a `Serialize` gives it, which may not be the type that `FieldShape` has derived.
-    fn check_postcard<R: Record>(&self, record: &R, bytes: &[u8]) -> Result<(), RecordError> {
-        let why = match write_record(record, &self.layout.root) {
+    fn check_postcard(
+        table: &'static str,
+        bytes: &[u8],
+        checked: Result<Vec<u8>, RecordError>,
+    ) -> Result<(), RecordError> {
+        let why = match checked {
             Ok(checked) if checked == bytes => return Ok(()),
             Err(error @ RecordError::NotFinite { .. }) => return Err(error.at_top()),
             Err(error) => error.at_top().to_string(),
@@ -152,51 +184,59 @@ impl Declaration {
         };
         let problem =
             format!("{why}; derive `Serialize` beside `FieldShape`, or give the field #[record(serde)]");
-        Err(RecordError::Encode { table: R::TABLE, problem })
+        Err(RecordError::Encode { table, problem })
     }
 
     /// Checks what implementations by hand promise: the definition and the type can read the record, under its key.
-    fn verify<R: Record>(&self, record: &R, bytes: &[u8]) -> Result<(), RecordError> {
-        let refused = |problem: String| RecordError::Encode { table: R::TABLE, problem };
+    fn verify(&self, of: RecordType, own_key: &dyn Fn() -> Key, bytes: &[u8]) -> Result<(), RecordError> {
+        let refused = |problem: String| RecordError::Encode { table: of.table, problem };
         let key = self.def.key_of_record(bytes).map_err(|error| match error {
             RecordError::NotFinite { .. } => error,
             _ => refused(format!(
                 "{error}; serde must write the type that `FieldShape` states: use #[derive(FieldShape)]"
             )),
         })?;
-        if key != record.key() {
+        if key != own_key() {
             let key = self.def.key.join(", ");
             return Err(refused(format!(
                 "`KeyField` gives another key for `{key}` than the value that serde writes: use #[derive(FieldShape)]"
             )));
         }
-        R::decode(bytes).map(drop).map_err(|error| refused(format!("it could not be read back: {error}")))
+        (of.reader)(bytes).map_err(|error| refused(format!("it could not be read back: {error}")))
     }
 
     #[inline]
     pub(crate) fn decode<R: Record>(&self, bytes: &[u8]) -> Result<R, RecordError> {
         if !self.is_postcard {
-            return read_record(&self.layout.root, bytes).map_err(|error| self.unreadable::<R>(bytes, error));
+            return read_record(&self.layout.root, bytes)
+                .map_err(|error| self.unreadable(R::TABLE, bytes, error));
         }
         match postcard::take_from_bytes(bytes) {
             Ok((record, [])) => Ok(record),
             Ok((_, rest)) => Err(RecordError::TrailingBytes { bytes: rest.len() }),
-            Err(error) => Err(self.explain::<R>(bytes, &error)),
+            Err(error) => {
+                Err(self.explain(R::TABLE, bytes, &error, |of, bytes| read_record::<R>(of, bytes).map(drop)))
+            }
         }
     }
 
     /// Postcard does not say at which field it has failed.
     #[cold]
-    fn explain<R: Record>(&self, bytes: &[u8], error: &postcard::Error) -> RecordError {
-        let named =
-            self.layout.check(bytes).and_then(|()| read_record::<R>(&self.layout.root, bytes).map(drop));
+    fn explain(
+        &self,
+        table: &'static str,
+        bytes: &[u8],
+        error: &postcard::Error,
+        read_fields: fn(&LogicalType, &[u8]) -> Result<(), RecordError>,
+    ) -> RecordError {
+        let named = self.layout.check(bytes).and_then(|()| read_fields(&self.layout.root, bytes));
         let unnamed = || RecordError::Refused { field: "?".to_owned(), problem: error.to_string() };
-        self.unreadable::<R>(bytes, named.err().unwrap_or_else(unnamed))
+        self.unreadable(table, bytes, named.err().unwrap_or_else(unnamed))
     }
 
     #[cold]
-    fn unreadable<R: Record>(&self, bytes: &[u8], error: RecordError) -> RecordError {
-        undecodable::<R>(&self.def, &self.layout, bytes, error)
+    fn unreadable(&self, table: &'static str, bytes: &[u8], error: RecordError) -> RecordError {
+        undecodable(table, &self.def, &self.layout, bytes, error)
     }
 
     /// How this type's records relate to those of a table.
@@ -241,25 +281,53 @@ impl Declaration {
         layout: &Layout,
         record: &'r [u8],
     ) -> Result<Cow<'r, [u8]>, RecordError> {
+        match layout.encodes_as(&self.layout) {
+            true => Ok(Cow::Borrowed(record)),
+            false => self.convert(R::TABLE, def, layout, record),
+        }
+    }
+
+    fn convert<'r>(
+        &self,
+        table: &'static str,
+        def: &TableDef,
+        layout: &Layout,
+        record: &'r [u8],
+    ) -> Result<Cow<'r, [u8]>, RecordError> {
         match self.fit(layout) {
             Ok(Fit::Exact) => Ok(Cow::Borrowed(record)),
             Ok(_) => match self.layout.convert(record, layout) {
                 Ok(converted) => Ok(Cow::Owned(converted)),
-                Err(error) => Err(undecodable::<R>(def, layout, record, error)),
+                Err(error) => Err(undecodable(table, def, layout, record, error)),
             },
-            Err(problem) => Err(RecordError::Decode { table: R::TABLE, problem }),
+            Err(problem) => Err(RecordError::Decode { table, problem }),
         }
     }
 }
 
+fn places_of_true(flags: &[bool]) -> Vec<usize> {
+    flags.iter().enumerate().filter(|(_, flag)| **flag).map(|(place, _)| place).collect()
+}
+
+#[cold]
+fn unencodable(table: &'static str, error: &postcard::Error) -> RecordError {
+    RecordError::Encode { table, problem: error.to_string() }
+}
+
 /// Names the table and the key beside the field.
-fn undecodable<R: Record>(def: &TableDef, layout: &Layout, record: &[u8], error: RecordError) -> RecordError {
+fn undecodable(
+    declared: &'static str,
+    def: &TableDef,
+    layout: &Layout,
+    record: &[u8],
+    error: RecordError,
+) -> RecordError {
     let key = def.key_of_record(record).ok().and_then(|key| layout.key_to_json(def, &key).ok());
     let key =
         key.map_or_else(String::new, |key| format!("key {}, ", crate::error::shortened(&key.to_string())));
     let table =
-        if def.name.as_str() == R::TABLE { String::new() } else { format!("in table `{}`, ", def.name) };
-    RecordError::Decode { table: R::TABLE, problem: format!("{table}{key}{}", error.at_top()) }
+        if def.name.as_str() == declared { String::new() } else { format!("in table `{}`, ", def.name) };
+    RecordError::Decode { table: declared, problem: format!("{table}{key}{}", error.at_top()) }
 }
 
 impl Layout {

@@ -7,7 +7,7 @@ use crate::index::definition::{IndexDef, IndexOn};
 use crate::key::field_types::KeyField;
 use crate::logical::logical_type::{LogicalType, Named};
 use crate::logical::marks::Mark;
-use crate::record::declaration::{Declaration, SerdeCode};
+use crate::record::declaration::{Declaration, RecordType, SerdeCode};
 use crate::record::stored::StoredKey;
 use crate::record::typed::Record;
 use crate::table::builder::TableDefBuilder;
@@ -112,8 +112,7 @@ pub fn named(name: &str, of: LogicalType, aliases: &[&str], is_verified: bool) -
 /// The declaration of a record. `by_hand` says for each field whether its bytes have to be checked.
 #[must_use]
 pub fn declare<R: Record>(fields: Vec<Named>, by_hand: &[bool], serde: SerdeCode) -> Declaration {
-    let by_hand = by_hand.iter().enumerate().filter(|(_, by_hand)| **by_hand).map(|(place, _)| place);
-    Declaration::new::<R>(fields, Some(by_hand.collect()), serde)
+    Declaration::new(RecordType::of::<R>(), fields, Some(by_hand), serde)
 }
 
 /// Migrates an encoded record by its types, for the macro.

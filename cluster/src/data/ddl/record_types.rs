@@ -203,14 +203,22 @@ impl RecordTypes {
 
     /// The copy of the type's table in this view.
     pub(crate) fn copy_of<'v, R: Record>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
-        let own = R::declaration();
-        let table =
-            view.schema().table(R::TABLE).ok_or_else(|| ReadError::NoSuchTable(own.def.name.clone()))?;
+        self.declared_copy(view, R::TABLE, TypeId::of::<R>(), R::declaration())
+    }
+
+    fn declared_copy<'v>(
+        &self,
+        view: &'v View,
+        name: &str,
+        record_type: TypeId,
+        own: &'static Declaration,
+    ) -> Result<&'v Arc<TableView>, ReadError> {
+        let table = view.schema().table(name).ok_or_else(|| ReadError::NoSuchTable(own.def.name.clone()))?;
         // Each change of the layout gives the table another definition.
-        if !self.fitting.lock().get(&TypeId::of::<R>()).is_some_and(|def| Arc::ptr_eq(def, &table.def)) {
+        if !self.fitting.lock().get(&record_type).is_some_and(|def| Arc::ptr_eq(def, &table.def)) {
             self.check(own, view.schema(), table)?;
             self.open(&table.def.name, own);
-            self.fitting.lock().insert(TypeId::of::<R>(), Arc::clone(&table.def));
+            self.fitting.lock().insert(record_type, Arc::clone(&table.def));
         }
         ready(view.table(table.id), &table.def.name)
     }

@@ -1,12 +1,12 @@
-//! The handle of a typed table, and how it finds its table in a view.
+//! The handle of a typed table.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft_schema::{Record, TableName};
-use tabularaft_store::{TableView, View};
 
+use super::lookup::{self, TableLookup};
 use super::table_id_cache::TableIdCache;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
@@ -94,11 +94,8 @@ impl<R> Clone for Table<R> {
 /// # Options of the handle
 impl<R: Record> Table<R> {
     pub(crate) fn open(node: Arc<NodeShared>, name: &TableName) -> Result<Self, ReadError> {
-        let view = node.newest_view()?;
-        let table = view.schema().table(name.as_str()).ok_or_else(|| ReadError::NoSuchTable(name.clone()))?;
-        node.record_types.check(R::declaration(), view.schema(), table)?;
-        let (own, timeout) = (node.record_types.open(name, R::declaration()), node.config.write_timeout());
-        let known = Arc::new(TableIdCache::new(&view, table.id));
+        let (own, known) = lookup::open(&node, name, R::declaration())?;
+        let timeout = node.config.write_timeout();
         let (guards, durability) = (Vec::new(), Durability::default());
         Ok(Self {
             node,
@@ -154,22 +151,7 @@ impl<R: Record> Table<R> {
         table
     }
 
-    /// This node's copy of the table under the id that is known, if it is still the same.
-    pub(super) fn known_copy<'v>(&self, view: &'v View) -> Option<&'v Arc<TableView>> {
-        let copy = view.table(self.known.id_in(view)?)?;
-        // Under one id only the layout can change.
-        self.own.can_use(copy.layout()).then_some(copy)
-    }
-
-    /// The table in this view. The handle follows its table when that is renamed. Once the table is dropped, or the node
-    /// is in another cluster, the handle refers to the table that has its name.
-    pub(super) fn find<'v>(&self, view: &'v View) -> Result<&'v tabularaft_schema::Table, ReadError> {
-        let schema = view.schema();
-        let known = self.known.id_in(view).and_then(|id| schema.table_by_id(id));
-        let table = known.or_else(|| schema.table(self.name.as_str()));
-        let table = table.ok_or_else(|| ReadError::NoSuchTable(self.name.clone()))?;
-        self.node.record_types.check(&self.own, schema, table)?;
-        self.known.set(view, table.id);
-        Ok(table)
+    pub(super) fn lookup(&self) -> TableLookup<'_> {
+        TableLookup { node: &self.node, name: &self.name, own: &self.own, known: &self.known }
     }
 }

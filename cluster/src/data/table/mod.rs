@@ -18,6 +18,7 @@ pub(crate) mod bulk;
 pub(crate) mod changes;
 mod cursor;
 mod handle;
+mod lookup;
 mod no_wait;
 mod open;
 pub(crate) mod record_iter;

@@ -2,15 +2,18 @@
 
 use std::sync::Arc;
 
+use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{Record, TableName};
 
 use crate::base::example::example;
+use crate::base::runtime;
 use crate::data::ddl::declare::ensure;
 use crate::data::ddl::spread::await_members;
 use crate::data::ddl::wanted::Wanted;
 use crate::data::table::Table;
 use crate::engine::error::{ReadError, TableError};
 use crate::node::handle::Node;
+use crate::node::shared::NodeShared;
 
 /// # Tables
 impl Node {
@@ -79,18 +82,7 @@ impl Node {
     ///
     /// As [`Node::create_table`].
     pub async fn create_table_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
-        let own = R::declaration();
-        let store_view = self.inner.replica().map(|replica| replica.store.view());
-        let is_new = store_view.is_some_and(|view| view.schema().table(table.as_str()).is_none());
-
-        let attempt = ensure(&self.inner, &Wanted::named(table, own)).await?;
-        self.inner.record_types.note(table, own, attempt);
-
-        let applied = self.inner.replica().map(|replica| replica.store.view().applied_index());
-        if is_new && let Some(applied) = applied {
-            await_members(&self.inner, applied).await;
-        }
-        Ok(())
+        create(&self.inner, table, R::declaration()).await
     }
 
     /// As [`Node::table`], for a table of [`Node::create_table_named`]. Transactions and views take it with `open`.
@@ -101,4 +93,24 @@ impl Node {
     pub fn table_named<R: Record>(&self, table: &TableName) -> Result<Table<R>, ReadError> {
         Table::open(Arc::clone(&self.inner), table)
     }
+}
+
+fn create<'a>(
+    node: &'a Arc<NodeShared>,
+    table: &'a TableName,
+    own: &'static Declaration,
+) -> impl Future<Output = Result<(), TableError>> + 'a {
+    runtime::boxed(async move {
+        let store_view = node.replica().map(|replica| replica.store.view());
+        let is_new = store_view.is_some_and(|view| view.schema().table(table.as_str()).is_none());
+
+        let attempt = ensure(node, &Wanted::named(table, own)).await?;
+        node.record_types.note(table, own, attempt);
+
+        let applied = node.replica().map(|replica| replica.store.view().applied_index());
+        if is_new && let Some(applied) = applied {
+            await_members(node, applied).await;
+        }
+        Ok(())
+    })
 }

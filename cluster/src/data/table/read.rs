@@ -12,7 +12,7 @@ use crate::base::example::example;
 use crate::data::plain_reads::PlainReads;
 use crate::data::table::record_iter::Records;
 use crate::engine::error::ReadError;
-use crate::engine::replica::readable::{all_decoded, decode, lend, ready};
+use crate::engine::replica::readable::{all_decoded, decode, lend};
 
 /// # Reading
 impl<R: Record> Table<R> {
@@ -248,16 +248,12 @@ impl<R: Record> Table<R> {
 
     /// The newest state of the copy, to be kept as long as needed.
     pub(crate) fn newest_copy(&self) -> Result<Arc<TableView>, ReadError> {
-        self.copy_in(&*self.node.newest_view()?).map(Arc::clone)
+        self.lookup().newest_copy()
     }
 
     /// This node's copy of the table in this view, to be read.
     pub(crate) fn copy_in<'v>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
-        let copy = match self.known_copy(view) {
-            None => view.table(self.find(view)?.id),
-            known => known,
-        };
-        ready(copy, self.name())
+        self.lookup().copy_in(view)
     }
 }
 

@@ -192,7 +192,7 @@ impl<R: Record> Table<R> {
                 self.node.record_types.cautions.note_edit(&replica, target.id, &key);
             }
 
-            match self.with_table(|_, _, layout| checker(&self.own, layout, &change))? {
+            match self.lookup().with_table(|_, _, layout| checker(&self.own, layout, &change))? {
                 Checker::Table => {}
                 Checker::Layout if is_decided_at(&self.node, &self.own, LAYOUTS) => {
                     target.names_layout = true

@@ -8,6 +8,7 @@ use tabularaft_schema::{KeyFor, Layout, Record, TableDef, TableId};
 use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
+use super::lookup::TableLookup;
 pub(crate) use super::requests::{bytes, parts};
 use super::{Table, requests};
 use crate::base::example::example;
@@ -115,6 +116,12 @@ impl<R: Record> Table<R> {
         send(&self.node, &self.own, &self.guards, request, target, self.timeout)
     }
 
+    pub(super) fn target(&self) -> Result<Target, WriteError> {
+        self.lookup().target()
+    }
+}
+
+impl TableLookup<'_> {
     /// The table as the newest view has it.
     pub(super) fn target(&self) -> Result<Target, WriteError> {
         self.with_table(|id, def, layout| Target {

@@ -37,6 +37,7 @@ mod tx;
 mod update_table;
 mod view;
 mod writes;
+mod writing;
 
 pub use error::{TransactionError, TxError};
 pub use options::{Transacted, TransactionOptions};

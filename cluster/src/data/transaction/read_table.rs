@@ -1,7 +1,7 @@
 //! A typed table in a transaction or a view.
 
 use std::marker::PhantomData;
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, ControlFlow, RangeBounds};
 
 use bytes::Bytes;
 use tabularaft_schema::{IndexHandle, Key, KeyFor, KeyPrefix, Record, RecordRef, TableId, TableKind};
@@ -52,11 +52,14 @@ impl<'t, R: Record> ReadTable<'t, R> {
     ///
     /// When the stored record is not of this type, or the transaction has read too much.
     pub fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
-        let key = key.to_key();
-        if self.is_bag() {
-            return self.scan().of_key(key).first();
-        }
-        self.stored(&key.into_bytes().into())
+        let mut first = None;
+        self.reading.records_of_key(&key.to_key().into_bytes().into(), &mut |record| {
+            first = Some(decode(self.reading.copy, record)?);
+            Ok(ControlFlow::Break(()))
+        })?;
+
+        self.reading.check_size()?;
+        Ok(first)
     }
 
     /// As [`get`](Self::get), with the record's version.

@@ -76,6 +76,19 @@ impl<'t> Reading<'t> {
         }
     }
 
+    /// Visits the record under a key, or the records under a key of a bag.
+    pub(super) fn records_of_key(
+        &self,
+        key: &Bytes,
+        visit: &mut dyn FnMut(&[u8]) -> Next,
+    ) -> Result<(), ReadError> {
+        if self.copy.def().kind == TableKind::Bag {
+            let span = Span { bounds: IndexBounds::prefix(key), reverse: false };
+            return self.scan(&span, &mut |_, record| visit(record));
+        }
+        self.record(key, visit)?.transpose().map(drop)
+    }
+
     /// The record as the transaction's own writes leave it. If they are based on the view, that is a read.
     pub(super) fn changed(
         &self,

@@ -37,6 +37,8 @@ struct Run<'n> {
     attempts: u32,
     /// The records, scans and turns that it wants a lease on.
     keys: BTreeSet<RecordKey>,
+    /// The answer to `await_lease`, and the replica that has given it, until the next attempt.
+    granted: Option<(Arc<Replica>, Option<Lease>)>,
     discoveries: u32,
     /// What it had scanned when it began to queue for that.
     scanned_before: Vec<Range>,
@@ -75,25 +77,16 @@ pub(super) async fn run<T>(
     options: TransactionOptions,
     mut body: impl FnMut(&Tx) -> Result<T, TxError>,
 ) -> Result<Transacted<T>, TransactionError> {
-    let mut run = Run {
-        node,
-        deadline: runtime::after(options.timeout.unwrap_or(node.config.write_timeout())),
-        attempts_max: options.attempts_max.unwrap_or(node.config.transaction_attempts_max),
-        attempts: 1,
-        keys: BTreeSet::new(),
-        discoveries: 0,
-        scanned_before: Vec::new(),
-    };
+    let mut run = Run::new(node, options);
     // Only this loop is compiled again for each closure.
     loop {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
-        let lease = match run.keys.first() {
-            Some(first) => run.lease(&replica, first).await?,
-            None => None,
-        };
+        if !run.keys.is_empty() {
+            run.await_lease().await?;
+        }
+
         let mut value = None;
-        let attempt = run.attempt(replica, lease, &mut |tx| body(tx).map(|returned| value = Some(returned)));
-        if let Some((index, value)) = run.conclude(attempt).await?.zip(value) {
+        let conclusion = run.attempt(&mut |tx| body(tx).map(|returned| value = Some(returned)));
+        if let Some((index, value)) = conclusion.await?.zip(value) {
             return Ok(Transacted { value, index, attempts: run.attempts });
         }
     }
@@ -101,30 +94,47 @@ pub(super) async fn run<T>(
 
 type Step<'r, T> = Boxed<'r, Result<T, TransactionError>>;
 
-impl Run<'_> {
+impl<'n> Run<'n> {
+    fn new(node: &'n Arc<NodeShared>, options: TransactionOptions) -> Self {
+        Self {
+            node,
+            deadline: runtime::after(options.timeout.unwrap_or(node.config.write_timeout())),
+            attempts_max: options.attempts_max.unwrap_or(node.config.transaction_attempts_max),
+            attempts: 1,
+            keys: BTreeSet::new(),
+            granted: None,
+            discoveries: 0,
+            scanned_before: Vec::new(),
+        }
+    }
+
     /// Waits for a lease on the wanted records. If none is available, only the check at the end protects the
     /// transaction.
-    fn lease<'r>(&'r self, replica: &'r Replica, first: &'r RecordKey) -> Step<'r, Option<Lease>> {
+    fn await_lease(&mut self) -> Step<'_, ()> {
         Box::pin(async move {
+            let Some(first) = self.keys.first() else { return Ok(()) };
+            let replica = self.node.replica().ok_or(WriteError::Stopped)?;
+
             let lease = replica.hot_records.wait_for_lease(self.keys.clone(), self.deadline).await;
             if lease.is_none() && runtime::now() >= self.deadline {
                 let view = replica.store.view();
                 return Err(Conflict::at(first, &view).error(&view, self.attempts));
             }
             if let Some(version) = lease.as_ref().and_then(|lease| lease.current_from) {
-                wait_for_version(replica, version, self.deadline).await;
+                wait_for_version(&replica, version, self.deadline).await;
             }
-            Ok(lease)
+            self.granted = Some((replica, lease));
+            Ok(())
         })
     }
 
     /// Runs the closure once, against the newest view of this node.
-    fn attempt(
-        &self,
-        replica: Arc<Replica>,
-        lease: Option<Lease>,
-        body: &mut dyn FnMut(&Tx) -> Result<(), TxError>,
-    ) -> Attempt {
+    fn attempt(&mut self, body: &mut dyn FnMut(&Tx) -> Result<(), TxError>) -> Step<'_, Option<LogIndex>> {
+        let Some((replica, lease)) = self.granted.take().or_else(|| Some((self.node.replica()?, None)))
+        else {
+            return Box::pin(async { Err(WriteError::Stopped.into()) });
+        };
+
         let view = replica.store.view();
         let contents = lease.as_ref().map(|lease| lease.contents.clone()).unwrap_or_default();
         let tx = Tx::new(Arc::clone(self.node), Arc::clone(&view), contents);
@@ -137,7 +147,7 @@ impl Run<'_> {
         state.note_record_versions(&view);
         // If an update does not fit its record, the leader says so, and the records stay as they are.
         let left = state.left(&view).unwrap_or_default();
-        Attempt { replica, lease, outcome, left, state }
+        self.conclude(Attempt { replica, lease, outcome, left, state })
     }
 
     /// The index at which the attempt is accepted; `None` if the closure is to run again.

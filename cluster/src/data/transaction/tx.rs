@@ -75,6 +75,11 @@ impl Tx {
     }
 
     fn part<'t, R: Record>(&'t self, copy: &'t TableView) -> Result<TxTable<'t, R>, TxError> {
+        Self::check_replicated(copy)?;
+        Ok(TxTable::new(copy, &self.state))
+    }
+
+    fn check_replicated(copy: &TableView) -> Result<(), TxError> {
         if copy.def().options.local_content {
             return Err(TxError::Refused(Rejection::NotApplicable {
                 table: copy.def().name.to_string(),
@@ -83,7 +88,7 @@ impl Tx {
                     .to_owned(),
             }));
         }
-        Ok(TxTable::new(copy, &self.state))
+        Ok(())
     }
 
     /// The leader rejects the transaction with [`Rejection::StaleToken`] unless this token is still valid.

@@ -5,7 +5,6 @@ use std::cell::RefCell;
 use std::ops::Deref;
 
 use bytes::Bytes;
-use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{KeyFor, Layout, Record, TableId};
 use tabularaft_store::TableView;
 
@@ -13,6 +12,7 @@ use super::error::TxError;
 use super::read_table::ReadTable;
 use super::reading::Reading;
 use super::state::TxState;
+use super::writing::TableWriting;
 use crate::base::debug::impl_debug;
 use crate::base::example::example;
 use crate::engine::error::ReadError;
@@ -99,21 +99,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     ///
     /// When the record cannot be encoded, or the transaction has become too large.
     pub fn insert(&self, record: &R) -> Result<(), TxError> {
-        let (table, key, mut value) = (self.id(), bytes_of(record), record.encode()?);
-        if self.converts()? {
-            let equal = if self.is_bag() { self.stored_as(record, &value)? } else { Vec::new() };
-            if !equal.is_empty() {
-                // Written as they are stored, they keep the fields that the type does not have.
-                return equal.into_iter().try_for_each(|value| {
-                    self.push(Op::Put { table, key: key.clone(), value: value.into() })
-                });
-            }
-            // The fields that the type does not have keep their values, so the record is read.
-            let replaced =
-                if self.is_bag() { None } else { self.read.reading.record(&key, <[u8]>::to_vec)? };
-            value = self.copy().layout().written(&value, Layout::of::<R>(), replaced.as_deref())?;
-        }
-        self.push(Op::Put { table, key, value: value.into() })
+        self.writing().insert(record.key(), record.encode()?)
     }
 
     /// Inserts the record, and fails if its key is taken, as [`Table::insert_new`](crate::Table::insert_new) does
@@ -225,32 +211,12 @@ impl<'t, R: Record> TxTable<'t, R> {
 
     /// Whether the table has other records than the type.
     pub(super) fn converts(&self) -> Result<bool, TxError> {
-        match R::declaration().fit(self.copy().layout()) {
-            Ok(Fit::Exact) => Ok(false),
-            Ok(Fit::Converted) => Ok(true),
-            _ => {
-                let table = self.copy().def().name.to_string();
-                self.state.borrow_mut().unexpanded = Some(table.clone());
-                Err(Rejection::NotExpanded { table }.into())
-            }
-        }
+        self.writing().converts()
     }
 
     /// The stored records that the type reads as this one, whose encoding is given too.
     pub(super) fn stored_as(&self, record: &R, encoded: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
-        let mut found = Vec::new();
-        let mut keep = |stored: &[u8]| {
-            let read = Layout::of::<R>().convert(stored, self.copy().layout());
-            found.extend(read.is_ok_and(|read| read == encoded).then(|| stored.to_vec()));
-        };
-        match self.is_bag() {
-            true => self.scan().of_key(record.key()).visit(&mut |_, stored| {
-                keep(stored);
-                Ok(())
-            })?,
-            false => drop(self.read.reading.record(&bytes_of(record), keep)?),
-        }
-        Ok(found)
+        self.writing().stored_as(&bytes_of(record), encoded)
     }
 
     /// The bytes of the record under a storage key, in the table's shape.
@@ -287,9 +253,11 @@ impl<'t, R: Record> TxTable<'t, R> {
     }
 
     pub(super) fn push(&self, op: Op) -> Result<(), TxError> {
-        let mut state = self.state.borrow_mut();
-        state.writes.push(op, self.read.reading.copy.def().kind);
-        Ok(state.check_size()?)
+        self.writing().push(op)
+    }
+
+    fn writing(&self) -> TableWriting<'t> {
+        TableWriting { reading: self.read.reading, state: self.state, own: R::declaration() }
     }
 }
 
