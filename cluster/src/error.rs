@@ -1,5 +1,12 @@
 //! Errors: one enum for each family of operations, and [`Error`] for all of them.
 
+use tabularaft_engine::error::fate::{Applied, Classified, Fate, Retry};
+pub use tabularaft_engine::error::{
+    FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, RemoteError,
+    StartError, TableError, TooLarge, WriteError,
+};
+pub use tabularaft_engine::transport::{ConnectError, SecretError, TransportError};
+pub use tabularaft_engine::write::{DuplicateValue, Rejection, TableLimit};
 pub use tabularaft_store::{BackupError, IndexReadError};
 
 pub use crate::admin::AdminError;
@@ -11,16 +18,9 @@ pub use crate::coordination::needs::declaration::NeedsNotMet;
 pub use crate::data::events::{InvalidPosition, SubscribeError};
 pub use crate::data::table::{BulkError, InvalidCursor, SumOutOfRange};
 pub use crate::data::transaction::{TransactionError, TxError};
-use crate::engine::error::fate::{Applied, Classified, Fate, Retry};
-pub use crate::engine::error::{
-    FailedWrite, FlushError, JoinError, MembershipError, Mismatch, NotReady, ReadError, RemoteError,
-    StartError, TableError, TooLarge, WriteError,
-};
-pub use crate::engine::write::{DuplicateValue, Rejection, TableLimit};
 pub use crate::membership::recover::RecoverError;
 pub use crate::node::reason::StopCause;
 pub use crate::node::shutdown_hooks::HookFailed;
-pub use crate::transport::{ConnectError, SecretError, TransportError};
 
 #[doc(hidden)]
 #[deprecated(since = "0.1.0", note = "use `MembershipError`")]
@@ -194,13 +194,13 @@ impl_others!(
     crate::data::table::BulkError,
     crate::data::table::InvalidCursor,
     crate::data::table::SumOutOfRange,
-    crate::transport::Closed,
-    crate::transport::ConnectError,
-    crate::transport::Refusal,
-    crate::transport::SecretError,
-    crate::transport::TransportError,
-    crate::engine::error::RemoteError,
-    crate::engine::error::TooLarge,
+    tabularaft_engine::transport::Closed,
+    tabularaft_engine::transport::ConnectError,
+    tabularaft_engine::transport::Refusal,
+    tabularaft_engine::transport::SecretError,
+    tabularaft_engine::transport::TransportError,
+    tabularaft_engine::error::RemoteError,
+    tabularaft_engine::error::TooLarge,
     tabularaft_discovery::DiscoveryError,
     tabularaft_schema::Error,
     tabularaft_schema::IndexError,

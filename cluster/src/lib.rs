@@ -113,55 +113,28 @@ pub mod membership;
 mod coordination;
 
 pub mod admin;
-mod base;
-mod engine;
 pub mod error;
 // For the documentation alone.
 pub mod guide;
 pub mod remote;
 mod server;
 mod topics;
-pub mod transport;
-
-pub use coordination::{calls, locks, needs, registry as system_tables, services, singletons};
-pub use data::query;
-pub use tabularaft_schema as schema;
-pub use topics::{backup, config, discovery, events, lifecycle, recover, table, transaction};
-
-// What most programs need.
-pub use data::events::Subscription;
-pub use data::query::Query;
-pub use data::table::Table;
-pub use data::transaction::{ReadView, Tx, TxTable};
-pub use engine::config::node::NodeConfig;
-#[doc(inline)]
-pub use error::{Error, ReadError, WriteError};
-pub use node::handle::Node;
-pub use server::builder::NodeBuilder;
-#[doc(inline)]
-pub use tabularaft_schema::{
-    Boot, CopyMode, CopyModes, FieldShape, Module, NodeName, Record, TableName, register_module,
-};
-#[doc(inline)]
-pub use transport::Secret;
-
-// Released programs find the other names at the root too. Hidden names would escape the compatibility check.
-#[doc(no_inline)]
-pub use {backup::*, config::*, error::*, events::*, lifecycle::*, membership::*, table::*, transaction::*};
 
 #[doc(hidden)]
 pub use admin::backup::scheduled::{FileShare, ShardFileReader, ShardFiles, ShardsManifest};
 #[doc(hidden)]
 pub use admin::backup::sharded_rules;
-#[doc(hidden)]
-pub use base::backoff::Backoff;
-#[doc(hidden)]
-pub use base::released_texts::Cause;
-#[cfg(any(test, feature = "test-hooks"))]
-#[doc(hidden)]
-pub use base::simulation;
-#[doc(hidden)]
-pub use engine::write::functions::{AnyFunction, Registered};
+pub use coordination::{calls, locks, needs, registry as system_tables, services, singletons};
+// What most programs need.
+pub use data::events::Subscription;
+pub use data::query;
+pub use data::query::Query;
+pub use data::table::Table;
+pub use data::transaction::{ReadView, Tx, TxTable};
+#[doc(inline)]
+pub use error::{Error, ReadError, WriteError};
+pub use node::handle::Node;
+pub use server::builder::NodeBuilder;
 #[cfg(feature = "test-hooks")]
 #[doc(hidden)]
 pub use server::decoders;
@@ -171,7 +144,29 @@ pub use server::testing::{Entry, Remains, Standing};
 #[doc(hidden)]
 pub use tabularaft_discovery::text_file;
 #[doc(hidden)]
+pub use tabularaft_engine::base::backoff::Backoff;
+#[doc(hidden)]
+pub use tabularaft_engine::base::released_texts::Cause;
+#[cfg(any(test, feature = "test-hooks"))]
+#[doc(hidden)]
+pub use tabularaft_engine::base::simulation;
+#[doc(inline)]
+pub use tabularaft_engine::config::node::NodeConfig;
+#[doc(hidden)]
+pub use tabularaft_engine::write::functions::{AnyFunction, Registered};
+pub use tabularaft_schema as schema;
+#[doc(inline)]
+pub use tabularaft_schema::{
+    Boot, CopyMode, CopyModes, FieldShape, Module, NodeName, Record, TableName, register_module,
+};
+#[doc(hidden)]
 pub use tabularaft_store as store;
+pub use topics::{backup, config, discovery, events, lifecycle, recover, table, transaction, transport};
+#[doc(inline)]
+pub use transport::Secret;
+// Released programs find the other names at the root too. Hidden names would escape the compatibility check.
+#[doc(no_inline)]
+pub use {backup::*, config::*, error::*, events::*, lifecycle::*, membership::*, table::*, transaction::*};
 
 #[doc(hidden)]
 #[deprecated(since = "0.1.0", note = "use `Progress`")]

@@ -18,10 +18,12 @@ pub mod table {
     //! | several records at once, or what depends on a read | [`Node::transaction`](crate::Node::transaction) |
     //! | very many records | [`Table::insert_many`] |
 
+    pub use tabularaft_engine::base::progress::Progress;
+    pub use tabularaft_engine::write::functions::{Function, Update};
+    pub use tabularaft_engine::write::{Delta, Durability};
     pub use tabularaft_schema::{Layout, Operand, RecordRef, Subject, TableDef, TableKind};
     pub use tabularaft_store::LogIndex;
 
-    pub use crate::base::progress::Progress;
     pub use crate::data::ddl::sequence::Sequence;
     pub use crate::data::ddl::versions::MemberVersions;
     pub use crate::data::indexes::{IndexInfo, IndexScan};
@@ -29,8 +31,6 @@ pub mod table {
     pub use crate::data::table::Table;
     pub use crate::data::table::record_iter::Records;
     pub use crate::data::table::{Cursor, Index, NoWait, Page, Sum, TypedIndex, Versioned};
-    pub use crate::engine::write::functions::{Function, Update};
-    pub use crate::engine::write::{Delta, Durability};
 }
 
 pub mod transaction {
@@ -68,11 +68,13 @@ pub mod lifecycle {
 pub mod config {
     //! The sections of a [`NodeConfig`]. That of the discovery is in [`discovery`](crate::discovery).
 
-    pub use crate::engine::config::downing::{DowningConfig, DowningStrategy, OnDown};
-    pub use crate::engine::config::failure_detector::{DetectorMethod, FailureDetectorConfig, ZoneDistance};
-    pub use crate::engine::config::membership::MembershipConfig;
+    pub use tabularaft_engine::config::downing::{DowningConfig, DowningStrategy, OnDown};
+    pub use tabularaft_engine::config::failure_detector::{
+        DetectorMethod, FailureDetectorConfig, ZoneDistance,
+    };
+    pub use tabularaft_engine::config::membership::MembershipConfig;
     #[doc(no_inline)]
-    pub use crate::engine::config::node::NodeConfig;
+    pub use tabularaft_engine::config::node::NodeConfig;
 }
 
 pub mod backup {
@@ -114,4 +116,20 @@ pub mod recover {
     //! ```
 
     pub use crate::membership::recover::*;
+}
+
+pub mod transport {
+    //! Authenticated, encrypted connections between nodes, and from tools to nodes.
+    //!
+    //! Only addresses, the secret and the errors that a node reports are public.
+    //!
+    //! One TCP connection per peer and lane carries pipelined requests one way and their replies the other way, so
+    //! that a table copy on the bulk lane never delays a heartbeat on its own lane.
+
+    #[cfg(any(test, feature = "test-hooks"))]
+    #[doc(hidden)]
+    pub use tabularaft_engine::transport::{Accept, ByteStream, Links, Network};
+    pub use tabularaft_engine::transport::{
+        Closed, ConnectError, Refusal, Secret, SecretError, TransportError, check_address, split_address,
+    };
 }

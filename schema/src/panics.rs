@@ -3,7 +3,7 @@
 //! # Invariants
 //!
 //! A panic of the application's code fails at most the write that has called that code. This file catches the
-//! panic, and `cluster/src/engine/write/quota.rs` rejects a record at which an index function fails.
+//! panic, and `cluster/engine/src/write/quota.rs` rejects a record at which an index function fails.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

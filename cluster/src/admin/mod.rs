@@ -15,14 +15,9 @@ mod state;
 #[cfg(test)]
 mod tests;
 
-pub use crate::engine::replica::held_views::HeldView;
-pub use crate::membership::roster::status_advice::{AdvisedAction, NextStep, StatusWarning};
-pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
-// Released programs may name the module by this path.
-#[doc(hidden)]
-pub use crate::remote;
+pub(crate) use auth::serve::serve;
 pub use client::admin_client::{AdminClient, Written};
-
+pub(crate) use handlers::server::answer;
 pub use protocol::document::{
     ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
     NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,
@@ -31,7 +26,11 @@ pub use protocol::error::{AdminError, AdminErrorKind};
 pub(crate) use protocol::filter::RecordFilter;
 pub use protocol::scans::ScanPlan;
 pub use protocol::token_role::TokenRole;
-
-pub(crate) use auth::serve::serve;
-pub(crate) use handlers::server::answer;
 pub(crate) use state::AdminState;
+pub use tabularaft_engine::replica::held_views::HeldView;
+
+pub use crate::membership::roster::status_advice::{AdvisedAction, NextStep, StatusWarning};
+pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
+// Released programs may name the module by this path.
+#[doc(hidden)]
+pub use crate::remote;

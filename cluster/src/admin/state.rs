@@ -6,6 +6,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use tabularaft_engine::base::budget::Share;
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::transfer::stride::Stride;
+use tabularaft_engine::transfer::view_leases::ViewLeases;
 use tabularaft_schema::TableName;
 use tabularaft_store::{BackupPart, BackupSource, View};
 use tokio::sync::watch;
@@ -13,11 +18,6 @@ use tokio::sync::watch;
 use super::backup::scheduled::BackupSchedule;
 use super::handlers::operations::Operations;
 use super::monitoring::shards::NotedShards;
-use crate::base::budget::Share;
-use crate::base::executor::Executor;
-use crate::base::runtime;
-use crate::engine::transfer::stride::Stride;
-use crate::engine::transfer::view_leases::ViewLeases;
 
 /// Scans that may be open at once.
 pub(super) const SCANS_MAX: usize = 64;

@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtimes::Tasks;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::transport::TransportConfig;
 use tabularaft_schema::NodeName;
 
-use crate::base::runtime;
-use crate::base::runtimes::Tasks;
 use crate::coordination::calls::connections::ServiceConnections;
 use crate::coordination::locks::session::LockSession;
 use crate::coordination::registry::owned::OwnedRecords;
 use crate::coordination::registry::watchers::{Topic, Watchers};
 use crate::coordination::services::local::LocalServices;
 use crate::coordination::singletons::local::LocalSingletons;
-use crate::engine::config::node::NodeConfig;
 use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPhase};
-use crate::transport::TransportConfig;
 
 pub(crate) struct Coordination {
     pub(crate) owned: Arc<OwnedRecords>,

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use parking_lot::Mutex;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::TableId;
 use tabularaft_store::TableView;
-
-use crate::engine::replica::Replica;
-use crate::engine::write::{Op, Request};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Caution {

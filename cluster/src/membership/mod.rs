@@ -18,10 +18,10 @@ pub use changes::LocalData;
 pub use changes::join_checks::JoinCheck;
 pub use failure_detector::reachability::{Reachability, ReachabilityEvent};
 pub use roster::subscription::{MemberSubscription, MemberUpdate};
+pub use tabularaft_engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
 pub use tabularaft_schema::NodeId;
 pub use tabularaft_store::{Incarnation, LabelOverride, MemberStatus, RemovalReason};
 
 pub use crate::data::member_view::event::{MemberEvent, MemberEventKind};
 pub use crate::data::member_view::ring::Ring;
 pub use crate::data::member_view::snapshot::{MemberInfo, Membership};
-pub use crate::engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};

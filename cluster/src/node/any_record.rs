@@ -1,9 +1,10 @@
 //! A record whose Rust type is not known.
 
-use crate::engine::error::ReadError;
-use bytes::Bytes;
 use std::fmt;
 use std::sync::Arc;
+
+use bytes::Bytes;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{Layout, Record, RecordError, TableDef};
 
 /// A record of any table, with the definition by which it can be read.

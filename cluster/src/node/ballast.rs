@@ -1,9 +1,8 @@
 //! A file that holds space for a start on a full volume: for the identity, and for a new segment of the log.
 
+use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_store::DataDir;
 use tabularaft_store::os::files::Opening;
-
-use crate::engine::config::node::NodeConfig;
 
 const BALLAST: &str = "ballast";
 

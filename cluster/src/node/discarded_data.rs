@@ -3,13 +3,13 @@
 use std::sync::Weak;
 use std::time::Duration;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::disk_failure::working_space_bytes;
 use tabularaft_store::{DataDir, Retired};
 
 use super::shared::NodeShared;
 use super::storage::NodeStorage;
-use crate::base::runtime;
-use crate::engine::error::StartError;
-use crate::engine::replica::disk_failure::working_space_bytes;
 
 pub(crate) const KEEP_DAYS_DEFAULT: u32 = 7;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;

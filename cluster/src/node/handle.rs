@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime::{self, Boxed};
+use tabularaft_engine::error::{NotReady, ReadError, TableError, WriteError};
+use tabularaft_engine::write::{Committed, Op, Request};
 use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
-use crate::base::runtime::{self, Boxed};
-use crate::engine::error::{NotReady, ReadError, TableError, WriteError};
-use crate::engine::write::{Committed, Op, Request};
+use crate::node::example::example;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::readiness;
 use crate::node::shared::NodeShared;

@@ -4,10 +4,9 @@ use std::collections::VecDeque;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeName;
-
-use crate::base::runtime;
 
 /// Audit events are kept apart from the others, so that a flapping member does not displace them.
 pub(crate) const JOURNAL_EVENTS_MAX: usize = 500;

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::progress::Progress;
 use tabularaft_schema::{NodeId, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::{broadcast, watch};
 
 use super::reason::Reason;
-use crate::base::executor::Executor;
-use crate::base::progress::Progress;
 use crate::node::any_record::AnyRecord;
 use crate::node::journal::{EventKind, Journal};
 use crate::node::shutdown_hooks::{HookFailed, ShutdownPhase, ShutdownPlan, run_hook};

@@ -9,6 +9,7 @@
 pub(crate) mod any_record;
 mod ballast;
 pub(crate) mod discarded_data;
+pub(crate) mod example;
 pub(crate) mod handle;
 pub(crate) mod health;
 pub(crate) mod journal;

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime::{self, Boxed};
+use tabularaft_engine::error::{NotReady, ReadError};
+use tabularaft_engine::raft::Hearing;
+use tabularaft_engine::replica::{Replica, waiting};
+use tabularaft_engine::transport::Lane;
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{TableView, View};
 
-use crate::base::concurrent::join_all;
-use crate::base::runtime::{self, Boxed};
-use crate::engine::error::{NotReady, ReadError};
-use crate::engine::raft::Hearing;
-use crate::engine::replica::{Replica, waiting};
 use crate::node::health::indexes::{self, AwaitedIndex};
 use crate::node::health::{self, Verdict};
 use crate::node::shared::NodeShared;
-use crate::transport::Lane;
 
 const POLL_MS: u64 = 20;
 const SETTLE_POLL_MS: u64 = 5;
@@ -183,7 +183,7 @@ async fn one_way_leader(replica: &Replica) -> Option<String> {
 /// Checks which voters are reachable.
 pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
     let view = replica.store.view();
-    let voters = crate::engine::raft::voters_of(&view);
+    let voters = tabularaft_engine::raft::voters_of(&view);
     let looked = voters.iter().map(|(id, address)| {
         let address = replica.peers.address_of(*id).unwrap_or_else(|| address.clone());
         async move { *id == replica.node() || is_reachable(replica, &address).await }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::task::Task;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::Replica;
 
-use crate::base::backoff::Backoff;
-use crate::base::runtime;
-use crate::base::task::Task;
-use crate::engine::error::StartError;
-use crate::engine::replica::Replica;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::StopCause;
 use crate::node::shared::NodeShared;

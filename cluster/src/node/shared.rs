@@ -8,25 +8,25 @@ use std::time::Instant;
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use tabularaft_discovery::LocalNode;
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtimes::{Runtimes, Tasks};
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::{MembershipError, ReadError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::{Introduction, Peers};
+use tabularaft_engine::transport::{Listener, PeerIdentity, TransportConfig};
 use tabularaft_schema::NodeName;
 use tabularaft_store::{Incarnation, View};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::reason::StopCause;
-use crate::base::executor::Executor;
-use crate::base::runtimes::{Runtimes, Tasks};
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::{MembershipError, ReadError};
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::{Introduction, Peers};
 use crate::membership::state::MembershipState;
 use crate::node::lifecycle::{Lifecycle, LifecycleHub};
 use crate::node::storage::NodeStorage;
 use crate::node::wiring::Wiring;
 use crate::remote::state::RemoteState;
-use crate::transport::{Listener, PeerIdentity, TransportConfig};
 
 /// A node's lasting parts; the replica is replaced by each reboot cycle.
 pub(crate) struct NodeShared {
@@ -80,7 +80,7 @@ impl NodeShared {
     /// A node without a replica, listeners, hooks or record types.
     pub(crate) fn new(parts: NodeParts) -> Self {
         Self {
-            started: crate::base::runtime::now(),
+            started: tabularaft_engine::base::runtime::now(),
             tasks: Tasks::new(&parts.transport.runtimes),
             admin: crate::admin::AdminState::new(&parts.transport.runtimes.own),
             name: parts.name,

@@ -8,12 +8,12 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::duration_text;
 
-use crate::base::concurrent::join_all;
-use crate::base::debug::impl_debug;
-use crate::base::executor::Executor;
-use crate::base::runtime;
-use crate::base::text::duration_text;
 use crate::node::reason::Reason;
 
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);

@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
+use tabularaft_engine::error::StartError;
+
 use super::storage::NodeStorage;
-use crate::engine::error::StartError;
 
 impl NodeStorage {
     /// Whether a founding from a backup was interrupted in an earlier process.

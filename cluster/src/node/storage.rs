@@ -5,6 +5,11 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::{Opened, Replica};
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::log::{LogOptions, RaftLog};
 use tabularaft_store::os::files::{FileSystem, Opening, OsFiles};
@@ -16,11 +21,6 @@ use tabularaft_store::{
 use tokio::sync::{oneshot, watch};
 
 use super::reason::Reason;
-use crate::base::runtime;
-use crate::base::simulation::{self, Mutation};
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::StartError;
-use crate::engine::replica::{Opened, Replica};
 
 /// The file that tests whether the disk is writable.
 const PROBE: &str = "probe";

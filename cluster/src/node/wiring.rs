@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::error::JoinError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::member_outcome::Joined;
 
-use crate::engine::error::JoinError;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::member_outcome::Joined;
 use crate::node::shared::NodeShared;
 
 pub(crate) struct Wiring {

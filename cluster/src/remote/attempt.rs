@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use tabularaft_engine::error::{ReadError, RemoteError, TooLarge};
+use tabularaft_engine::write::{Durability, Guard, Op};
 use tabularaft_schema::TableId;
 
 use super::message::{Opened, What};
 use crate::data::transaction::{TxError, check_size};
-use crate::engine::error::{ReadError, RemoteError, TooLarge};
-use crate::engine::write::{Durability, Guard, Op};
 
 /// What an operation takes beside its key and its record.
 const OP_BYTES: usize = 16;

@@ -5,6 +5,13 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::encoding::encode_message;
+use tabularaft_engine::base::host::Host;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
+use tabularaft_engine::transport::{ConnectError, Lane, Pool};
 
 use super::failure::{Failure, TAKES_NO_CLIENTS};
 use super::message::{Ask, Head, Reply};
@@ -13,14 +20,7 @@ use super::tunnel;
 use crate::admin::handlers::response::with_sources;
 use crate::admin::protocol::{ADMIN_VERSION, AdminReply, AdminRequest};
 use crate::admin::{AdminError, AdminErrorKind, ClusterStatus};
-use crate::base::encoding::encode_message;
-use crate::base::host::Host;
-use crate::base::runtime;
-use crate::engine::error::RemoteError;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::node::shared::NodeShared;
-use crate::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
-use crate::transport::{ConnectError, Lane, Pool};
 
 /// How long a node may take to accept a connection, or at first to answer a read or a greeting.
 pub(super) const ATTEMPT: Duration = Duration::from_secs(2);

@@ -4,6 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, RemoteError, TableError, WriteError};
+use tabularaft_engine::transport::{Secret, SharedSecret, TransportConfig, check_address};
 use tabularaft_schema::{Record, TableName};
 
 use super::carrier::Tunnel;
@@ -14,15 +18,11 @@ use super::shape::Shape;
 use super::source::Source;
 use super::table::RemoteTable;
 use super::transaction::{RemoteTx, Run};
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
-use crate::base::runtime;
 use crate::data::ddl::wanted::skipped_migration;
 use crate::data::table::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
-use crate::engine::error::{ReadError, RemoteError, TableError, WriteError};
+use crate::node::example::example;
 use crate::node::handle::Node;
-use crate::transport::{Secret, SharedSecret, TransportConfig, check_address};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -1,5 +1,6 @@
 //! What a shard has of some slots, in a form that the mover can compare with another shard's.
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::{LogicalType, time_value};
 use tabularaft_schema::{Condition, Filter, Subject};
 use tabularaft_store::IndexBounds;
@@ -11,7 +12,6 @@ use super::shape::Shape;
 use super::slots::Slotted;
 use super::source::Source;
 use crate::data::events::ClusterPosition;
-use crate::engine::error::ReadError;
 
 /// A summary of some records of one view.
 #[derive(Debug, Clone)]

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::error::RemoteError;
 use tabularaft_schema::__private::LeanSort;
 
 use super::carrier::{ATTEMPT, silent};
 use super::distances::VoterDistances;
 use super::failure::Failure;
 use super::message::Reply;
-use crate::base::backoff::Backoff;
-use crate::engine::error::RemoteError;
 
 /// A node that leaves a request unanswered for this long is greeted, to tell a slow request from a hung node.
 const SUSPECTED_AFTER: Duration = Duration::from_secs(1);
@@ -337,8 +337,9 @@ impl WatchedNode {
 
 #[cfg(test)]
 mod tests {
+    use tabularaft_engine::base::runtime;
+
     use super::*;
-    use crate::base::runtime;
     use crate::remote::message::Outcome;
 
     const IDLE: Duration = Duration::from_secs(15);

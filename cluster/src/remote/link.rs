@@ -8,6 +8,11 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::host::Host;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::transport::TransportConfig;
 
 use super::carrier::{ATTEMPT, Carrier, Tunnel, most_telling, silent};
 use super::failure::Failure;
@@ -17,12 +22,7 @@ use super::seen::Seen;
 use super::server;
 use super::state::SharedSeen;
 use super::watcher::Watcher;
-use crate::base::backoff::Backoff;
-use crate::base::host::Host;
-use crate::base::runtime;
-use crate::engine::error::RemoteError;
 use crate::node::shared::NodeShared;
-use crate::transport::TransportConfig;
 
 /// How often a URL is tried before a node's refusal counts: a load balancer may lead to a node that serves.
 const URL_TRIES: u32 = 3;

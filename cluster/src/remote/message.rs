@@ -4,6 +4,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::write::{Committed, Guard, Op, Request};
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{ContentDigest, IndexBounds};
 
@@ -13,7 +14,6 @@ use super::selection::Selection;
 use super::shape::{Known, Shape};
 use crate::admin::protocol::{WatchCursor, WatchedKind};
 use crate::data::table::{Cursor, Page, Placed};
-use crate::engine::write::{Committed, Guard, Op, Request};
 
 /// What comes before each [`Ask`].
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
@@ -199,8 +199,9 @@ pub(crate) fn decode_any(bytes: &[u8]) {
 
 #[cfg(test)]
 mod tests {
+    use tabularaft_engine::rpc::fixtures::check_fixtures;
+
     use super::*;
-    use crate::engine::rpc::fixtures::check_fixtures;
 
     #[test]
     fn each_request_and_reply_is_encoded_as_in_its_fixture() {

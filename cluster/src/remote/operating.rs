@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::{ReadError, RemoteError};
+
 use super::client::{Client, addresses};
 use super::link::{Link, Route};
 use super::message::Ask;
@@ -9,10 +13,7 @@ use super::seen::Seen;
 use super::server;
 use crate::admin::AdminClient;
 use crate::admin::client::link::Direct;
-use crate::base::runtime;
-use crate::base::simulation::{self, Mutation};
 use crate::data::events::ClusterPosition;
-use crate::engine::error::{ReadError, RemoteError};
 
 impl Client {
     /// As [`Client::beside`], for one history of a cluster: a recovery gives the cluster another id, and this client then fails

@@ -4,6 +4,8 @@ use std::marker::PhantomData;
 use std::ops::{Bound, Deref, RangeBounds};
 use std::sync::Arc;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, TableId, ValueFor, by_index};
 use tabularaft_store::IndexBounds;
 
@@ -12,11 +14,9 @@ use super::selection::{Path, Selection, Term, Values, prefix_bounds};
 use super::shape::Shape;
 use super::source::{Fetched, Source};
 use super::untyped::UntypedTable;
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
 use crate::data::query::then_by;
 use crate::data::table::{Cursor, Page, key_bounds};
-use crate::engine::error::ReadError;
+use crate::node::example::example;
 
 /// How often a read of several pages begins again because the struct of its bag has changed.
 pub(super) const RESTARTS_MAX: u32 = 3;

@@ -7,6 +7,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+pub use tabularaft_engine::base::bulk_window::BulkWindow;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+pub use tabularaft_engine::error::fate::{Applied, Classified, Fate, Retry};
+use tabularaft_engine::error::{ReadError, WriteError};
+pub use tabularaft_engine::write::absent::Insertions;
+use tabularaft_engine::write::{Durability, Op, Request, not_applicable};
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{FieldUpdate, Key, KeyFor, Record, TableId, TableKind, TableName};
 use tabularaft_store::{IndexBounds, OpResult};
@@ -21,15 +29,11 @@ pub use super::shape::Shape;
 pub use super::slots::{SLOTS, Slotted, partition_of, slot_of};
 use super::source::Source;
 use super::transaction::Run;
-pub use super::untyped::{Row, Rows, UntypedTable, Writes};
 // The name under which the `store-admin` of release 0.1.2 imports the trait.
 pub use super::untyped::UntypedTable as Merged;
+pub use super::untyped::{Row, Rows, UntypedTable, Writes};
 use super::{Client, RemoteIndex, RemoteQuery, RemoteSubscription, RemoteTable, RemoteTx};
 use crate::admin::protocol::{WatchCursor, WatchedKind};
-pub use crate::base::bulk_window::BulkWindow;
-use crate::base::debug::impl_debug;
-use crate::base::runtime;
-use crate::base::simulation::{self, Mutation};
 use crate::data::events::{ClusterPosition, SubscribeError};
 pub use crate::data::paging::place_after;
 use crate::data::table::changes::{failed_change, typed};
@@ -37,10 +41,6 @@ pub use crate::data::table::requests::Encoded;
 use crate::data::table::sum::{Sum, sum};
 use crate::data::table::write::{bytes, write_error};
 use crate::data::transaction::TxError;
-pub use crate::engine::error::fate::{Applied, Classified, Fate, Retry};
-use crate::engine::error::{ReadError, WriteError};
-pub use crate::engine::write::absent::Insertions;
-use crate::engine::write::{Durability, Op, Request, not_applicable};
 
 /// A change of one record, whose place begins with its key.
 #[derive(Debug, Clone)]

@@ -3,16 +3,16 @@
 use std::marker::PhantomData;
 use std::ops::{Bound, RangeBounds};
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{IndexHandle, KeyFor, KeyPrefix, Record, TableKind, TableName};
 use tabularaft_store::IndexBounds;
 
 use super::query::{RemoteIndex, RemoteQuery, Scanned};
 use super::source::Source;
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
 use crate::data::table::Versioned;
 use crate::data::table::write::bytes;
-use crate::engine::error::ReadError;
+use crate::node::example::example;
 
 /// The reads of a [`RemoteTable`](super::RemoteTable) and a [`RemoteTxTable`](super::RemoteTxTable). They fail with
 /// [`ReadError::Remote`] if no node serves them in time.

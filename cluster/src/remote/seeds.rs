@@ -9,17 +9,17 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::RemoteError;
 
 use super::carrier::{ATTEMPT, Carrier, most_telling, silent};
 use super::failure::Failure;
 use super::message::{Ask, Head, Reply};
 use super::seen::Seen;
 use crate::admin::ClusterStatus;
-use crate::base::backoff::Backoff;
-use crate::base::concurrent::join_all;
-use crate::base::released_texts::Cause;
-use crate::base::runtime;
-use crate::engine::error::RemoteError;
 
 /// How long the other seeds have to answer once a fit seed has.
 const GRACE: Duration = Duration::from_millis(500);

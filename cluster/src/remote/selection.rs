@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::portable_limit;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{Condition, Filter, Record, Subject, Value};
 use tabularaft_store::IndexBounds;
 
 use super::shape::Shape;
 use super::slots::Slotted;
 use crate::admin::protocol::{Comparison, FieldFilter};
-use crate::base::portable_limit;
 use crate::data::indexes::walk::{IndexWalk, Narrowing};
-use crate::engine::error::ReadError;
 
 /// The records of a scan, and their order.
 #[derive(Debug, Clone, Serialize, Deserialize)]

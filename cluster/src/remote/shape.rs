@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{Layout, Record, TableDef, TableId};
-
-use crate::engine::error::ReadError;
 
 /// A table in one shape.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,6 +6,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::write::{Committed, Durability, Guard, Op, Rejection, Request, not_applicable};
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{TableDef, TableId, TableKind, TableName};
 use tabularaft_store::IndexBounds;
@@ -19,16 +24,11 @@ use super::seen::Seen;
 use super::selection::Selection;
 use super::shape::Shape;
 use crate::admin::protocol::{PAGE_RECORDS_MAX, WatchCursor};
-use crate::base::released_texts::Cause;
-use crate::base::runtime;
-use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::record_types::InUse;
 use crate::data::ddl::wanted::unmigrated_version;
 use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::changes::{Checker, checker};
 use crate::data::table::{Cursor, Page, Placed};
-use crate::engine::error::RemoteError;
-use crate::engine::write::{Committed, Durability, Guard, Op, Rejection, Request, not_applicable};
 
 /// The leader may know a new shape before the node that was asked does.
 const STALE_PAUSE: Duration = Duration::from_millis(10);

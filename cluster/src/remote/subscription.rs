@@ -10,6 +10,8 @@ use std::time::Duration;
 use futures::future::{BoxFuture, poll_fn};
 use futures::{FutureExt as _, Stream};
 use parking_lot::Mutex;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, TableKind};
 use tabularaft_store::{IndexBounds, LogIndex, key_of_storage_key};
 
@@ -21,10 +23,8 @@ use super::shape::{Known, Shape};
 use super::source::Source;
 use super::table::RemoteTable;
 use crate::admin::protocol::{WatchCursor, WatchedKind};
-use crate::base::debug::impl_debug;
 use crate::data::events::{Change, ChangeKind, ClusterPosition, SubscribeError};
 use crate::data::table::key_bounds;
-use crate::engine::error::ReadError;
 
 /// Each empty reply makes the next poll longer, so idle subscribers cost their node almost nothing. A change makes it short again,
 /// so a subscriber of a busy table soon notices a hung node.

@@ -8,6 +8,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::{ReadError, WriteError};
+use tabularaft_engine::system::lock_token::FencingToken;
+use tabularaft_engine::write::functions::Function;
+use tabularaft_engine::write::{Committed, Durability, Guard, Op, Request, Update};
 use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::{LogIndex, OpResult};
 
@@ -16,8 +21,6 @@ use super::reader::RemoteReader;
 use super::source::Source;
 use super::transaction::{RemoteTx, Run};
 use super::tx_table::RemoteTxTable;
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
 use crate::data::table::bulk::{STEP_RECORDS_MAX, next_step};
 use crate::data::table::changes::{call, checker, failed_change, returned, typed};
 use crate::data::table::requests::{self, Encoded, ForTable};
@@ -25,10 +28,7 @@ use crate::data::table::sum::sum;
 use crate::data::table::write::{bytes, count, version};
 use crate::data::table::{BulkError, Sum, Versioned};
 use crate::data::transaction::{TransactionError, TxError};
-use crate::engine::error::{ReadError, WriteError};
-use crate::engine::system::lock_token::FencingToken;
-use crate::engine::write::functions::Function;
-use crate::engine::write::{Committed, Durability, Guard, Op, Request, Update};
+use crate::node::example::example;
 
 /// A table of records of type `R` on whichever node holds it, from [`Node::remote_table`](crate::Node::remote_table) or
 /// [`Client::table`](super::Client::table). Clones are cheap.

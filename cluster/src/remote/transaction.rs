@@ -5,18 +5,18 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::{Durability, Op, Rejection, Request, not_applicable};
 
 use super::attempt::{Attempt, Collected};
 use super::failure::Failure;
 use super::link::Link;
 use super::message::{Ask, Opened};
 use super::source::Source;
-use crate::base::debug::impl_debug;
-use crate::base::runtime;
 use crate::data::transaction::conflict::{key_as_text, pause};
 use crate::data::transaction::{TransactionError, TxError};
-use crate::engine::error::WriteError;
-use crate::engine::write::{Durability, Op, Rejection, Request, not_applicable};
 
 /// No attempt begins this close to the deadline, since its outcome might be unknown.
 const LAST_ATTEMPT: Duration = Duration::from_millis(200);

@@ -1,5 +1,7 @@
 //! Writes in a remote transaction that depend on the stored record.
 
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::write::{Rejection, not_applicable};
 use tabularaft_schema::{Key, KeyFor, Record, TableDef};
 
 use super::message::What;
@@ -7,8 +9,6 @@ use super::tx_table::RemoteTxTable;
 use crate::data::table::Versioned;
 use crate::data::table::requests::{Encoded, bytes, check_one_per_key, check_version, replaced, unversioned};
 use crate::data::transaction::TxError;
-use crate::engine::error::ReadError;
-use crate::engine::write::{Rejection, not_applicable};
 
 /// # Writing on a condition
 ///

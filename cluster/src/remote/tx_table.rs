@@ -6,6 +6,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::Serialize;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::write::functions::Function;
+use tabularaft_engine::write::{Op, Rejection, Update};
 use tabularaft_schema::{FieldUpdate, KeyFor, Layout, Record, TableKind};
 use tabularaft_store::{IndexBounds, OpResult};
 
@@ -13,14 +17,10 @@ use super::attempt::{Attempt, key_of};
 use super::message::Opened;
 use super::reader::RemoteReader;
 use super::source::{Row, Source};
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
 use crate::data::table::changes::{Checker, call, checker, computed, typed};
 use crate::data::table::write::bytes;
 use crate::data::transaction::TxError;
-use crate::engine::error::ReadError;
-use crate::engine::write::functions::Function;
-use crate::engine::write::{Op, Rejection, Update};
+use crate::node::example::example;
 
 /// A remote table in a transaction. Writes happen at the end, and the transaction's own reads see them before. A write reads first
 /// if the table has fields that the record type does not know, so that these are kept.

@@ -3,11 +3,11 @@
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_engine::error::{ReadError, WriteError};
 use tabularaft_store::IndexBounds;
 
 use super::selection::Selection;
 use super::shape::Shape;
-use crate::engine::error::{ReadError, WriteError};
 
 /// A stored record.
 #[derive(Debug, Clone)]

@@ -13,6 +13,9 @@ use std::time::Instant;
 
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::task::OwnedTask;
+use tabularaft_engine::transport::{Lane, Pool, TransportConfig};
 use tokio::sync::Notify;
 
 use super::carrier::{ATTEMPT, Carrier};
@@ -21,9 +24,6 @@ use super::health::{DueGreeting, NodeHealth};
 use super::message::{Ask, Head, Reply};
 use super::state::SharedSeen;
 use crate::admin::client::link::hello;
-use crate::base::runtime;
-use crate::base::task::OwnedTask;
-use crate::transport::{Lane, Pool, TransportConfig};
 
 /// Each client draws its idle pause from this range, so that a fleet does not greet in step.
 const IDLE_PAUSE_MS: std::ops::Range<u64> = 10_000..20_000;

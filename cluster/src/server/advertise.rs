@@ -2,10 +2,9 @@
 
 use std::net::SocketAddr;
 
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::transport::check_address;
 use tabularaft_schema::NodeName;
-
-use crate::engine::error::StartError;
-use crate::transport::check_address;
 
 /// The address to advertise: the given one, or else the listen address. If that stands for every address of the
 /// machine, it is the host of the node's name with the same port.

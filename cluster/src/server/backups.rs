@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::error::StartError;
+
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::scheduled::{BackupLocation, BackupSchedule};
-use crate::engine::error::StartError;
 use crate::membership::formation::restraint::WAYS_TO_FORM;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;

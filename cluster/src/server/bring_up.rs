@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::{JoinError, StartError};
+
 use super::backups;
 use super::builder::NodeBuilder;
 use super::stored_role::{self, refuse_voter_that_must_not_vote};
-use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::boot_tables;
-use crate::engine::error::{JoinError, StartError};
 use crate::membership::changes::incarnation::{bootstrap, start_replica};
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::changes::{self, LocalData};

@@ -7,23 +7,25 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtimes::Runtimes;
+use tabularaft_engine::config::downing::DowningStrategy;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::transport::{CLIENTS_MAX_DEFAULT, Seats, Secret, SharedSecret, TransportConfig};
 use tabularaft_schema::{NodeName, TableName};
+use tracing::Instrument;
 
 use crate::admin::backup::scheduled::BackupSchedule;
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
-use crate::base::runtime;
-use crate::base::runtimes::Runtimes;
 use crate::coordination::state::Coordination;
-use crate::engine::config::downing::DowningStrategy;
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::StartError;
 use crate::membership::changes::LocalData;
 use crate::membership::changes::join_checks::JoinCheck;
 use crate::membership::downing::resolver;
 use crate::membership::formation::autocluster;
 use crate::membership::formation::autocluster::AppReady;
 use crate::node::discarded_data;
+use crate::node::example::example;
 use crate::node::handle::Node;
 use crate::node::lifecycle::LifecycleHub;
 use crate::node::reason::{Reason, StopCause};
@@ -32,8 +34,6 @@ use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
 use crate::server::contained::Contained;
-use crate::transport::{CLIENTS_MAX_DEFAULT, Seats, Secret, SharedSecret, TransportConfig};
-use tracing::Instrument;
 
 const WORKER_THREADS_MAX: usize = 256;
 
@@ -363,7 +363,7 @@ impl NodeBuilder {
 
     /// Starts the node's threads, and keeps the code of the application off them.
     fn start_runtimes(&mut self) -> Result<Runtimes, String> {
-        crate::base::text::in_range(
+        tabularaft_engine::base::text::in_range(
             "worker_threads",
             self.worker_threads.unwrap_or(0),
             0,
@@ -410,7 +410,7 @@ impl NodeBuilder {
         }
         tabularaft_schema::require_modules(&self.expected_modules)
             .map_err(|error| StartError::Configuration(error.to_string()))?;
-        if let Some(name) = crate::engine::write::functions::ambiguous() {
+        if let Some(name) = tabularaft_engine::write::functions::ambiguous() {
             let message = format!("two linked functions are named `{name}`; rename one of them");
             return Err(StartError::Configuration(message));
         }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft_discovery::{Discovery, DiscoveryError, DiscoveryFuture, Lease, LocalNode};
+use tabularaft_engine::base::executor::Executor;
 
-use crate::base::executor::Executor;
 use crate::node::shutdown_hooks::run_hook;
 
 pub(super) struct Contained<T: ?Sized> {

@@ -3,13 +3,12 @@
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transfer::{BulkAnswer, BulkCall};
+use tabularaft_engine::{raft, transport};
 
 use crate::admin::protocol::{AdminReply, AdminRequest};
 use crate::coordination::services::wire::{ReplyHeader, RequestHeader};
-use crate::engine::raft;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::{BulkAnswer, BulkCall};
-use crate::transport;
 
 /// What arrives on a connection after the handshake: records, and frames in them.
 pub fn connection(bytes: &[u8]) {

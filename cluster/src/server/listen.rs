@@ -5,16 +5,20 @@ use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::raft::RaftSession;
+use tabularaft_engine::rpc::client;
+use tabularaft_engine::transfer::BulkSession;
+use tabularaft_engine::transport::fault_log::{FaultLog, PeerFaults};
+use tabularaft_engine::transport::{
+    Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
+};
 use tabularaft_schema::NodeName;
 use tabularaft_store::feature_level;
 
-use crate::base::executor::Executor;
 use crate::coordination::services::server::ServicesSession;
 use crate::coordination::state::Coordination;
-use crate::engine::error::StartError;
-use crate::engine::raft::RaftSession;
-use crate::engine::rpc::client;
-use crate::engine::transfer::BulkSession;
 use crate::membership::changes::join_checks::JoinChecks;
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::formation::probe;
@@ -28,10 +32,6 @@ use crate::server::advertise::to_advertise;
 use crate::server::background::WIRING;
 use crate::server::builder::NodeBuilder;
 use crate::server::rpc::CallsSession;
-use crate::transport::fault_log::{FaultLog, PeerFaults};
-use crate::transport::{
-    Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
-};
 
 const STARTING: &str = "the node is starting";
 

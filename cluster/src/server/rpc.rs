@@ -3,6 +3,18 @@
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use tabularaft_engine::base::encoding::encode_message;
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::replica::copy_report::CopyReport;
+use tabularaft_engine::replica::description::describe;
+use tabularaft_engine::replica::read_index::read_index;
+use tabularaft_engine::replica::{Replica, informants};
+use tabularaft_engine::rpc::learned_addresses::{ADDRESSES_MAX, NodeAddress};
+use tabularaft_engine::rpc::message::{Answer, Call, GROUP, Presence, WriteBatch, that_fit};
+use tabularaft_engine::transport::fault_log::PeerFaults;
+use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
+use tabularaft_engine::transport::{Peer, Reply, Role, Session};
+use tabularaft_engine::write::{Work, lock_local};
 use tabularaft_schema::{NodeId, NodeName, TableId};
 use tabularaft_store::{LogIndex, RemovalReason};
 use tokio::sync::{mpsc, oneshot};
@@ -11,16 +23,7 @@ use crate::admin::AdminError;
 use crate::admin::handlers::watch_elsewhere;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::AdminReply;
-use crate::base::encoding::encode_message;
-use crate::base::executor::Executor;
 use crate::data::ddl::compare;
-use crate::engine::replica::copy_report::CopyReport;
-use crate::engine::replica::description::describe;
-use crate::engine::replica::read_index::read_index;
-use crate::engine::replica::{Replica, informants};
-use crate::engine::rpc::learned_addresses::{ADDRESSES_MAX, NodeAddress};
-use crate::engine::rpc::message::{Answer, Call, GROUP, Presence, WriteBatch, that_fit};
-use crate::engine::write::{Work, lock_local};
 use crate::membership::changes::leader_answer::answer_of;
 use crate::membership::changes::removal_watch::{accept_removal, other_members};
 use crate::membership::changes::{self, incarnation_check};
@@ -28,9 +31,6 @@ use crate::membership::failure_detector::prober;
 use crate::membership::roster::{details, leadership};
 use crate::node::health;
 use crate::node::shared::NodeShared;
-use crate::transport::fault_log::PeerFaults;
-use crate::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
-use crate::transport::{Peer, Reply, Role, Session};
 
 /// Write batches of one peer that may wait for the sequencer; a peer sends a handful at once.
 const BATCHES_WAITING_MAX: usize = 64;
@@ -186,7 +186,9 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Details => details::answer(node, Some(&replica)),
         Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &replica, &table),
-        Call::Time => Answer::Time { node: replica.node(), unix_ms: crate::base::runtime::unix_ms() },
+        Call::Time => {
+            Answer::Time { node: replica.node(), unix_ms: tabularaft_engine::base::runtime::unix_ms() }
+        }
         Call::TryChange(change) => crate::data::ddl::trial::answer(node, change).await,
         Call::Watch { request, integers } => watch_elsewhere::answer(node, &request, integers).await,
         Call::AuditEvents => reports::as_answer(&node.lifecycle.journal.audits()),
@@ -225,7 +227,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
 }
 
 async fn is_gone(replica: &Arc<Replica>, node: NodeId) -> Answer {
-    let gone = crate::engine::replica::failover::is_gone(replica, node).await;
+    let gone = tabularaft_engine::replica::failover::is_gone(replica, node).await;
     Answer::IsGone { gone, last: replica.last_position() }
 }
 
@@ -290,7 +292,7 @@ fn addresses(replica: &Replica, reported: &[NodeAddress]) -> Vec<NodeAddress> {
 }
 
 async fn checkpoint(replica: Arc<Replica>) -> Answer {
-    match crate::base::runtime::blocking(move || replica.store.checkpoint_now(true)).await {
+    match tabularaft_engine::base::runtime::blocking(move || replica.store.checkpoint_now(true)).await {
         Ok(Ok(())) => Answer::Done,
         Ok(Err(error)) => Answer::Failed(error.to_string()),
         Err(error) => Answer::Failed(error.to_string()),

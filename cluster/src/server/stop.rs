@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
 use tabularaft_store::MemberStatus;
 
-use crate::base::runtime;
-use crate::engine::replica::Replica;
 use crate::membership::changes;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;

@@ -1,8 +1,9 @@
 //! What the stored data of a starting node says about its place in its cluster.
 
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::StartError;
-use crate::engine::replica::Replica;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::Replica;
+
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::rules::starting::StoredRole;
 use crate::node::shared::NodeShared;

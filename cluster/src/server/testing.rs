@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::error::MembershipError;
+use tabularaft_engine::transport::{Links, Network};
 use tabularaft_schema::NodeId;
 use tabularaft_store::log::SyncedMark;
 use tabularaft_store::os::files::FileSystem;
@@ -10,11 +12,9 @@ use tabularaft_store::{MemberChange, Store, View, batch_needs_sync, feature_leve
 
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest};
-use crate::engine::error::MembershipError;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 use crate::server::builder::NodeBuilder;
-use crate::transport::{Links, Network};
 
 /// The Raft state of a node, for the invariants of a simulation. Indexes are 0 where there is nothing yet.
 #[derive(Debug, Clone)]

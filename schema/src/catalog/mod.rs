@@ -7,7 +7,7 @@
 //!   replaced.
 //! - A contraction, a transformation or `table set` loses only what a running program declares or what the
 //!   operator has seen (`losses.rs`, `planned.rs`). The change commits only on the definition that was
-//!   checked (`cluster/src/data/ddl/checked.rs`, `cluster/src/engine/write/as_checked.rs`).
+//!   checked (`cluster/src/data/ddl/checked.rs`, `cluster/engine/src/write/as_checked.rs`).
 
 pub(crate) mod alter_table;
 pub(crate) mod change;

@@ -3,8 +3,8 @@
 //! # Invariants
 //!
 //! - No write commits that the table's layout or the writer's type cannot read back. A reader converts a
-//!   record or fails, and never decodes bytes of another layout. `cluster/src/engine/write/record_version.rs`
-//!   checks writes against the layouts, and `cluster/src/engine/replica/readable.rs` checks reads.
+//!   record or fails, and never decodes bytes of another layout. `cluster/engine/src/write/record_version.rs`
+//!   checks writes against the layouts, and `cluster/engine/src/replica/readable.rs` checks reads.
 //! - No program uses records that are known to have skipped one of the program's migrations
 //!   (`unmigrated.rs`).
 

@@ -14,7 +14,7 @@
 //!   up, the lease fails before writes fail (`store/src/lease.rs`, `leased_tree.rs`, `lease_list.rs`,
 //!   `undo_writer.rs`; decision 0050).
 //! - Changes of records are spread over checkpoints that fit on the volume (`space.rs`). The leader rejects a
-//!   request for which no majority of the voters has room (`cluster/src/engine/write/disk_space.rs`).
+//!   request for which no majority of the voters has room (`cluster/engine/src/write/disk_space.rs`).
 //! - A failed write to the file ends no read, and no view keeps the files of a closed store open
 //!   (`detachable.rs`).
 

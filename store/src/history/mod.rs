@@ -10,7 +10,7 @@
 //! - A view and its changes are published in one step, so the view and the history after the view show every
 //!   change exactly once (`published.rs`; decision 0015).
 //! - A write neither wakes the subscribers of other tables nor pushes their changes out of the history
-//!   (`scopes.rs`, `cluster/src/engine/raft/applied.rs`).
+//!   (`scopes.rs`, `cluster/engine/src/raft/applied.rs`).
 //! - A subscriber never resumes on a table that has got its name after the subscriber's position (`names.rs`,
 //!   `cluster/src/data/events/feed.rs`).
 
@@ -25,6 +25,5 @@ mod scopes;
 
 pub use change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
 pub use published::{History, HistoryError, HistoryPage};
-pub use scopes::HistoryScope;
-
 pub(crate) use recorder::Recorder;
+pub use scopes::HistoryScope;

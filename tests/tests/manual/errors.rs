@@ -58,7 +58,10 @@ fn enums_below(folder: &Path) -> Vec<Variants> {
 
 /// The public enums of the library and of the crate for shards.
 fn public_enums() -> Vec<Variants> {
-    ["cluster/src", "cluster/shards/src"].iter().flat_map(|src| enums_below(&root().join(src))).collect()
+    ["cluster/src", "cluster/engine/src", "cluster/shards/src"]
+        .iter()
+        .flat_map(|src| enums_below(&root().join(src)))
+        .collect()
 }
 
 /// A section has an enum's name as its heading, and the first cell of each row names variants.

@@ -179,7 +179,12 @@ fn evaluate(expression: &str) -> u64 {
 
 /// The text of each Rust file of the three libraries.
 fn sources() -> Vec<String> {
-    let mut folders = vec![root().join("schema/src"), root().join("store/src"), root().join("cluster/src")];
+    let mut folders = vec![
+        root().join("schema/src"),
+        root().join("store/src"),
+        root().join("cluster/src"),
+        root().join("cluster/engine/src"),
+    ];
     let mut texts = Vec::new();
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).unwrap() {

@@ -3,15 +3,14 @@
 use std::sync::Arc;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::description::describe;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::rpc::message::{Answer, Call, Description};
+use tabularaft_engine::transport::Refusal;
 use tabularaft_schema::NodeId;
-
-use crate::base::concurrent::join_all;
-use crate::engine::replica::Replica;
-use crate::engine::replica::description::describe;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::error::PeerError;
-use crate::engine::rpc::message::{Answer, Call, Description};
-use crate::transport::Refusal;
 
 /// How long a member may take to describe itself.
 pub(in crate::admin) const DESCRIBE_MS: u64 = 1_000;

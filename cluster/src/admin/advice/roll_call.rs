@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::copy_sources::Source;
+use tabularaft_engine::replica::member_survey::MemberSurvey;
+use tabularaft_engine::replica::{Replica, waiting};
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Description, Presence};
 use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
 use tabularaft_store::{Member, MemberStatus, Position, View};
 
 use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::replica::copy_sources::Source;
-use crate::engine::replica::member_survey::MemberSurvey;
-use crate::engine::replica::{Replica, waiting};
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Description, Presence};
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::roster::details::{self, Reported, Standing};
 use crate::membership::roster::placement;

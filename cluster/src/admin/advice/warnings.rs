@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::{NodeName, TableName};
 
 use super::member_report::MemberReport;
 use super::roll_call::RollCall;
-use crate::base::released_texts::Cause;
-use crate::base::text::joined;
 use crate::membership::roster::details::Reported;
 use crate::membership::roster::status_advice::StatusWarning;
 use crate::membership::rules::advising;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::{NodeId, TableId, TableName};
 
 use super::member_report::MemberReport;
 use super::roll_call::RollCall;
 use super::warnings::WarningCode;
-use crate::base::text::joined;
 use crate::membership::roster::status_advice::{AdvisedAction, NextStep};
 use crate::membership::rules::advising::{Advice, Situation, Step, advice};
 use crate::membership::rules::cluster_facts::{ClusterFacts, MemberFault};

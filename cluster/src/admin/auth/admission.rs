@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_schema::TableName;
 use tokio::sync::watch;
 
@@ -14,7 +15,6 @@ use crate::admin::handlers::response::{no_table, replica, room};
 use crate::admin::protocol::TableRef;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
-use crate::base::budget::{Part, Share};
 use crate::node::health;
 use crate::node::journal::Journal;
 use crate::node::shared::NodeShared;

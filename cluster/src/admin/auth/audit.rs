@@ -1,12 +1,12 @@
 //! Which role each request needs, and the audit event of each administrative change.
 
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::TableName;
 
 use crate::admin::protocol::{
     AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TableRef,
     TokenRequest, WatchScope,
 };
-use crate::base::text::joined;
 
 /// What a request does.
 pub(super) enum Action<'a> {

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::TableName;
 
 use crate::admin::protocol::TokenScope;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::token_role::TokenRole;
-use crate::base::runtime;
-use crate::base::text::joined;
 use crate::node::shared::NodeShared;
 
 /// A node logs at most one refusal in this time.

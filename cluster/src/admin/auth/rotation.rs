@@ -1,11 +1,12 @@
 //! Changing the secret of a running node.
 
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::transport::Secret;
+
 use crate::admin::protocol::error::AdminError;
-use crate::base::text::joined;
 use crate::membership::roster::details;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
-use crate::transport::Secret;
 
 /// How long a member may take to say which secrets it has.
 const ASK_MS: u64 = 1_000;

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::base::budget::{Part, Share};
 
 use super::admission::{Demand, RequestKind, Target, admit};
 use super::audit::{Action, action};
@@ -16,7 +17,6 @@ use crate::admin::protocol::token_role::TokenRole;
 use crate::admin::protocol::{
     AdminReply, AdminRequest, CoordinationRequest, LISTING_ITEMS_MAX, LayoutRequest, TableRef,
 };
-use crate::base::budget::{Part, Share};
 use crate::node::journal::JOURNAL_EVENTS_MAX;
 use crate::node::shared::NodeShared;
 

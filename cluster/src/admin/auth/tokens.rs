@@ -3,6 +3,14 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use blake2::{Blake2s256, Digest as _};
+use tabularaft_engine::base::text::hex;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::token_record::TokenRecord;
+use tabularaft_engine::transport::Secret;
+use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::{Record, TableName};
 
 use super::caller::Caller;
@@ -13,17 +21,9 @@ use crate::admin::protocol::token_role::TokenRole;
 use crate::admin::protocol::{
     AdminReply, AdminResult, ReadMode, ScopedToken, TokenInfo, TokenRequest, TokenScope, WatchPage,
 };
-use crate::base::text::hex;
-use crate::base::{runtime, simulation};
 use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::data::ddl::spread::await_members;
-use crate::engine::error::WriteError;
-use crate::engine::system::op::SystemOp;
-use crate::engine::system::read;
-use crate::engine::system::token_record::TokenRecord;
-use crate::engine::write::{Guard, Op, Rejection, Request};
 use crate::node::shared::NodeShared;
-use crate::transport::Secret;
 
 /// A token is this, its name, a dot, and 32 random bytes. Persistent: never change.
 const PREFIX: &str = "trt1.";
@@ -31,17 +31,15 @@ const TOKEN_NAME_BYTES_MAX: usize = 64;
 const TOKENS_MAX: usize = 1_000;
 const TOKEN_TABLES_MAX: usize = 256;
 
-impl TokenRecord {
-    /// `None`: its role or its scope is of a later release.
-    fn info(self) -> Option<ScopedToken> {
-        let (role, scope) = match self.role.split_once(' ') {
-            Some((role, scope)) => (role, serde_json::from_str(scope).ok()?),
-            None => (self.role.as_str(), TokenScope::default()),
-        };
-        let info =
-            TokenInfo { role: role.parse().ok()?, name: self.name, created_unix_ms: self.created_unix_ms };
-        Some(ScopedToken { info, scope })
-    }
+/// `None`: its role or its scope is of a later release.
+fn token_of(record: TokenRecord) -> Option<ScopedToken> {
+    let (role, scope) = match record.role.split_once(' ') {
+        Some((role, scope)) => (role, serde_json::from_str(scope).ok()?),
+        None => (record.role.as_str(), TokenScope::default()),
+    };
+    let info =
+        TokenInfo { role: role.parse().ok()?, name: record.name, created_unix_ms: record.created_unix_ms };
+    Some(ScopedToken { info, scope })
 }
 
 fn hash(token: &str) -> String {
@@ -50,7 +48,7 @@ fn hash(token: &str) -> String {
 
 /// The token with this text, as far as this node has applied the log. A removed node accepts none.
 pub(crate) fn find(node: &NodeShared, token: &str) -> Result<Option<ScopedToken>, AdminError> {
-    let found = record_of(node, token)?.and_then(TokenRecord::info);
+    let found = record_of(node, token)?.and_then(token_of);
     Ok(found.filter(|found| !has_ended(&found.scope)))
 }
 
@@ -134,7 +132,7 @@ pub(crate) async fn answer(node: &NodeShared, request: TokenRequest) -> AdminRes
 
 fn list(node: &NodeShared) -> Result<Vec<ScopedToken>, AdminError> {
     let rows = read::all::<TokenRecord>(&*store_view(node)?)?;
-    Ok(rows.into_iter().filter_map(|row| row.record.info()).collect())
+    Ok(rows.into_iter().filter_map(|row| token_of(row.record)).collect())
 }
 
 fn check_name(name: &str) -> Result<(), AdminError> {

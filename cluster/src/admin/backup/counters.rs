@@ -3,6 +3,7 @@
 use std::io::Read;
 
 use bytes::Bytes;
+use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_schema::{Record, TableDef};
 use tabularaft_store::BackupReader;
 
@@ -12,7 +13,6 @@ use super::options::BackupOptions;
 use super::take::take;
 use crate::admin::protocol::{AdminRequest, ReadMode, RestoreRequest, TableRef};
 use crate::admin::{AdminClient, AdminError};
-use crate::base::simulation::{self, Mutation};
 use crate::data::ddl::sequence::Counter;
 
 /// The name of each sequence, with the last id that it had handed out.

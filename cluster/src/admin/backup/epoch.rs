@@ -1,12 +1,12 @@
 //! Decides whether a restore makes versions jump, so that none repeats a version of the backup's cluster.
 
+use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_store::BackupHeader;
 use tabularaft_store::feature_level::EPOCHS;
 
 use super::destination::Destination;
 use super::options::RestoreSettings;
 use crate::admin::AdminError;
-use crate::base::simulation::{self, Mutation};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum EpochStep {

@@ -1,10 +1,10 @@
 //! Why a backup or a restore failed.
 
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::{Difference, SchemaError, TableName};
 use tabularaft_store::BackupError;
 
 use crate::admin::AdminError;
-use crate::base::text::joined;
 
 /// Why a backup, restore or import failed. A failed restore has changed no table except for raising sequences, unless
 /// [`RestoreOptions`](super::RestoreOptions) asked for a merge.

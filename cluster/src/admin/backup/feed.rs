@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::TableName;
 use tabularaft_store::{BackupDecoder, BackupError, BackupItem};
 use tokio::sync::mpsc;
@@ -11,7 +12,6 @@ use tokio::sync::mpsc;
 use super::error::BackupFailure;
 use crate::admin::AdminClient;
 use crate::admin::protocol::{AdminReply, AdminRequest, ReadMode};
-use crate::base::runtime;
 
 /// The most items that wait in the channel.
 pub(super) const WAITING_MAX: usize = 4;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::TableName;
 
 use crate::admin::AdminError;
-use crate::base::text::joined;
 
 /// The tables in which sharding records who owns each slot.
 pub(crate) const SHARD_TABLES: [&str; 5] =

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::system::restoring_name::hidden_name;
 use tabularaft_schema::{IndexDef, TableDef, TableId, TableName, TableOption, TableOptions};
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{ContentDigest, TableSummary};
@@ -15,7 +16,6 @@ use crate::admin::protocol::{
     AdminRequest, LayoutRequest, OperationStatus, Outcome, RestoreRequest, TableRef,
 };
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
-use crate::engine::system::restoring_name::hidden_name;
 
 /// A node reads a table of this size within the timeout of one request.
 const DIGEST_AT_ONCE_BYTES_MAX: u64 = 8 * 1024 * 1024;

@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use tabularaft_engine::base::bulk_window::BulkWindow;
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::write::absent::Insertions;
 use tabularaft_schema::TableName;
 use tabularaft_store::BackupRecord;
-
-use crate::base::released_texts::Cause;
-use crate::engine::write::absent::Insertions;
 
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, LayoutRequest, RestoreRequest, TableRef,
 };
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
-use crate::base::bulk_window::BulkWindow;
-use crate::base::runtime;
 
 const BATCH_RECORDS: usize = 1_000;
 const BATCH_BYTES: usize = 256 * 1024;

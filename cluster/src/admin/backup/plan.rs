@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{Layout, Record, TableDef, TableId, TableName};
 use tabularaft_store::{BackupRecord, BackupTable};
@@ -13,7 +14,6 @@ use super::error::BackupFailure;
 use super::guarded_tables::{SHARD_TABLES, group_refusal};
 use super::options::{OnExisting, RestoreOptions};
 use crate::admin::AdminError;
-use crate::base::text::joined;
 use crate::data::ddl::sequence::Counter;
 
 /// A table of the cluster.
@@ -279,7 +279,7 @@ mod tests {
         on_existing: OnExisting,
     ) -> Result<How, BackupFailure> {
         let options = RestoreOptions { on_existing, ..RestoreOptions::default() };
-        plan(&backed_up(&["t"]), &BTreeMap::new(), existing, &options).map(|planned| planned[0].how)
+        plan(&backed_up(&["t"]), &LiteMap::new(), existing, &options).map(|planned| planned[0].how)
     }
 
     #[test]
@@ -317,18 +317,16 @@ mod tests {
     fn tables_are_chosen_and_renamed_by_their_names_in_the_backup() {
         let mut options = RestoreOptions { tables: vec![name("b")], ..RestoreOptions::default() };
         options.into.insert(name("b"), name("c"));
-        let planned = plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &holding("b", 5), &options).unwrap();
+        let planned = plan(&backed_up(&["a", "b"]), &LiteMap::new(), &holding("b", 5), &options).unwrap();
         assert_eq!((planned.len(), planned[0].position, planned[0].def.name.as_str()), (1, 1, "c"));
 
         options.tables.push(name("x"));
-        let refused =
-            plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err();
+        let refused = plan(&backed_up(&["a", "b"]), &LiteMap::new(), &BTreeMap::new(), &options).unwrap_err();
         assert_eq!(refused.to_string(), "there is no table x in the backup; it holds a, b");
 
         let into = BTreeMap::from([(name("a"), name("b"))]);
         let options = RestoreOptions { into, ..RestoreOptions::default() };
-        let refused =
-            plan(&backed_up(&["a", "b"]), &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err();
+        let refused = plan(&backed_up(&["a", "b"]), &LiteMap::new(), &BTreeMap::new(), &options).unwrap_err();
         assert!(matches!(refused, BackupFailure::SameName { table } if table == name("b")));
     }
 
@@ -337,11 +335,11 @@ mod tests {
         let mut tables = backed_up(&[Counter::TABLE]);
         tables[0].def = Arc::new(TableDef { kind: TableKind::Bag, ..Counter::table_def() });
         let mut options = RestoreOptions::default();
-        let refused = plan(&tables, &BTreeMap::new(), &BTreeMap::new(), &options).unwrap_err().to_string();
+        let refused = plan(&tables, &LiteMap::new(), &BTreeMap::new(), &options).unwrap_err().to_string();
         assert!(refused.contains("kind is bag") && refused.contains("--into"), "{refused}");
 
         options.into.insert(name(Counter::TABLE), name("beside"));
-        let planned = plan(&tables, &BTreeMap::new(), &BTreeMap::new(), &options).unwrap();
+        let planned = plan(&tables, &LiteMap::new(), &BTreeMap::new(), &options).unwrap();
         assert_eq!(planned[0].how, How::Load { replaces: None });
     }
 
@@ -349,7 +347,7 @@ mod tests {
     fn the_shard_tables_are_kept_once_one_of_them_has_records() {
         let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
         let tables = backed_up(&["shards.holding"]);
-        let how = |records| plan(&tables, &BTreeMap::new(), &holding("shards.holding", records), &options);
+        let how = |records| plan(&tables, &LiteMap::new(), &holding("shards.holding", records), &options);
         assert_eq!(how(1).unwrap()[0].how, How::KeepOwnership);
         assert_eq!(how(0).unwrap()[0].how, How::Load { replaces: Some(TableId(3)) });
     }
@@ -360,7 +358,7 @@ mod tests {
         tables[0].has_records = false;
         Arc::make_mut(&mut tables[1].def).options.owned = true;
         let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
-        let planned = plan(&tables, &BTreeMap::new(), &holding("owned", 5), &options).unwrap();
+        let planned = plan(&tables, &LiteMap::new(), &holding("owned", 5), &options).unwrap();
         let hows: Vec<How> = planned.iter().map(|planned| planned.how).collect();
         let wanted = [How::DefinitionOnly { exists: false }, How::DefinitionOnly { exists: true }];
         assert_eq!(hows, wanted);

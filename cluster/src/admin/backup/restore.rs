@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::progress::Progress;
 use tabularaft_schema::{Layout, TableId, TableName};
 use tabularaft_store::{BackupHeader, BackupItem, BackupTable, TableSummary};
 
@@ -28,7 +29,6 @@ use super::report::RestoreOutcome;
 use super::shard_parts::{self, ShardHolding};
 use crate::admin::protocol::{AdminRequest, OperationStatus, RestoreRequest, TableRef, TableSwap};
 use crate::admin::{AdminClient, AdminError};
-use crate::base::progress::Progress;
 use crate::data::ddl::renewal::renew;
 use crate::node::shared::NodeShared;
 

@@ -5,6 +5,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::raft;
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::log::{LogError, LogOptions, RaftLog};
 use tabularaft_store::os::files::Opening;
@@ -16,10 +20,6 @@ use tabularaft_store::{
 use super::take::Writing;
 use super::{BackupFailure, BackupReport};
 use crate::admin::handlers::backups::{PART_BYTES, header_of};
-use crate::base::debug::impl_debug;
-use crate::base::text::joined;
-use crate::engine::error::StartError;
-use crate::engine::raft;
 use crate::membership::recover::RecoverError;
 
 /// A checkpoint would only fill the memory, so none becomes due.

@@ -2,6 +2,8 @@
 
 use std::io::Write;
 
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::base::runtime;
 use tabularaft_store::{
     BackupDecoder, BackupError, BackupHeader, BackupItem, BackupSummary, BackupTable, TableSummary,
 };
@@ -12,8 +14,6 @@ use super::options::BackupOptions;
 use super::report::BackupReport;
 use crate::admin::AdminClient;
 use crate::admin::protocol::OperationStatus;
-use crate::base::progress::Progress;
-use crate::base::runtime;
 
 /// Takes a backup and writes its bytes to `out`, each part while the next one is being fetched. Checksums and
 /// digests are verified before this returns.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::{Fit, LossKind, losses};
 use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
@@ -12,7 +13,6 @@ use super::epoch::EpochStep;
 use super::expiry_rules::{FullDefinition, RuleBasis};
 use super::new_table::NewTable;
 use crate::admin::protocol::restore_request::ProgramType;
-use crate::base::text::joined;
 use crate::data::ddl::sharded::declared_for;
 
 /// For the dry run of a restore of the absent records.

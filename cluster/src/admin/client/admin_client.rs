@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::backoff::poll_pause;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::rpc::member_outcome::RemoveOptions;
+use tabularaft_engine::transport::Secret;
 use tabularaft_schema::NodeName;
 
 use super::link::{Direct, Link};
@@ -13,11 +17,7 @@ use crate::admin::protocol::{
     TableRef,
 };
 use crate::admin::{ClusterStatus, VerifyReport};
-use crate::base::backoff::poll_pause;
-use crate::base::runtime;
-use crate::engine::rpc::member_outcome::RemoveOptions;
 use crate::membership::changes::LocalData;
-use crate::transport::Secret;
 
 /// What a write reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,18 +6,18 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::host::Host;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::duration_text;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transport::{
+    ConnectError, Connection, Hello, Lane, PeerIdentity, RequestError, Role, Secret, SharedSecret,
+    TransportConfig,
+};
 use tokio::sync::Mutex;
 
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::{AdminReply, AdminRequest};
-use crate::base::host::Host;
-use crate::base::runtime;
-use crate::base::text::duration_text;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::transport::{
-    ConnectError, Connection, Hello, Lane, PeerIdentity, RequestError, Role, Secret, SharedSecret,
-    TransportConfig,
-};
 
 /// How long to wait before reconnecting.
 const RECONNECT_INTERVAL: Duration = Duration::from_millis(100);

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_engine::base::budget::Part;
 
 use super::admin_client::AdminClient;
 use super::link::Link;
 use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult};
-use crate::base::budget::Part;
 use crate::node::shared::NodeShared;
 
 impl AdminClient {

@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
 use tabularaft_store::{BackupHeader, BackupReader};
 
 use super::staged_node::StagedNode;
@@ -18,8 +20,6 @@ use crate::admin::backup::scheduled::{BackupLocation, ChosenBackup};
 use crate::admin::backup::{BackupFailure, RestoreOptions, RestoreOutcome, RestoreSettings};
 use crate::admin::protocol::{AdminRequest, ControlRequest, FoundingOptions, Outcome};
 use crate::admin::{AdminClient, AdminError};
-use crate::base::runtime;
-use crate::engine::replica::Replica;
 use crate::membership::changes::incarnation::start_with_retries;
 use crate::membership::formation::autocluster::{check_founder, check_no_peer_has_cluster};
 use crate::membership::formation::restraint::FoundingRestore;

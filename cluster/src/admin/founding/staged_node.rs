@@ -7,14 +7,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::Replica;
 
 use crate::admin::AdminError;
 use crate::admin::backup::{BackupFailure, RestoreOutcome, RestoreSettings, restore_file};
 use crate::coordination::state::Coordination;
 use crate::data::ddl::boot_tables;
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::StartError;
-use crate::engine::replica::Replica;
 use crate::membership::changes::incarnation::found;
 use crate::membership::changes::join_checks::JoinChecks;
 use crate::membership::formation::state::Formation;

@@ -6,6 +6,9 @@ use std::collections::btree_map::Entry;
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::__private::{JsonFault, checked_text, each_item};
 use tabularaft_schema::{TableName, read_json};
 use tabularaft_store::View;
@@ -18,9 +21,6 @@ use crate::admin::handlers::response::replica;
 use crate::admin::protocol::ReadMode;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
-use crate::base::runtime;
-use crate::engine::error::WriteError;
-use crate::engine::write::{Guard, Op, Rejection, Request};
 
 const OPERATIONS_MAX: usize = 1_000;
 /// Room for the longest key in base64.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use tabularaft_engine::copy_safety::{CopyCommand, CopyContent, CopyRisk, MemberCopy};
 use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
 
 use crate::admin::{ClusterStatus, CopyState, CopyStatus, NodeRole, NodeStatus, StatusDetails};
 use crate::data::ddl::copies::CopyOrder;
-use crate::engine::copy_safety::{CopyCommand, CopyContent, CopyRisk, MemberCopy};
 
 /// The placement of all tables before a command. Each method returns the warnings to print once the command has succeeded.
 #[derive(Debug)]

@@ -5,6 +5,11 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use bytes::Bytes;
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::hot::{Lease, marks};
+use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::__private::checked_text;
 use tabularaft_schema::TableName;
 
@@ -18,11 +23,6 @@ use crate::admin::handlers::response::{replica, room};
 use crate::admin::protocol::ReadMode;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
-use crate::base::budget::{Part, Share};
-use crate::base::runtime;
-use crate::engine::error::WriteError;
-use crate::engine::write::hot::{Lease, marks};
-use crate::engine::write::{Guard, Op, Rejection, Request};
 use crate::node::handle::LAST_ATTEMPT;
 
 /// After this many conflicts a patch asks for a turn at the table, since plain writes take no lease.

@@ -2,6 +2,8 @@
 
 use std::ops::Bound;
 
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::Integers;
 use tabularaft_schema::{FieldType, TableId, TableName};
 use tabularaft_store::{IndexBounds, IndexReadError, IndexView, StoreError, TableView, View};
@@ -17,11 +19,9 @@ use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{
     PAGE_BYTES_MAX, ReadMode, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedKind,
 };
-use crate::base::budget::{Part, Share};
 use crate::data::events::ClusterPosition;
 use crate::data::paging::{PageLimits, Paged, Pager, Resume, place_after};
 use crate::data::transaction::Reading;
-use crate::engine::error::ReadError;
 
 /// A page also ends after the record with which its text reaches this size.
 const PAGE_TEXT_BYTES_MAX: usize = 4 << 20;

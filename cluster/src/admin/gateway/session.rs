@@ -4,6 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::{Committed, Request};
 use tabularaft_schema::TableName;
 
 use crate::admin::auth::admission::{Admitted, Demand, RequestKind, Target, admit};
@@ -15,10 +19,6 @@ use crate::admin::client::link::Link;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
 use crate::admin::protocol::{AdminReply, AdminRequest, ScopedToken};
-use crate::base::budget::{Part, Share};
-use crate::base::debug::impl_debug;
-use crate::engine::error::WriteError;
-use crate::engine::write::{Committed, Request};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

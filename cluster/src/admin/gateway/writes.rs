@@ -1,6 +1,10 @@
 //! Writes of one key.
 
 use bytes::Bytes;
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::__private::checked_text;
 use tabularaft_schema::TableName;
 use tabularaft_store::OpResult;
@@ -11,10 +15,6 @@ use super::session::Session;
 use crate::admin::handlers::response::replica;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
-use crate::base::budget::{Part, Share};
-use crate::base::runtime;
-use crate::engine::error::WriteError;
-use crate::engine::write::{Guard, Op, Rejection, Request};
 use crate::node::handle::LAST_ATTEMPT;
 
 /// What a client has sent.

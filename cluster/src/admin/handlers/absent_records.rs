@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::write::absent::Insertions;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::TableKind;
 use tabularaft_store::{TableView, bag_storage_key};
 
@@ -11,10 +14,7 @@ use super::response::replica;
 use crate::admin::AdminError;
 use crate::admin::protocol::TableRef;
 use crate::admin::protocol::error::reshaped;
-use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
-use crate::engine::write::absent::Insertions;
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
 pub(super) async fn put(

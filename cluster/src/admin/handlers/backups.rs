@@ -7,6 +7,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transfer::stride::Stride;
+use tabularaft_engine::write::{Guard, Op, Request};
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::{
     BackupError, BackupHeader, BackupPart, BackupSource, RESTORING_PREFIX, StoreError, View,
@@ -17,13 +23,7 @@ use super::response::{replica, same_table};
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, ReadMode, TableRef, TableSwap};
 use crate::admin::state::HeldBackup;
-use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
-use crate::engine::error::WriteError;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::stride::Stride;
-use crate::engine::write::{Guard, Op, Request};
 use crate::node::shared::NodeShared;
 
 /// The approximate size of one part, unless the client is far away.

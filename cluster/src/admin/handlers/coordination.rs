@@ -4,6 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::duration_text;
+use tabularaft_engine::system::records::{LockRecord, ServiceRecord, SingletonRecord, singleton_lock};
 use tabularaft_schema::{NodeName, Record, read_json};
 use tabularaft_store::View;
 
@@ -14,9 +18,6 @@ use crate::admin::protocol::coordination_request::{
 };
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::base::text::duration_text;
 use crate::coordination::calls::route::Target;
 use crate::coordination::error::CallError;
 use crate::coordination::locks::info::LockInfo;
@@ -24,7 +25,6 @@ use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::services::provider::providers;
 use crate::coordination::singletons::placement::SingletonInfo;
-use crate::engine::system::records::{LockRecord, ServiceRecord, SingletonRecord, singleton_lock};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

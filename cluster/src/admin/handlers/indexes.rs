@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::text::size_text;
 use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::{IndexState, IndexView};
 
@@ -9,7 +10,6 @@ use super::response::{no_table, replica, start_operation};
 use crate::admin::AdminError;
 use crate::admin::protocol::document::IndexSummary;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
-use crate::base::text::size_text;
 use crate::data::indexes::{self, IndexInfo};
 use crate::node::health::indexes::awaiting_space_text;
 use crate::node::shared::NodeShared;

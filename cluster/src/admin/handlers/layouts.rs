@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::budget::Share;
+use tabularaft_engine::error::TableError;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{Layout, TableDef, TableName};
 use tabularaft_store::feature_level::LAYOUTS;
@@ -10,7 +13,6 @@ use super::response::{no_table, replica, start_operation};
 use super::{records, scans, table_changes};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, LayoutRequest, Outcome, TableChange, TableLayout};
-use crate::base::budget::Share;
 use crate::data::ddl::checked::CheckedChange;
 use crate::data::ddl::contract::{Target, contract};
 use crate::data::ddl::declare::catch_up;
@@ -19,8 +21,6 @@ use crate::data::ddl::settings::Settings;
 use crate::data::ddl::transform::Transformation;
 use crate::data::ddl::wanted::{check_level, has_details};
 use crate::data::ddl::{copy_room, transform, versions};
-use crate::engine::error::TableError;
-use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
 
 pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share: &mut Share) -> AdminResult {
@@ -147,7 +147,8 @@ pub(crate) async fn create(
         )));
     }
     if let Some(present) = present.filter(|present| !present.encodes_as(&layout)) {
-        let differences = crate::base::text::joined(present.differences(&def, &layout, &def), "; ");
+        let differences =
+            tabularaft_engine::base::text::joined(present.differences(&def, &layout, &def), "; ");
         return Err(AdminError::refused(format!(
             "table `{name}` exists with another definition: {differences}"
         )));

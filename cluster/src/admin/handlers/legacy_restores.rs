@@ -6,6 +6,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::{Record, Schema, SchemaChange, Table, TableId, TableName, TableOption};
 use tabularaft_store::{RESTORING_PREFIX, View};
 
@@ -16,11 +19,8 @@ use super::restores::{set_expiry, survey};
 use crate::admin::AdminError;
 use crate::admin::backup::guarded_tables::{SHARD_TABLES, group_refusal};
 use crate::admin::protocol::{AdminReply, AdminResult, BATCH_RECORDS_MAX, TableRef, TableSwap};
-use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
 use crate::data::ddl::sequence::{Counter, raise_counters};
-use crate::engine::replica::Replica;
-use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
 
 /// Writes records without a shape's version, as a merge does. The counters of sequences are only raised.

@@ -4,20 +4,20 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::in_range;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::decoded;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::ComponentRecord;
 use tabularaft_schema::{FieldType, Key, Record};
 use tabularaft_store::View;
 
 use crate::admin::protocol::coordination_request::{LISTING_ITEMS_MAX, Listing, NameFilter, NeedsListing};
 use crate::admin::protocol::error::AdminError;
-use crate::base::runtime;
-use crate::base::text::in_range;
 use crate::coordination::needs::report::NeedsReport;
 use crate::coordination::registry::access::store_view;
 use crate::data::events::ClusterPosition;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::decoded;
-use crate::engine::system::read;
-use crate::engine::system::records::ComponentRecord;
 use crate::node::shared::NodeShared;
 
 /// No name is longer, even with the prefix of a singleton's lock.

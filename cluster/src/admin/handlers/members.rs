@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
 use tabularaft_schema::NodeName;
 
 use super::operations::Reporter;
@@ -11,7 +12,6 @@ use crate::admin::backup::BackupFailure;
 use crate::admin::protocol::control_request::{ControlRequest, FoundingOptions};
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
 use crate::data::member_view::snapshot::Membership;
-use crate::engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
 use crate::membership::changes::{self, LocalData};
 use crate::membership::formation::status::DiscoveryPhase;
 use crate::node::handle::Node;
@@ -121,6 +121,7 @@ async fn join_and_report(
             let exported = exported.iter().map(|path| path.display().to_string()).collect();
             Outcome::Joined { changed: true, exported }
         }
+        other => unreachable!("the engine of the same release has no outcome {other:?}"),
     })
 }
 

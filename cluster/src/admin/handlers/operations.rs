@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use litemap::LiteMap;
 use parking_lot::Mutex;
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::TableName;
 
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::operation_status::{OperationId, OperationStatus, Outcome};
-use crate::base::progress::Progress;
-use crate::base::runtime;
 
 /// Operations that are kept; the oldest finished ones are dropped first.
 const REMEMBERED_MAX: usize = 256;

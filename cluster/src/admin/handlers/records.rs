@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::TableDef;
 use tabularaft_store::{TableView, View};
 
@@ -10,9 +13,6 @@ use super::response::{no_table, replica, same_table, written};
 use crate::admin::AdminError;
 use crate::admin::protocol::error::reshaped;
 use crate::admin::protocol::{AdminReply, AdminResult, BATCH_RECORDS_MAX, ReadMode, TableRef};
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
 pub(super) fn check_count(count: usize) -> Result<(), AdminError> {

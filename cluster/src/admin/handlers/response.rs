@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::budget::Share;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{JoinError, MembershipError, ReadError, TableError, WriteError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::Committed;
 use tabularaft_schema::TableName;
 use tabularaft_store::OpResult;
 
 use super::operations::Reporter;
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, Outcome, TableRef};
-use crate::base::budget::Share;
-use crate::base::runtime;
-use crate::engine::error::{JoinError, MembershipError, ReadError, TableError, WriteError};
-use crate::engine::replica::Replica;
-use crate::engine::write::Committed;
 use crate::node::shared::NodeShared;
 
 /// How many records a committed request touched.

@@ -4,6 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::raft::voters_of;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::system::table_facts::{DroppedTable, RestartedTable};
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::__private::{LayoutChange, LeanSort};
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
 use tabularaft_store::{MemberStatus, SystemState, View};
@@ -17,22 +27,12 @@ use crate::admin::protocol::restore_request::{Program, ProgramType, Survey, Tabl
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, RestoreRequest, TableRef, TableSwap,
 };
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
 use crate::data::ddl::copies::await_disks_for_restore;
 use crate::data::ddl::declare::catch_up;
 use crate::data::ddl::dropping::forget_dropped;
 use crate::data::ddl::renewal;
 use crate::data::ddl::sequence::{Counter, raise_counters};
 use crate::data::ddl::wanted::has_details;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::raft::voters_of;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::error::PeerError;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::system::table_facts::{DroppedTable, RestartedTable};
-use crate::engine::write::{Op, Request};
 use crate::membership::recover::epoch;
 use crate::node::shared::NodeShared;
 

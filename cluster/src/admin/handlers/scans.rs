@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_schema::TableKind;
 use tabularaft_store::{IndexBounds, KeyBounds, Store, TableView};
 
@@ -16,7 +17,6 @@ use crate::admin::protocol::{
 };
 use crate::admin::state::{HeldScan, SCANS_MAX};
 use crate::admin::{AdminError, RecordFilter};
-use crate::base::budget::{Part, Share};
 use crate::data::paging::{PageLimits, Paged, Pager, Resume};
 use crate::data::transaction::Reading;
 use crate::node::shared::NodeShared;

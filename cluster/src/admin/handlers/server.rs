@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::budget::Share;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 use tabularaft_schema::SchemaChange;
 
 use super::table_changes::{self, changed};
@@ -15,9 +18,6 @@ use crate::admin::auth::tokens;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, CopyOrder};
-use crate::base::budget::Share;
-use crate::base::runtime;
-use crate::engine::rpc::member_outcome::RemoveOptions;
 use crate::node::shared::NodeShared;
 
 /// How long a request waits for a node that is restarting.

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::runtime::{self, Boxed};
+use tabularaft_engine::base::text::duration_text;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
@@ -19,8 +21,6 @@ use crate::admin::protocol::document::{
     TableInfo, TableSummary,
 };
 use crate::admin::protocol::{AdminReply, AdminResult};
-use crate::base::runtime::{self, Boxed};
-use crate::base::text::duration_text;
 use crate::data::events::ClusterPosition;
 use crate::membership::formation::restraint::WAYS_TO_FORM;
 use crate::membership::roster::details::{self, Reported};
@@ -104,7 +104,7 @@ async fn of_member(
     let verdict = health::of(node);
     let view = replica.store.view();
     let system = view.system();
-    let status = replica.raft().map(crate::engine::raft::RaftHandle::status);
+    let status = replica.raft().map(tabularaft_engine::raft::RaftHandle::status);
     let known = status.as_ref().map_or(0, |status| status.committed).max(view.applied_index().0);
     let committed =
         descriptions.values().filter_map(MemberReport::applied).max().map_or(known, |most| known.max(most));
@@ -126,7 +126,7 @@ async fn of_member(
     });
     let voters: BTreeSet<NodeId> = match replica.raft() {
         Some(raft) => raft.membership().voters,
-        None => crate::engine::raft::voters_of(&view).into_keys().collect(),
+        None => tabularaft_engine::raft::voters_of(&view).into_keys().collect(),
     };
     let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
     let nodes = system.members.iter().map(|(id, member)| {
@@ -259,7 +259,10 @@ fn node_status(
     }
 }
 
-fn copy_status(node: &NodeName, held: &crate::engine::rpc::message::DescribedTable) -> Option<CopyStatus> {
+fn copy_status(
+    node: &NodeName,
+    held: &tabularaft_engine::rpc::message::DescribedTable,
+) -> Option<CopyStatus> {
     Some(CopyStatus {
         table: TableName::new(held.name.as_str()).ok()?,
         node: node.clone(),

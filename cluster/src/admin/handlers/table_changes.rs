@@ -2,18 +2,17 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::progress::OnProgress;
+use tabularaft_engine::error::TableError;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::{CopyMode, NodeName, RecordShape, SchemaChange, TableDef, TableName, TableOption};
 
 use super::response::{no_table, replica, start_operation, written};
-
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
-use crate::base::progress::OnProgress;
 use crate::data::ddl::copies::{self, CopyOrder, CopyResult};
 use crate::data::ddl::spread::await_members;
 use crate::data::ddl::{dropping, settings, transform};
-use crate::engine::error::TableError;
-use crate::engine::write::Op;
 use crate::node::shared::NodeShared;
 
 pub(super) async fn set_options(

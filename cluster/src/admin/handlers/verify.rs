@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::rpc::message::DigestOf;
 use tabularaft_schema::{CopyMode, NodeName};
 
 use super::response::{replica, start_operation};
 use crate::admin::AdminError;
 use crate::admin::protocol::document::{CopyDigest, TableVerdict, VerifyReport};
 use crate::admin::protocol::{AdminReply, Outcome};
-use crate::base::text::joined;
 use crate::data::ddl::compare;
 use crate::data::ddl::compare::hex;
 use crate::data::ddl::compare_indexes::{self, MemberIndexes, WrongIndex};
-use crate::engine::rpc::message::DigestOf;
 use crate::node::shared::NodeShared;
 
 /// Starts the comparison; with `content` it covers the content of the records and not their versions.

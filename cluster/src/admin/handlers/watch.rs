@@ -4,6 +4,9 @@ use std::ops::Bound;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::Integers;
 use tabularaft_schema::TableKind;
 use tabularaft_store::{IndexBounds, View};
@@ -16,15 +19,11 @@ use crate::admin::protocol::watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,
 };
-use crate::base::budget::{Part, Share};
-use crate::base::runtime;
 use crate::data::events::{
     Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, check_followed,
 };
 use crate::data::member_view::event::MemberEventKind;
-use crate::engine::error::ReadError;
-use crate::node::any_record::AnyRecord;
-use crate::node::any_record::as_any;
+use crate::node::any_record::{AnyRecord, as_any};
 use crate::node::shared::NodeShared;
 
 /// What a change takes beside its records, in memory or as an event.

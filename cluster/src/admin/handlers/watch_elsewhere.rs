@@ -1,15 +1,15 @@
 //! The history of a node begins again after a crash, and that of a table with its copy. For a watch that resumes from before
 //! that, the node asks other members until the watch has reached its own history.
 
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::raft::voters_of;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::__private::Integers;
 
 use super::response::{replica, room};
 use super::watch::{Form, NoPage, bytes_of, empty, own_page};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest, WatchPage, WatchRequest, WatchedKind};
-use crate::base::budget::{Part, Share};
-use crate::engine::raft::voters_of;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::node::shared::NodeShared;
 
 /// The changes have happened already, so the member only has to reach them.

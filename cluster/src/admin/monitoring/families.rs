@@ -1,7 +1,8 @@
 //! The names under which the figures are exported. They are an interface: add, never change or remove one.
 
+use tabularaft_engine::base::counters::Histogram;
+
 use super::metrics::{Metrics, PeerMetrics, TableMetrics};
-use crate::base::counters::Histogram;
 
 /// The series of one metric, named by the conventions of Prometheus.
 #[derive(Clone, Debug, PartialEq)]

@@ -41,7 +41,7 @@ impl Health {
 impl Node {
     /// The health of this node, from memory.
     ///
-    #[doc = crate::base::example::example!("assert!(node.health().is_live());")]
+    #[doc = crate::node::example::example!("assert!(node.health().is_live());")]
     pub fn health(&self) -> Health {
         of(&self.inner)
     }

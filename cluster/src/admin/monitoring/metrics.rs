@@ -4,17 +4,17 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::counters::{Counters, Histogram};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::system::records::{LockRecord, ServiceRecord};
+use tabularaft_engine::write::WAITING_BYTES_MAX;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, NodeName, Record, TableName};
 use tabularaft_store::{Member, MemberStatus, TableView, View};
 
 use super::shards::{self, ShardsFigures};
 use crate::admin::backup::scheduled::health as backup_health;
-use crate::base::counters::{Counters, Histogram};
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::system::records::{LockRecord, ServiceRecord};
-use crate::engine::write::WAITING_BYTES_MAX;
 use crate::membership::roster::details;
 use crate::node::handle::Node;
 use crate::node::health::{self, Verdict, quorum};
@@ -187,7 +187,7 @@ pub struct TableMetrics {
 impl Node {
     /// The figures of this node. It asks no other node, and reads no file.
     ///
-    #[doc = crate::base::example::example!("assert_eq!(node.metrics().members, 1);")]
+    #[doc = crate::node::example::example!("assert_eq!(node.metrics().members, 1);")]
     pub fn metrics(&self) -> Metrics {
         of(&self.inner)
     }

@@ -9,11 +9,12 @@ pub(crate) mod observer;
 pub(crate) mod reports;
 pub(crate) mod shards;
 
-pub use crate::base::counters::Histogram;
-pub use crate::node::journal::{Event, EventKind};
 pub use families::{MetricFamily, MetricValue, Series};
 pub use health::{Health, HealthCheck};
 pub use metrics::{Metrics, PeerMetrics, TableMetrics, WriteCounts};
 pub use reports::NodeReport;
 #[doc(hidden)]
 pub use shards::ShardsFigures;
+pub use tabularaft_engine::base::counters::Histogram;
+
+pub use crate::node::journal::{Event, EventKind};

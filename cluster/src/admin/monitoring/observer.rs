@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::raft::Leadership;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_schema::{NodeId, Schema};
 use tabularaft_store::{Member, SystemState};
 
-use crate::engine::raft::Leadership;
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::node::journal::{EventKind, Journal};
 use crate::node::shared::NodeShared;
 

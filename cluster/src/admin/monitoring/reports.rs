@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeName;
 
 use super::health::{self, Health};
 use super::metrics::{self, Metrics};
-use crate::base::concurrent::join_all;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::node::journal::Event;
 use crate::node::shared::NodeShared;
 

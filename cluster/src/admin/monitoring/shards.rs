@@ -6,9 +6,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::runtime;
 use tabularaft_store::View;
-
-use crate::base::runtime;
 
 const CATALOG_TABLE: &str = "shards.catalog";
 /// Several checks in which every request runs into its time limit.

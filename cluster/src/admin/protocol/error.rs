@@ -1,9 +1,8 @@
 //! Errors of administrative requests.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_schema::TableName;
-
-use crate::base::released_texts::Cause;
 
 /// Why an administrative request failed, in words for the operator.
 ///

@@ -157,3 +157,13 @@ impl TableLayout {
         Self { id: table.id, stored_version: table.def.shape.version, layout }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tabularaft_engine::rpc::fixtures::check_fixtures;
+
+    #[test]
+    fn the_requests_have_the_bytes_of_their_fixtures() {
+        check_fixtures::<super::LayoutRequest>("rpc-v1", "layout-requests");
+    }
+}

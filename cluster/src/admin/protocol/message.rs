@@ -1,11 +1,11 @@
 //! The bytes of administrative requests and replies.
 
 use bytes::Bytes;
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::transport::wire::confirmed;
 
 use super::error::AdminError;
 use super::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest, TokenRequest};
-use crate::base::released_texts::Cause;
-use crate::transport::wire::confirmed;
 
 impl AdminRequest {
     /// The bytes of this request.

@@ -1,12 +1,12 @@
 //! The id, the progress and the result of an operation.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::progress::Progress;
 use tabularaft_schema::NodeName;
 use tabularaft_store::ContentDigest;
 
 use super::document::VerifyReport;
 use super::error::AdminError;
-use crate::base::progress::Progress;
 
 /// An operation on the answering node. Ids are not reused while the node runs; a finished operation is kept for a
 /// while.

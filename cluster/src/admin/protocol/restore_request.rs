@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName, TableOption};
 
 use super::table_ref::{TableRef, TableSwap};
-use crate::base::text::joined;
 
 /// A step of a restore. Releases up to 0.1.2 refuse all of them.
 ///

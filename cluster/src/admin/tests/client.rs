@@ -3,16 +3,16 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transport::{
+    Admission, Hello, Listener, Peer, PeerIdentity, Refusal, Reply, Role, Session, SessionFactory,
+    TransportConfig,
+};
 use tabularaft_schema::TableId;
 use tabularaft_store::Incarnation;
 
 use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, OperationStatus, Outcome, TableRef};
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
-use crate::engine::rpc::message::{Answer, Call};
-use crate::transport::{
-    Admission, Hello, Listener, Peer, PeerIdentity, Refusal, Reply, Role, Session, SessionFactory,
-    TransportConfig,
-};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -105,7 +105,7 @@ async fn interrupted<T: std::fmt::Debug>(
 fn progress(records_done: u64, finished: Option<Result<Outcome, AdminError>>) -> Reaction {
     let progress = OperationStatus {
         phase: "copy".into(),
-        progress: crate::base::progress::Progress::of_records(records_done, 3),
+        progress: tabularaft_engine::base::progress::Progress::of_records(records_done, 3),
         finished,
     };
     Some(Ok(AdminReply::Progress(progress)))

@@ -2,6 +2,8 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use proptest::prelude::*;
+use tabularaft_engine::rpc::message::Call;
+use tabularaft_engine::transport::wire::confirmed;
 use tabularaft_schema::{CopyMode, FieldType, IndexDef, IndexOn, TableDef, TableId, TableKind, TableOption};
 
 use crate::ClusterPosition;
@@ -10,9 +12,7 @@ use crate::admin::protocol::{
     Page, ReadMode, ScanRequest, TableRef, TableSwap, WatchCursor, WatchRecords, WatchRequest, WatchScope,
 };
 use crate::admin::{AdminError, AdminErrorKind, RecordFilter, TableVerdict, VerifyReport};
-use crate::engine::rpc::message::Call;
 use crate::membership::changes::LocalData;
-use crate::transport::wire::confirmed;
 
 fn def() -> TableDef {
     let builder = TableDef::builder("route").unwrap().kind(TableKind::Set).copy(CopyMode::Ram);
@@ -174,7 +174,12 @@ fn answers_are_read_as_they_were_written() {
     };
     let progress = |finished| OperationStatus {
         phase: "compare".into(),
-        progress: crate::base::progress::Progress { records: 1, records_total: 2, bytes: 3, bytes_total: 0 },
+        progress: tabularaft_engine::base::progress::Progress {
+            records: 1,
+            records_total: 2,
+            bytes: 3,
+            bytes_total: 0,
+        },
         finished,
     };
     for answer in [

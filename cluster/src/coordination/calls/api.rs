@@ -7,18 +7,18 @@ use std::time::Duration;
 use futures::future::join_all;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::transport::{Secret, SharedSecret, TransportConfig};
 
 use super::book::AddressBook;
 use super::connections::{PeerInfo, ServiceConnections};
 use super::proxy::Proxy;
 use super::route::{Origin, Target};
-use crate::base::debug::impl_debug;
 use crate::coordination::error::CallError;
 use crate::coordination::services::method::Method;
 use crate::data::member_view::snapshot::MemberInfo;
-use crate::engine::error::ReadError;
 use crate::node::handle::Node;
-use crate::transport::{Secret, SharedSecret, TransportConfig};
 
 /// Calls services from outside a cluster, with its secret and an address book. Clones share both, and the connections.
 ///

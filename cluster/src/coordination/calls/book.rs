@@ -5,10 +5,10 @@ use std::path::Path;
 
 use serde::Deserialize;
 use tabularaft_discovery::text_file;
+use tabularaft_engine::transport::check_address;
 use tokio::sync::watch;
 
 use crate::coordination::registry::limits::check_name;
-use crate::transport::check_address;
 
 const FILE_BYTES_MAX: u64 = 1 << 20;
 const ALIAS_DEPTH_MAX: usize = 16;
@@ -209,7 +209,7 @@ mod tests {
             std::fs::write(&file, "[nodes]".to_owned() + &" ".repeat(FILE_BYTES_MAX as usize - 7 + over))
                 .unwrap();
             assert_eq!(book.load(&file).is_ok(), over == 0);
-            let aliases = crate::base::text::joined(
+            let aliases = tabularaft_engine::base::text::joined(
                 (0..ALIAS_DEPTH_MAX + over).map(|n| format!("n{n}.alias = 'n{}'", n + 1)),
                 "\n",
             );

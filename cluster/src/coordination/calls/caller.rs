@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::simulation::Mutation;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::transport::{Connection, Order, PendingCall, RequestError};
 use tokio::sync::oneshot;
 
 use super::connections::{CountedRequest, PeerLink};
 use super::order::{CallOrder, Ticket};
 use super::route::{Obstacle, Origin, Pick, Route, Target};
-use crate::base::runtime;
-use crate::base::simulation;
-use crate::base::simulation::Mutation;
 use crate::coordination::error::CallError;
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::registry::start::use_system_tables;
@@ -26,7 +26,6 @@ use crate::coordination::services::wire::{
     BODY_BYTES_MAX, RawError, ReplyHeader, RequestHeader, RequestSubject,
 };
 use crate::coordination::services::{server, wire};
-use crate::transport::{Connection, Order, PendingCall, RequestError};
 
 /// How often a request that waits looks at its route again.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -6,15 +6,15 @@ use std::time::{Duration, Instant};
 use litemap::LiteMap;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::transport::{
+    ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig,
+};
 use tabularaft_schema::NodeName;
 use tokio::sync::watch;
 
 use super::book::AddressBook;
-use crate::base::executor::Executor;
-use crate::base::runtime;
-use crate::transport::{
-    ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig,
-};
 
 /// Beyond this many addresses, the counters of those without a connection are dropped.
 const ADDRESSES_KEPT: usize = 1_024;

@@ -10,10 +10,10 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::transport::Connection;
 
 use super::route::Route;
-use crate::base::runtime;
-use crate::transport::Connection;
 
 #[derive(Default)]
 pub(super) struct CallOrder(Mutex<State>);

@@ -8,11 +8,11 @@ use futures::FutureExt;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use tabularaft_engine::base::runtime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::caller::{CallStream, Caller, Destination, Outgoing};
 use super::route::{Origin, Pick, Target};
-use crate::base::runtime;
 use crate::coordination::error::CallError;
 use crate::coordination::services::method::Method;
 use crate::coordination::services::service::ServiceInfo;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use tabularaft_engine::replica::Replica;
 use tabularaft_schema::NodeName;
 use tabularaft_store::Incarnation;
 
@@ -10,12 +11,9 @@ use super::book::BookEntry;
 use super::connections::ServiceConnections;
 use crate::coordination::error::CallError;
 use crate::coordination::registry::access::store_view;
-use crate::coordination::services::provider::availability;
-use crate::coordination::services::provider::providers;
-use crate::coordination::services::provider::{Availability, Provider};
+use crate::coordination::services::provider::{Availability, Provider, availability, providers};
 use crate::coordination::services::wire::{Instance, RawError};
 use crate::data::member_view::ring::Ring;
-use crate::engine::replica::Replica;
 use crate::node::shared::NodeShared;
 
 /// What a proxy calls. A `&str` is a name wherever it is registered; a [`&Provider`](Provider) is that one registration.

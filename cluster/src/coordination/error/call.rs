@@ -1,8 +1,7 @@
 //! Why a call to a service has no reply.
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::portable_limit;
+use tabularaft_engine::base::portable_limit;
 
 /// Why a call has no reply. `E` is the error type of its method. [`CallError::may_have_run`] says whether it is safe to repeat.
 // Wire format: add, never change or reuse a variant.

@@ -1,8 +1,7 @@
 //! Why a name was not registered, or a lock not acquired.
 
+use tabularaft_engine::write::Rejection;
 use tabularaft_schema::NodeName;
-
-use crate::engine::write::Rejection;
 
 /// Why a service, an offer, a component or a singleton is not registered.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -4,24 +4,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, WriteError};
+use tabularaft_engine::system::lock_token::FencingToken;
+use tabularaft_engine::system::op::{LockChange, SystemOp};
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::{LockRecord, LockTicket};
+use tabularaft_engine::write::{Op, Rejection};
 use tokio::sync::oneshot;
 
 use super::info::LockInfo;
 use super::lock_guard::LockGuard;
 use super::session::LockSession;
-use crate::base::debug::impl_debug;
-use crate::base::runtime;
 use crate::coordination::error::LockError;
-use crate::coordination::registry::access::store_view;
-use crate::coordination::registry::access::write_system;
+use crate::coordination::registry::access::{store_view, write_system};
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::registry::watchers::Topic;
-use crate::engine::error::{ReadError, WriteError};
-use crate::engine::system::lock_token::FencingToken;
-use crate::engine::system::op::{LockChange, SystemOp};
-use crate::engine::system::read;
-use crate::engine::system::records::{LockRecord, LockTicket};
-use crate::engine::write::{Op, Rejection};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -127,8 +126,13 @@ impl Lock {
 
     fn check(&self) -> Result<(), LockError> {
         check_name("lock", &self.name).map_err(LockError::Invalid)?;
-        crate::base::text::in_range("the delay in ms", self.delay.as_millis(), 0, DELAY_MAX.as_millis())
-            .map_err(LockError::Invalid)
+        tabularaft_engine::base::text::in_range(
+            "the delay in ms",
+            self.delay.as_millis(),
+            0,
+            DELAY_MAX.as_millis(),
+        )
+        .map_err(LockError::Invalid)
     }
 
     fn why_not(&self) -> LockError {

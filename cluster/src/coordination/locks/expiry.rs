@@ -7,20 +7,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::liveness::Liveness;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::system::op::{LockChange, SessionChange, SystemOp};
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::read::SystemRow;
+use tabularaft_engine::system::records::{LockRecord, SessionRecord};
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_store::View;
 
-use crate::base::runtime;
-use crate::base::simulation;
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::ReadError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::liveness::Liveness;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::system::op::{LockChange, SessionChange, SystemOp};
-use crate::engine::system::read;
-use crate::engine::system::read::SystemRow;
-use crate::engine::system::records::{LockRecord, SessionRecord};
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
 /// A session is suspended when its node has not answered for this many heartbeats.

@@ -1,13 +1,13 @@
 //! Who holds a lock, and who waits for it.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::{LockRecord, LockTicket, SessionRecord};
 use tabularaft_schema::NodeName;
 use tabularaft_store::View;
 
 use crate::coordination::registry::access::store_view;
-use crate::engine::error::ReadError;
-use crate::engine::system::read;
-use crate::engine::system::records::{LockRecord, LockTicket, SessionRecord};
 use crate::node::handle::Node;
 
 /// A lock that is held.

@@ -10,21 +10,19 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tabularaft_engine::base::simulation::Mutation;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::system::op::{SessionChange, SystemOp};
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::{LockRecord, SessionRecord};
 use tabularaft_schema::Record;
 use tabularaft_store::Incarnation;
 
 use super::session::LockSession;
-use crate::base::runtime;
-use crate::base::simulation;
-use crate::base::simulation::Mutation;
-use crate::coordination::registry::access::create_system_table;
-use crate::coordination::registry::access::write_system;
+use crate::coordination::registry::access::{create_system_table, write_system};
 use crate::coordination::registry::start::use_system_tables;
 use crate::coordination::registry::watchers::Topic;
-use crate::engine::error::WriteError;
-use crate::engine::system::op::{SessionChange, SystemOp};
-use crate::engine::system::read;
-use crate::engine::system::records::{LockRecord, SessionRecord};
 use crate::node::shared::NodeShared;
 
 const RETRY: Duration = Duration::from_millis(100);
@@ -56,18 +54,9 @@ async fn change(node: &NodeShared, id: u64, change: SessionChange) -> Result<boo
 
 async fn run(node: Arc<NodeShared>) {
     loop {
-        let Incarnation { node: node_id, start } =
-            node.coordination.watchers.wait_for([], || entitled(&node)).await;
+        let incarnation = node.coordination.watchers.wait_for([], || entitled(&node)).await;
         let grace_ms = super::expiry::grace_ms(&node.config);
-        let record = SessionRecord {
-            id: runtime::random_id(),
-            node: node.name.clone(),
-            node_id,
-            start,
-            grace_ms,
-            suspended: false,
-            expired: false,
-        };
+        let record = SessionRecord::new(runtime::random_id(), node.name.clone(), incarnation, grace_ms);
         match open(&node, &record).await {
             Ok(()) => keep(&node, &record).await,
             Err(error) => tracing::debug!(%error, "no lock session is open yet"),

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::system::lock_token::FencingToken;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::LockRecord;
 use tokio::sync::oneshot;
 
 use super::session::LockSession;
-use crate::base::runtime;
 use crate::coordination::registry::access::store_view;
 use crate::coordination::registry::watchers::Topic;
-use crate::engine::system::lock_token::FencingToken;
-use crate::engine::system::read;
-use crate::engine::system::records::LockRecord;
 use crate::node::shared::NodeShared;
 
 /// A lock that this node was granted. Dropping it releases the lock in the background.

@@ -9,7 +9,7 @@ pub(crate) mod keeper;
 pub(crate) mod lock_guard;
 pub(crate) mod session;
 
-pub use crate::engine::system::lock_token::FencingToken;
 pub use acquire::Lock;
 pub use info::{LeaseState, LockInfo};
 pub use lock_guard::LockGuard;
+pub use tabularaft_engine::system::lock_token::FencingToken;

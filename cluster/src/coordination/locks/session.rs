@@ -6,10 +6,9 @@ use std::task::Poll;
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::system::records::LockTicket;
 use tokio::sync::watch;
-
-use crate::base::runtime;
-use crate::engine::system::records::LockTicket;
 
 /// While it is valid by this node's clock, it has not expired in the log. Once invalid, it stays so.
 pub(crate) struct LockSession {

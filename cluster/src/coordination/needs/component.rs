@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::system::records::{ComponentRecord, Metadata};
 use tabularaft_schema::NodeName;
 
 use crate::coordination::registry::limits::{check_metadata, check_name};
-use crate::engine::system::records::{ComponentRecord, Metadata};
 
 const NAMES_MAX: usize = 128;
 
@@ -53,7 +53,7 @@ impl Component {
 
     pub(super) fn into_record(self, node: NodeName) -> Result<ComponentRecord, String> {
         check_name("component", &self.name)?;
-        crate::base::text::in_range(
+        tabularaft_engine::base::text::in_range(
             "the number of offers or needs",
             self.offers.len().max(self.needs.len()),
             0,
@@ -70,13 +70,7 @@ impl Component {
             conditions.extend((!metadata.is_empty()).then(|| (name.clone(), metadata)));
             needs.insert(name, count);
         }
-        Ok(ComponentRecord {
-            name: self.name,
-            node,
-            offers: self.offers.into_iter().collect(),
-            needs,
-            conditions,
-        })
+        Ok(ComponentRecord::new(self.name, node, self.offers.into_iter().collect(), needs, conditions))
     }
 }
 

@@ -4,18 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::records::ComponentRecord;
+
 use super::component::Component;
 use super::report::{ComponentStatus, NeedStatus, NeedsReport};
-use crate::base::debug::impl_debug;
-use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::store_view;
 use crate::coordination::registry::owned::OwnedRecord;
 use crate::coordination::registry::start::own;
 use crate::coordination::registry::watchers::Topic;
 use crate::coordination::services::provider::{Availability, Provider};
-use crate::engine::error::ReadError;
-use crate::engine::system::records::ComponentRecord;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

@@ -1,20 +1,18 @@
 //! Which needs are satisfied, and by whom.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::read::SystemRow;
+use tabularaft_engine::system::records::ComponentRecord;
 use tabularaft_schema::NodeName;
 use tabularaft_store::View;
 
 use super::component::Need;
 use super::start_order::start_order;
-use crate::base::text::joined;
 use crate::coordination::registry::access::store_view;
-use crate::coordination::services::provider::availability;
-use crate::coordination::services::provider::providers;
-use crate::coordination::services::provider::{Availability, Provider};
-use crate::engine::error::ReadError;
-use crate::engine::system::read;
-use crate::engine::system::read::SystemRow;
-use crate::engine::system::records::ComponentRecord;
+use crate::coordination::services::provider::{Availability, Provider, availability, providers};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

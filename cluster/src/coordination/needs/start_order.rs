@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use litemap::LiteMap;
-
-use crate::engine::system::records::ComponentRecord;
+use tabularaft_engine::system::records::ComponentRecord;
 
 /// The stages of a cold start, and the cycles that keep the other components from starting. A need that no component
 /// has declared as its offer does not count.
@@ -63,7 +62,7 @@ mod tests {
         let records: Vec<_> = components.split(' ').map(record).collect();
         let (stages, cycles) = start_order(&records.iter().collect::<Vec<_>>());
         [stages, cycles]
-            .map(|lists| crate::base::text::joined(lists.iter().map(|names| names.concat()), " "))
+            .map(|lists| tabularaft_engine::base::text::joined(lists.iter().map(|names| names.concat()), " "))
             .join("|")
     }
 

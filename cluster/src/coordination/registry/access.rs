@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, WriteError};
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::{SchemaChange, TableDef};
 use tabularaft_store::{MemberStatus, View};
 
-use crate::base::runtime;
-use crate::engine::error::{ReadError, WriteError};
-use crate::engine::system::op::SystemOp;
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
 /// The newest view, unless the node was removed: then the names and locks in it are out of date for good.

@@ -3,18 +3,18 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::{
+    ComponentRecord, JobRecord, LockRecord, PinRecord, ServiceRecord, SessionRecord, SingletonRecord,
+};
 use tabularaft_schema::Record;
 use tabularaft_store::{Change, Incarnation, TableView};
 
 use super::watchers::Topic;
-use crate::base::runtime;
 use crate::coordination::registry::access::store_view;
 use crate::data::events::{Feed, Selector, SubscribeError};
-use crate::engine::error::ReadError;
-use crate::engine::system::read;
-use crate::engine::system::records::{
-    ComponentRecord, JobRecord, LockRecord, PinRecord, ServiceRecord, SessionRecord, SingletonRecord,
-};
 use crate::node::shared::NodeShared;
 
 /// Nothing signals that a copy was loaded.

@@ -1,8 +1,7 @@
 //! The limits of names and metadata.
 
+use tabularaft_engine::system::records::Metadata;
 use tabularaft_schema::TableName;
-
-use crate::engine::system::records::Metadata;
 
 const NAME_BYTES_MAX: usize = 255;
 const METADATA_BYTES_MAX: usize = 4_096;

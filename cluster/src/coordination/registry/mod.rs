@@ -11,7 +11,7 @@ mod registrar;
 pub(crate) mod start;
 pub(crate) mod watchers;
 
-pub use crate::engine::system::records::{
+pub use tabularaft_engine::system::records::{
     ComponentRecord, JobRecord, LockRecord, LockTicket, Metadata, PinRecord, ServiceRecord, SessionRecord,
     SingletonRecord,
 };

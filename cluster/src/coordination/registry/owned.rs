@@ -8,14 +8,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::system::op::encoded;
+use tabularaft_engine::write::Rejection;
 use tabularaft_schema::{KeyFor, Record, TableDef};
 use tokio::sync::{Notify, oneshot, watch};
 
-use crate::base::runtime;
 use crate::coordination::error::RegisterError;
-use crate::engine::error::WriteError;
-use crate::engine::system::op::encoded;
-use crate::engine::write::Rejection;
 
 /// The name of a table, and a key.
 pub(super) type RecordId = (&'static str, Bytes);

@@ -6,18 +6,18 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::simulation::Mutation;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::system::read;
+use tabularaft_engine::write::Rejection;
 use tabularaft_store::RowRef;
 
 use super::owned::{DirtyRecord, RecordId};
 use super::watchers::Topic;
-use crate::base::concurrent::join_all;
-use crate::base::simulation::Mutation;
-use crate::base::{runtime, simulation};
 use crate::coordination::registry::access::{announced, create_system_table, store_view, write_system};
-use crate::engine::error::WriteError;
-use crate::engine::system::op::SystemOp;
-use crate::engine::system::read;
-use crate::engine::write::Rejection;
 use crate::node::shared::NodeShared;
 
 const BATCH_RECORDS: usize = 1_000;

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::Record;
 
 use super::owned::OwnedRecord;
 use super::{changes, registrar};
-use crate::base::executor::Executor;
-use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::node::shared::NodeShared;
 

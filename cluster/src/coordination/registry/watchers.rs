@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use tabularaft_engine::system::records::LockTicket;
 use tokio::sync::Notify;
-
-use crate::engine::system::records::LockTicket;
 
 /// What a task waits for.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::NodeName;
-
-use crate::base::runtime;
 
 tokio::task_local! {
     pub(crate) static TRACE: Option<Arc<str>>;

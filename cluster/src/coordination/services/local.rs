@@ -5,12 +5,12 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use tabularaft_engine::system::records::ServiceRecord;
+use tabularaft_engine::write::Rejection;
 use tokio::sync::watch;
 
 use super::running_calls::RunningCalls;
 use super::service::Service;
-use crate::engine::system::records::ServiceRecord;
-use crate::engine::write::Rejection;
 
 #[derive(Default)]
 pub(crate) struct LocalServices {

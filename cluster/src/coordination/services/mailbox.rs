@@ -5,8 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-
-use crate::base::executor::Executor;
+use tabularaft_engine::base::executor::Executor;
 
 /// A call: its handler, and the reply.
 pub(super) type CallFuture = Pin<Box<dyn Future<Output = ()> + Send>>;

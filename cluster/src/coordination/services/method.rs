@@ -3,8 +3,7 @@
 use std::marker::PhantomData;
 
 use serde::{Deserialize, Serialize};
-
-use crate::base::debug::impl_debug;
+use tabularaft_engine::base::debug::impl_debug;
 
 /// A method with the types of its request, its reply and its error. [`interface!`](crate::interface) declares several, with a client.
 ///

@@ -1,17 +1,16 @@
 //! Looking names up.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::read::SystemRow;
+use tabularaft_engine::system::records::{Metadata, ServiceRecord};
 use tabularaft_schema::{NodeName, Record};
 use tabularaft_store::{Incarnation, View};
 
-use crate::coordination::registry::access::create_system_table;
-use crate::coordination::registry::access::store_view;
+use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::data::events::{SubscribeError, Subscription};
 use crate::data::table::record_iter::Records;
-use crate::engine::error::ReadError;
-use crate::engine::system::read;
-use crate::engine::system::read::SystemRow;
-use crate::engine::system::records::{Metadata, ServiceRecord};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

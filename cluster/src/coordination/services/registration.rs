@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::records::{Metadata, ServiceRecord};
+
 use super::local::{LocalName, LocalServices};
 use super::running_calls::RunningCalls;
 use super::service::Service;
-use crate::base::runtime;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::store_view;
 use crate::coordination::registry::limits::{check_metadata, check_name};
 use crate::coordination::registry::owned::OwnedRecord;
-use crate::coordination::registry::start::own;
-use crate::coordination::registry::start::use_system_tables;
-use crate::engine::error::ReadError;
-use crate::engine::system::records::{Metadata, ServiceRecord};
+use crate::coordination::registry::start::{own, use_system_tables};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -220,16 +220,12 @@ fn begin(
             });
         }
     };
-    let record = ServiceRecord {
-        name: name.clone(),
-        node: node.name.clone(),
-        registration,
-        unique,
-        callable: service.is_some(),
-        token,
-        since_unix_ms,
-        metadata,
-    };
+    let mut record =
+        ServiceRecord::new(name.clone(), node.name.clone(), registration, since_unix_ms, metadata);
+    record.unique = unique;
+    record.callable = service.is_some();
+    record.token = token;
+
     let owned = own(node, &record)?;
     let _dropped_last = names.insert(
         name.clone(),

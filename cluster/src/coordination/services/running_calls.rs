@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
 use tokio::sync::watch;
-
-use crate::base::runtime;
 
 /// How long calls may take to finish. It is less than the deadline of a shutdown hook.
 const FINISH_TIMEOUT: Duration = Duration::from_secs(4);

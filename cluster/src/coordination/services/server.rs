@@ -7,6 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt;
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::ServiceRecord;
+use tabularaft_engine::transport::{Reply, Session};
 use tabularaft_schema::NodeName;
 use tokio::sync::oneshot;
 use tracing::Instrument;
@@ -16,12 +20,8 @@ use super::local::CallEnd;
 use super::service::Service;
 use super::wire;
 use super::wire::{Encoding, RawError, ReplyHeader, RequestHeader, RequestSubject};
-use crate::base::runtime;
 use crate::coordination::error::CallError;
-use crate::engine::system::read;
-use crate::engine::system::records::ServiceRecord;
 use crate::node::shared::NodeShared;
-use crate::transport::{Reply, Session};
 
 /// A smaller request is copied, so that it does not keep its connection's read buffer alive while it waits.
 const COPIED_BYTES_MAX: usize = 8 * 1024;

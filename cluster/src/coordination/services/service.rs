@@ -9,15 +9,15 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::portable_limit;
+use tabularaft_engine::base::text::in_range;
 
 use super::context::CallContext;
 use super::mailbox::{Mailbox, MailboxLimits};
 use super::method::{Method, MethodInfo};
 use super::shape::shape_of;
 use super::wire::{BODY_BYTES_MAX, Encoding, RawError};
-use crate::base::debug::impl_debug;
-use crate::base::portable_limit;
-use crate::base::text::in_range;
 use crate::coordination::error::CallError;
 use crate::coordination::registry::limits::check_name;
 

@@ -2,8 +2,7 @@
 
 use serde::de::DeserializeOwned;
 use serde_reflection::{ContainerFormat, Format, Named, Registry, Tracer, TracerConfig, VariantFormat};
-
-use crate::base::text::joined;
+use tabularaft_engine::base::text::joined;
 
 const PASSES_MAX: usize = 1_024;
 

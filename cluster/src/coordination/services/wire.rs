@@ -13,11 +13,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::transport::wire::confirmed;
 use tabularaft_store::Incarnation;
 
 use crate::coordination::error::CallError;
 use crate::coordination::registry::limits::check_name;
-use crate::transport::wire::confirmed;
 
 const VERSION: u8 = 1;
 const NAME: &str = "service";
@@ -102,7 +102,7 @@ pub(crate) fn check(service: &str, subject: &RequestSubject, trace: Option<&str>
     if let RequestSubject::Method { name, .. } = subject {
         check_name("method", name)?;
     }
-    crate::base::text::in_range(
+    tabularaft_engine::base::text::in_range(
         "the length of the trace context",
         trace.map_or(0, str::len),
         0,

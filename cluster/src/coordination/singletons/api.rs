@@ -4,6 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::{FutureExt, TryFutureExt};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::config::membership::check_labels;
+use tabularaft_engine::error::{ReadError, WriteError};
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::{PinRecord, SingletonRecord};
+use tabularaft_engine::write::{Op, Rejection};
 use tabularaft_schema::{NodeName, Record};
 use tokio::sync::watch;
 
@@ -11,18 +18,10 @@ use super::context::SingletonContext;
 use super::instance::SingletonTask;
 use super::placement::SingletonInfo;
 use super::supervisor::Supervisor;
-use crate::base::runtime;
 use crate::coordination::error::RegisterError;
-use crate::coordination::registry::access::create_system_table;
-use crate::coordination::registry::access::store_view;
+use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::registry::start::own;
-use crate::engine::config::membership::check_labels;
-use crate::engine::error::{ReadError, WriteError};
-use crate::engine::system::op::SystemOp;
-use crate::engine::system::read;
-use crate::engine::system::records::{PinRecord, SingletonRecord};
-use crate::engine::write::{Op, Rejection};
 use crate::node::handle::Node;
 
 /// The name of a singleton, and where it may run. A `&str` is one that may run anywhere.
@@ -141,13 +140,8 @@ impl Node {
         if let Some(&since_unix_ms) = names.get(&name) {
             return Err(RegisterError::NameTaken { name, holder: node, since_unix_ms });
         }
-        let record = SingletonRecord {
-            name,
-            node,
-            role,
-            on_leader,
-            paused: *self.inner.lifecycle.are_stopped.borrow(),
-        };
+        let paused = *self.inner.lifecycle.are_stopped.borrow();
+        let record = SingletonRecord::new(name, node, role, on_leader).with_paused(paused);
         let (candidacy, (handle, withdrawn)) = (own(&self.inner, &record)?, watch::channel(false));
         names.insert(record.name.clone(), runtime::unix_ms());
         crate::coordination::locks::keeper::start(&self.inner);
@@ -187,7 +181,7 @@ impl Node {
                 Rejection::Singleton(format!("singleton {name} cannot move to {node}: {why}"))
             })?;
             create_system_table(&self.inner, PinRecord::table_def()).await?;
-            op = SystemOp::put(&PinRecord { name: name.to_owned(), node: node.clone() });
+            op = SystemOp::put(&PinRecord::new(name.to_owned(), node.clone()));
         }
         self.inner.write_op(Op::System(op)).await.map(drop)
     }

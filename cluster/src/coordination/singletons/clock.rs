@@ -1,11 +1,11 @@
 //! The time of day for jobs. A run is recorded for all nodes, so one that a wrong clock begins early would postpone the job
 //! everywhere. The node therefore compares its clock with those of the voters, and follows their majority.
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::__private::LeanSort;
 
 use super::local::ClockComparison;
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
 use crate::membership::roster::details;
 use crate::node::shared::NodeShared;
 
@@ -42,7 +42,7 @@ impl ClockComparison {
 /// By how much the clock of each other voter that answers is ahead.
 async fn differences_ms(node: &NodeShared, own_unix_ms: u64) -> Vec<i64> {
     let Some(replica) = node.replica() else { return Vec::new() };
-    let voters = crate::engine::raft::voters_of(&replica.store.view());
+    let voters = tabularaft_engine::raft::voters_of(&replica.store.view());
     let is_asked = |id| {
         id != replica.node() && voters.contains_key(&id) && !node.membership.reachability.is_unreachable(id)
     };

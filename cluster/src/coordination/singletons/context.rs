@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::system::lock_token::FencingToken;
 use tokio::sync::watch;
 
-use crate::base::debug::impl_debug;
 use crate::coordination::error::RegisterError;
 use crate::coordination::services::registration::{Offer, Registration};
 use crate::coordination::services::running_calls::RunningCalls;
 use crate::coordination::services::service::Service;
-use crate::engine::system::lock_token::FencingToken;
 use crate::node::handle::Node;
 
 /// What the task of a singleton is given each time it starts.

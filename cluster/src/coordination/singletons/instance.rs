@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::runtime;
 
 use super::context::SingletonContext;
-use crate::base::backoff::Backoff;
-use crate::base::runtime;
 use crate::coordination::services::registration::withdraw_name;
 
 /// The pause before a task starts again doubles from the minimum to the maximum. A run that lasts longer resets it.

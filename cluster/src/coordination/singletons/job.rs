@@ -5,23 +5,22 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::records::JobRecord;
+use tabularaft_engine::write::{Guard, Op, Request};
 use tabularaft_schema::Record;
 
 use super::api::{Singleton, SingletonHandle};
 use super::clock;
 use super::context::SingletonContext;
 use super::instance::contained;
-use crate::base::debug::impl_debug;
-use crate::base::runtime;
 use crate::coordination::error::RegisterError;
-use crate::coordination::registry::access::create_system_table;
-use crate::coordination::registry::access::store_view;
+use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::registry::watchers::Topic;
-use crate::engine::error::WriteError;
-use crate::engine::system::op::SystemOp;
-use crate::engine::system::read;
-use crate::engine::system::records::JobRecord;
-use crate::engine::write::{Guard, Op, Request};
 use crate::node::handle::Node;
 
 const PERIOD_MS_MAX: u128 = 366 * 86_400_000;
@@ -122,8 +121,13 @@ impl Node {
     where
         F: Future<Output = Result<(), Box<dyn std::error::Error + Send + Sync>>> + Send + 'static,
     {
-        crate::base::text::in_range("the period in ms", schedule.period.as_millis(), 1, PERIOD_MS_MAX)
-            .map_err(RegisterError::Invalid)?;
+        tabularaft_engine::base::text::in_range(
+            "the period in ms",
+            schedule.period.as_millis(),
+            1,
+            PERIOD_MS_MAX,
+        )
+        .map_err(RegisterError::Invalid)?;
         let task: Arc<JobTask> = Arc::new(move |run| task(run).map_err(|error| error.to_string()).boxed());
         self.singleton(singleton, move |context| run(context, schedule, Arc::clone(&task)))
     }
@@ -210,7 +214,7 @@ async fn next_run(context: &SingletonContext, schedule: Schedule) -> Result<u64,
 
 /// It has no deadline: the task is dropped when the lease ends.
 async fn record(context: &SingletonContext, done_unix_ms: u64) -> Result<(), WriteError> {
-    let op = SystemOp::put(&JobRecord { name: context.name.clone(), done_unix_ms });
+    let op = SystemOp::put(&JobRecord::new(context.name.clone(), done_unix_ms));
     let request = Request::guarded(Guard::Token(context.token.clone()), Op::System(op));
     context.node.inner.write(request, runtime::after(Duration::MAX)).await.map(drop)
 }

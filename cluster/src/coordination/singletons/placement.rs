@@ -4,16 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::read::SystemRow;
+use tabularaft_engine::system::records::{PinRecord, SessionRecord, SingletonRecord, singleton_lock};
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeName;
 use tabularaft_store::{Member, MemberStatus, View};
 
 use crate::coordination::locks::info::{LeaseState, LockInfo};
 use crate::data::member_view::ring::Ring;
-use crate::engine::error::ReadError;
-use crate::engine::system::read;
-use crate::engine::system::read::SystemRow;
-use crate::engine::system::records::{PinRecord, SessionRecord, SingletonRecord, singleton_lock};
 
 /// A singleton, as the log has it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

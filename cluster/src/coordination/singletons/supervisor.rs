@@ -6,18 +6,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::task::OwnedTask;
+use tabularaft_engine::system::records::{SingletonRecord, singleton_lock};
 use tokio::sync::watch;
 
 use super::context::SingletonContext;
 use super::instance::{SingletonTask, end_service, restart_until_stopped};
 use super::placement::{SingletonInfo, Stance};
-use crate::base::runtime;
-use crate::base::task::OwnedTask;
 use crate::coordination::locks::lock_guard::LockGuard;
 use crate::coordination::registry::owned::OwnedRecord;
 use crate::coordination::registry::start::own;
 use crate::coordination::registry::watchers::Topic;
-use crate::engine::system::records::{SingletonRecord, singleton_lock};
 use crate::node::handle::Node;
 
 const RETRY: Duration = Duration::from_millis(100);
@@ -45,7 +45,7 @@ impl Supervisor {
         let mut stopped = self.node.inner.lifecycle.are_stopped.subscribe();
         loop {
             let paused = *stopped.borrow_and_update();
-            drop(own(&self.node.inner, &SingletonRecord { paused, ..self.record.clone() }));
+            drop(own(&self.node.inner, &self.record.clone().with_paused(paused)));
             // The node keeps the sender alive.
             let _ = stopped.changed().await;
         }

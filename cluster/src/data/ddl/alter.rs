@@ -1,10 +1,10 @@
 //! Changing tables while they are in use.
 
+use tabularaft_engine::error::TableError;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableName, TableOption};
 use tabularaft_store::LogIndex;
 
 use super::{copies, settings};
-use crate::engine::error::TableError;
 use crate::node::handle::Node;
 
 /// # Changing tables

@@ -1,12 +1,13 @@
 //! The methods of a node that create, drop and copy tables.
 
-use super::copies::{self, CopyOrder};
-use super::dropping;
-use crate::base::example::example;
-use crate::engine::error::TableError;
-use crate::node::handle::Node;
+use tabularaft_engine::error::TableError;
 use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
 use tabularaft_store::LogIndex;
+
+use super::copies::{self, CopyOrder};
+use super::dropping;
+use crate::node::example::example;
+use crate::node::handle::Node;
 
 /// # Creating, dropping and copying tables by name
 impl Node {

@@ -2,13 +2,13 @@
 
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::StartError;
 use tabularaft_store::View;
 
-use crate::base::runtime;
 use crate::data::ddl::declare::{is_refusal, view_of};
 use crate::data::ddl::renewal::update;
 use crate::data::ddl::wanted::{Missing, Wanted};
-use crate::engine::error::StartError;
 use crate::node::shared::NodeShared;
 
 /// The tables of all boot hooks. From now on the program may open them, also before they are expanded.

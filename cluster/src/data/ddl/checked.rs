@@ -6,6 +6,12 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::progress::OnProgress;
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::write::as_checked::{is_redefined, redefined};
+use tabularaft_engine::write::{Op, Rejection, Request};
 use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, SchemaChange, TableName};
 use tabularaft_store::{Effect, LogIndex};
@@ -14,12 +20,6 @@ use super::declare::{catch_up, follow_copy_mode, refused, view_of};
 use super::plan::{Basis, Plan, Planner, Setback, Trial};
 use super::trial::{count_ends, try_elsewhere, try_here};
 use super::versions::{self, MemberVersions};
-use crate::base::progress::OnProgress;
-use crate::base::released_texts::Cause;
-use crate::base::text::joined;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::write::as_checked::{is_redefined, redefined};
-use crate::engine::write::{Op, Rejection, Request};
 use crate::node::shared::NodeShared;
 
 /// How often a change begins again because its table has changed, as when all members start at once.

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Answer, Call, DigestOf};
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::{LogIndex, StoreError, TableDigest, TableView, View};
 
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::error::WriteError;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call, DigestOf};
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
 /// How long a node may take to apply the barrier and digest small tables.

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{Store, StoreError};
 
 use super::compare::reading_ms;
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call};
 
 /// A stored index whose entries are not those of its table's records.
 // Sent between members as JSON: add fields, never change one.

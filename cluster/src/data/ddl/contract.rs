@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::progress::OnProgress;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::TableError;
 use tabularaft_schema::__private::{Declaration, LayoutChange, Loss};
 use tabularaft_schema::{Layout, Record, TableName};
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
@@ -12,10 +16,6 @@ use super::plan::{Basis, Plan, Planner, Setback};
 use super::trial::own_type;
 use super::versions::{self, MemberVersions};
 use super::wanted::{check_level, has_details};
-use crate::base::progress::OnProgress;
-use crate::base::runtime;
-use crate::base::text::joined;
-use crate::engine::error::TableError;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

@@ -4,21 +4,21 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::copy_safety::CopyCommand;
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::replica::copy_report::{CopyReport, ReportedCopy};
+use tabularaft_engine::replica::member_survey::MemberSurvey;
+use tabularaft_engine::replica::{Replica, waiting};
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::Call;
+use tabularaft_engine::write::Rejection;
+use tabularaft_engine::write::copy_rules::why_voter_keeps;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, Table, TableId, TableName};
 
 use super::copy_room::{CopyPlan, CopyPlanner};
 use super::copy_target::{Awaited, CopyTarget, OnPhase};
 use super::{compare, copy_room};
-use crate::base::progress::Progress;
-use crate::engine::copy_safety::CopyCommand;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::replica::copy_report::{CopyReport, ReportedCopy};
-use crate::engine::replica::member_survey::MemberSurvey;
-use crate::engine::replica::{Replica, waiting};
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::Call;
-use crate::engine::write::Rejection;
-use crate::engine::write::copy_rules::why_voter_keeps;
 use crate::node::shared::NodeShared;
 
 /// A `copy-table` or a `move-copy`.

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::TableError;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Answer, Call, DigestOf};
 use tabularaft_schema::NodeName;
 use tabularaft_store::TableDigest;
 
 use super::compare::{self, READ_BYTES_PER_MS, reading_ms};
 use super::copy_room::holders_of;
 use super::copy_target::{CopyTarget, StepFailure};
-use crate::base::concurrent::join_all;
-use crate::base::text::joined;
-use crate::engine::error::TableError;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call, DigestOf};
 
 /// The copies that have answered are equal.
 pub(super) struct Comparison {

@@ -3,15 +3,14 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::text::size_text;
+use tabularaft_engine::error::TableError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::copy_report::{CopyReport, ReportedCopy};
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::transfer::room::{CopySize, Room, travelling_bytes};
 use tabularaft_schema::{CopyMode, NodeName, Table, TableName, TableOption};
-
-use crate::base::concurrent::join_all;
-use crate::base::text::size_text;
-use crate::engine::error::TableError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::copy_report::{CopyReport, ReportedCopy};
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::transfer::room::{CopySize, Room, travelling_bytes};
 
 /// From this share of its memory limit on, a node is close to the limit.
 const CLOSE_PERCENT: u64 = 80;

@@ -3,18 +3,18 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use tabularaft_engine::base::backoff::{Backoff, poll_pause};
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::copy_report::{CopyReport, ReportedCopy};
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transfer::outage::Outage;
 use tabularaft_schema::{CopyMode, Table};
 use tabularaft_store::LogIndex;
 
-use crate::base::backoff::{Backoff, poll_pause};
-use crate::base::progress::Progress;
-use crate::base::runtime;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::replica::Replica;
-use crate::engine::replica::copy_report::{CopyReport, ReportedCopy};
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::outage::Outage;
 use crate::node::health::indexes::awaiting_space_text;
 
 const RETRY_MS_MIN: u64 = 10;

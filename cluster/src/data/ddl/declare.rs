@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::write::{Op, Rejection};
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{IndexDef, IndexFunction, IndexOn, Table};
 use tabularaft_store::View;
@@ -11,11 +14,7 @@ use tabularaft_store::feature_level::LAYOUTS;
 
 use super::copies::await_holders;
 use super::wanted::{Attempt, Missing, Wanted, def_in, layout_at};
-use crate::base::runtime;
-
 use crate::data::indexes;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::write::{Op, Rejection};
 use crate::node::shared::NodeShared;
 
 pub(super) fn refused(why: impl ToString) -> WriteError {

@@ -1,17 +1,17 @@
 //! Drops a table, and remembers its `ttl` for a restore.
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::TableError;
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::table_facts::DroppedTable;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{Record as _, SchemaChange, TableName};
 use tabularaft_store::LogIndex;
 
 use super::declare::{catch_up, view_of};
-use crate::base::runtime;
-use crate::engine::error::TableError;
-use crate::engine::system::op::SystemOp;
-use crate::engine::system::read;
-use crate::engine::system::table_facts::DroppedTable;
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
 /// How many dropped tables the cluster remembers.

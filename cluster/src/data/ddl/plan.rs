@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::write::transform_check::Reshaping;
 use tabularaft_schema::__private::{Definition, LayoutChange, Loss, losses};
 use tabularaft_schema::{FieldType, Layout, RecordShape, Table, TableDef, TableName, Value};
 use tabularaft_store::feature_level::{DECLARATIONS, EPOCHS, LAYOUTS};
@@ -11,9 +14,6 @@ use super::declare::{refused, view_of};
 use super::trial::reshaping;
 use super::versions::MemberVersions;
 use super::wanted::skipped_migration;
-use crate::base::simulation::{self, Mutation};
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::write::transform_check::Reshaping;
 use crate::node::shared::NodeShared;
 
 /// One kind of destructive change, with its arguments.

@@ -6,6 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::ready;
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Record, Schema, TableDef, TableName};
 use tabularaft_store::{Store, TableView, View};
@@ -13,8 +15,6 @@ use tabularaft_store::{Store, TableView, View};
 use super::sharded::declared_for;
 use super::wanted::{Attempt, Wanted, unmigrated_version};
 use crate::data::cautions::Cautions;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::ready;
 
 /// The status shows this many of a node; its log has all.
 const WARNINGS_MAX: usize = 20;

@@ -4,16 +4,16 @@
 use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::progress::OnProgress;
+use tabularaft_engine::error::TableError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_schema::{TableDef, TableName};
 
 use super::declare::{ensure, ensure_reserved, is_refusal, view_of};
 use super::sharded::declared_for;
 use super::transform::{transform, transformed};
 use super::wanted::{Attempt, Missing, Wanted};
-use crate::base::progress::OnProgress;
-use crate::engine::error::TableError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::node::shared::NodeShared;
 
 pub(crate) struct Renewal {

@@ -5,14 +5,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, TableError, WriteError};
+use tabularaft_engine::write::{Combine, Delta, Op, Request, Update};
 use tabularaft_schema::{Record, TableDef};
 
 use super::declare::refused;
-use crate::base::runtime;
 use crate::data::table::{Sum, Table};
-use crate::engine::error::ReadError;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::write::{Combine, Delta, Op, Request, Update};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

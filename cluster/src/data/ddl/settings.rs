@@ -2,6 +2,9 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::write::as_checked::is_redefined;
 use tabularaft_schema::__private::{Loss, LossKind};
 use tabularaft_schema::{CopyMode, Schema, SchemaChange, TableName, TableOption};
 use tabularaft_store::feature_level::STORED_INDEXES;
@@ -12,9 +15,6 @@ use super::copies::refuse_waiting;
 use super::copy_room::stored_indexes_set_by;
 use super::declare::{catch_up, refused, view_of};
 use super::plan::{Basis, Plan, Planner, Setback};
-use crate::base::runtime;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::write::as_checked::is_redefined;
 use crate::node::shared::NodeShared;
 
 /// The pause before options are set again, after other changes of the table have come first.

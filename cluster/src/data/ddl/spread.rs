@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_store::LogIndex;
 
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::node::shared::NodeShared;
 
 /// A member that hangs, or is far behind, delays the caller by this much.

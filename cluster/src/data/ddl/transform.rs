@@ -8,6 +8,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::progress::{OnProgress, Progress};
+use tabularaft_engine::base::runtime::{self, Boxed};
+use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_schema::__private::{Declaration, LayoutChange};
 use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableName};
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
@@ -20,9 +23,6 @@ use super::plan::{Basis, Plan, Planner, Setback};
 use super::sharded::declared_for;
 use super::trial::reshaping;
 use super::wanted::{check_level, has_details};
-use crate::base::progress::{OnProgress, Progress};
-use crate::base::runtime::{self, Boxed};
-use crate::engine::error::{TableError, WriteError};
 use crate::node::shared::NodeShared;
 
 const POLL_MS: u64 = 50;

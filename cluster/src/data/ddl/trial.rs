@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::progress::OnProgress;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::write::transform_check::Reshaping;
 use tabularaft_schema::__private::{Declaration, LayoutChange, LeanSort};
 use tabularaft_schema::{Layout, SchemaError, TableName, Value};
 use tabularaft_store::{Effect, TableView, View};
 
 use super::declare::{catch_up, refused, view_of};
 use super::versions::MemberVersions;
-use crate::base::progress::OnProgress;
-use crate::base::runtime;
-use crate::engine::error::{TableError, WriteError};
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::write::transform_check::Reshaping;
 use crate::node::shared::NodeShared;
 
 /// How long another member may take to read a table.

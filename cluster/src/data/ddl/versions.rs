@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime::Boxed;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{Layout, NodeName, TableName};
 use tabularaft_store::MemberStatus;
 
 use super::wanted::layout_at;
-use crate::base::concurrent::join_all;
-use crate::base::runtime::Boxed;
-use crate::engine::error::WriteError;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::error::PeerError;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::node::shared::NodeShared;
 
 /// How long a member may take to answer.

@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Difference, IndexDef, Layout, TableDef, TableId, TableName};
 use tabularaft_store::View;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS, STORED_INDEXES};
 
 use super::sharded::declared_for;
-use crate::base::simulation::{self, Mutation};
 
 /// A table that a program wants.
 #[derive(Clone)]

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{Key, Layout, Record, TableDef, TableName};
 use tabularaft_store::{LogIndex, TableEvent};
 
 use super::feed::SelectedChange;
 use crate::data::member_view::event::MemberEvent;
-use crate::engine::error::ReadError;
 
 /// One change. `R` is the record type, or [`AnyRecord`](crate::AnyRecord) in a subscription to all tables.
 #[derive(Debug, Clone, PartialEq)]

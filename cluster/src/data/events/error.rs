@@ -1,10 +1,10 @@
 //! Why a subscription fails.
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::TableName;
 use tabularaft_store::{HistoryError, LogIndex};
 
 use super::position::ClusterPosition;
-use crate::engine::error::ReadError;
 
 /// Why a subscription did not begin, or cannot continue.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]

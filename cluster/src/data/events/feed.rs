@@ -4,6 +4,10 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::read_index::ReadIndex;
+use tabularaft_engine::replica::readable::ready;
 use tabularaft_schema::TableName;
 use tabularaft_store::{Change, HistoryEntry, LogIndex, Position, Store, SystemState};
 use tokio::sync::watch;
@@ -11,10 +15,6 @@ use tokio::sync::watch;
 use super::error::SubscribeError;
 use super::position::ClusterPosition;
 use super::selector::Selector;
-use crate::engine::error::ReadError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::read_index::ReadIndex;
-use crate::engine::replica::readable::ready;
 
 /// How many entries a subscriber takes from the history at once. They stay in memory until it has used them, at most
 /// a megabyte each.

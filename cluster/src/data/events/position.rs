@@ -9,7 +9,7 @@ use tabularaft_schema::{FieldShape, FieldType, KeyField, MapKey};
 use tabularaft_store::{LogIndex, Position, SystemState};
 
 /// The Raft group to whose log positions belong. There is one so far.
-const GROUP: u32 = crate::engine::rpc::message::GROUP;
+const GROUP: u32 = tabularaft_engine::rpc::message::GROUP;
 
 /// A position in the changes of one cluster: every change up to it has been returned. It means the same on every
 /// node.

@@ -1,11 +1,12 @@
 //! Subscriptions to all tables.
 
+use tabularaft_engine::error::ReadError;
+
 use super::error::SubscribeError;
 use super::feed::Feed;
 use super::selector::Selector;
 use super::subscription::Subscription;
 use crate::data::transaction::ReadView;
-use crate::engine::error::ReadError;
 use crate::node::any_record::{AnyRecord, as_any};
 use crate::node::handle::Node;
 

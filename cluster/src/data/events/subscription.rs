@@ -6,6 +6,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::Stream;
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::TableName;
 use tabularaft_store::View;
 
@@ -13,7 +14,6 @@ use super::change::{Change, Reading};
 use super::error::SubscribeError;
 use super::feed::Feed;
 use super::position::ClusterPosition;
-use crate::base::runtime;
 use crate::data::ddl::record_types::InUse;
 
 /// How long a node that is behind may take to reach the position at which a subscription resumes.

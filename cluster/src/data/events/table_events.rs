@@ -3,6 +3,7 @@
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{KeyFor, KeyPrefix, Record, TableId};
 use tabularaft_store::View;
 
@@ -13,7 +14,6 @@ use super::selector::Selector;
 use super::subscription::Subscription;
 use crate::data::table::Table;
 use crate::data::table::record_iter::Records;
-use crate::engine::error::ReadError;
 
 /// # Following changes
 impl<R: Record> Table<R> {

@@ -4,17 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::progress::{OnProgress, Progress};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, TableError, WriteError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::ReportedState;
+use tabularaft_engine::write::{Op, Rejection, Request};
 use tabularaft_schema::{IndexDef, SchemaChange, TableId, TableName};
 use tabularaft_store::LogIndex;
 
 use super::report;
-use crate::base::progress::{OnProgress, Progress};
-use crate::base::runtime;
 use crate::data::ddl::spread::await_members;
-use crate::engine::error::{ReadError, TableError, WriteError};
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::ReportedState;
-use crate::engine::write::{Op, Rejection, Request};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

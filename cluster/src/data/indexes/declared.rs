@@ -1,12 +1,12 @@
 //! Which index of a table a program means. While versions of a record type differ, so may what they call by one name.
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::{Declaration, LogicalType};
 use tabularaft_schema::{IndexDef, IndexKeys, IndexOn, Value};
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexView, TableView};
 
 use crate::data::transaction::{Next, Span};
-use crate::engine::error::ReadError;
 
 /// How many entries one scan of the table makes for a read that has no index. It holds up to twice as many.
 const SCANNED_ENTRIES_MIN: usize = 64;

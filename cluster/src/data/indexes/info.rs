@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::{IndexState, TableView};
 
-use crate::engine::error::ReadError;
 use crate::node::handle::Node;
 
 /// A secondary index on this node.

@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::rpc::message::ReportedState;
+use tabularaft_engine::write::{Op, Rejection, Request};
 use tabularaft_schema::{SchemaChange, TableId, TableName};
 
 use super::report;
-use crate::base::runtime;
-use crate::engine::error::WriteError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::rpc::message::ReportedState;
-use crate::engine::write::{Op, Rejection, Request};
 
 /// How long the node that added an index has to activate it, before the leader does so.
 const ADDER_MS: u64 = 10_000;

@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Answer, Call, IndexReport, ReportedState};
+use tabularaft_engine::write::{DUPLICATES_LISTED_MAX, refuse_duplicates};
 use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::{IndexState, IndexView, TableView};
-
-use crate::base::concurrent::join_all;
-use crate::base::progress::Progress;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call, IndexReport, ReportedState};
-use crate::engine::write::{DUPLICATES_LISTED_MAX, refuse_duplicates};
 
 const ANSWER_MS: u64 = 1_000;
 

@@ -2,17 +2,17 @@
 
 use std::ops::{Bound, RangeBounds};
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::decode;
 use tabularaft_schema::{Key, Record, Value};
 use tabularaft_store::key_of_storage_key;
 
 use super::declared::entries;
 use super::walk::{IndexWalk, Narrowing, Visit};
-use crate::base::debug::impl_debug;
 use crate::data::paging::PageLimits;
 use crate::data::table::{Cursor, Page, Table};
 use crate::data::transaction::Reading;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::decode;
 
 /// A scan through a secondary index: all records in the order of their values, unless narrowed. Several
 /// bounds intersect. A record is

@@ -2,16 +2,16 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{IndexKeys, IndexValues, Value};
 use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView};
 
 use super::declared::entries;
-use crate::base::text::joined;
 use crate::data::paging::{PageLimits, Pager, Resume};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::data::transaction::{Next, Passes, Reading, Span};
-use crate::engine::error::ReadError;
 
 #[derive(Debug, Clone)]
 pub(crate) struct IndexWalk {

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::TableId;
 use tabularaft_store::IndexBounds;
 
 use super::resume::{DIGEST_BYTES, Resume, is_bag_in_rewrite, place_after, present_key};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::data::transaction::{Next, Passes, Reading};
-use crate::engine::error::ReadError;
 
 /// The most records that a request examines, however few pass its filter: the page must arrive before its caller times out.
 const EXAMINED_MAX: usize = 200_000;

@@ -10,11 +10,10 @@
 
 use std::ops::Bound;
 
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{FieldType, TableDef, TableKind};
 use tabularaft_store::{IndexBounds, StoredRecord, TableView, bag_storage_key, key_of_storage_key};
-
-use crate::base::simulation::{self, Mutation};
-use crate::engine::error::ReadError;
 
 /// The end of a bag's storage key.
 pub(super) const DIGEST_BYTES: usize = size_of::<u128>();

@@ -5,12 +5,12 @@
 use std::ops::Bound;
 
 use bytes::Bytes;
+use tabularaft_engine::error::ReadError;
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexBounds, IndexView};
 
 use super::pager::{Arrival, Pager};
 use crate::data::transaction::{Passes, Span};
-use crate::engine::error::ReadError;
 
 /// Each batch of a set in memory costs a look at all keys, so batches begin large and grow quickly.
 const SORTED_BATCH_MIN: usize = 1_024;

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use proptest::prelude::*;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{FieldType, RecordShape, SchemaChange, TableDef, TableId, TableKind};
 use tabularaft_store::{Batch, Effect, IndexBounds, Position, Store, StoreOptions, bag_storage_key};
 
 use super::{Arrival, PageLimits, Paged, Pager, Resume, directed};
 use crate::data::transaction::Reading;
-use crate::engine::error::ReadError;
 
 const TABLE: TableId = TableId(1);
 

@@ -2,11 +2,10 @@
 
 use std::borrow::Cow;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::{Declaration, FieldPath, LogicalType};
 use tabularaft_schema::{Condition, RecordError, Value};
 use tabularaft_store::TableView;
-
-use crate::engine::error::ReadError;
 
 /// What a condition tests, or what records are ordered by.
 #[derive(Debug, Clone)]

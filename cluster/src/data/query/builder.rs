@@ -1,13 +1,13 @@
 //! Queries of a typed table.
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::progress::{OnProgress, Progress};
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::Record;
 
 use super::wanted::Wanted;
-use crate::base::debug::impl_debug;
-use crate::base::progress::{OnProgress, Progress};
 use crate::data::table::Table;
 use crate::data::transaction::{ReadTable, Reading};
-use crate::engine::error::ReadError;
 
 /// A query of a typed table. It reads one view of the local copy, on the fastest access path that the table
 /// offers: by key, by a range of keys, through a secondary index, or else by a scan of all records.

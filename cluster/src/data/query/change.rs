@@ -4,21 +4,21 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, TableError, WriteError};
+use tabularaft_engine::replica::readable::decode;
+use tabularaft_engine::write::{check_writable, not_applicable};
 use tabularaft_schema::{Record, TableKind};
 use tabularaft_store::{TableView, bag_storage_key, key_of_storage_key};
 
 use super::builder::{Query, ReadQuery};
 use super::compiled::Compiled;
 use super::targets::Targets;
-use crate::base::example::example;
-use crate::base::progress::Progress;
-use crate::base::runtime;
 use crate::data::table::BulkError;
 use crate::data::table::write::write_error;
 use crate::data::transaction::{Reading, TransactionError, TxError, TxTable};
-use crate::engine::error::{ReadError, TableError, WriteError};
-use crate::engine::replica::readable::decode;
-use crate::engine::write::{check_writable, not_applicable};
+use crate::node::example::example;
 use crate::node::handle::Node;
 
 /// By default the most records of one step, unless an update finds more under one key of a bag. A step that is too large for a

@@ -1,12 +1,12 @@
 //! A filter that has been checked against a table, ready to be evaluated on each record.
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::{Declaration, FieldPath, LogicalType};
 use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, RecordShape, Subject, Value, field};
 use tabularaft_store::{IndexView, TableView};
 
 use super::as_read::QueriedField;
 use crate::data::indexes::declared::{differing, in_table};
-use crate::engine::error::ReadError;
 
 /// A filter whose fields exist and whose values are of their types.
 #[derive(Debug, Clone)]

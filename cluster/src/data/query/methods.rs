@@ -2,6 +2,8 @@
 
 use std::ops::{ControlFlow, RangeBounds};
 
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::decode;
 use tabularaft_schema::{Filter, IndexHandle, KeyFor, KeyPrefix, Record, ValueFor, by_index};
 use tabularaft_store::{IndexBounds, TableView};
 
@@ -11,8 +13,6 @@ use super::plan::Plan;
 use super::wanted::Wanted;
 use crate::data::paging::PageLimits;
 use crate::data::table::{Cursor, Page, key_bounds};
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::decode;
 
 /// There are two types, because a `Query` can be sent to other threads and a transaction cannot.
 macro_rules! query_methods {

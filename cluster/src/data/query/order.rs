@@ -1,12 +1,12 @@
 //! The order of a query: the named fields, and then the key. An access path may give the whole order, or its beginning.
 
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{FieldType, RecordError, TableDef, Value};
 use tabularaft_store::TableView;
 
 use super::as_read::QueriedField;
-use crate::base::text::joined;
-use crate::engine::error::ReadError;
 
 /// The fields that come before the key; none in key order.
 #[derive(Debug, Clone)]

@@ -1,5 +1,6 @@
 //! Pages of a query. A cursor does not depend on the access path, which may change from page to page.
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{Condition, Filter, Subject, field};
 use tabularaft_store::TableView;
 
@@ -10,7 +11,6 @@ use super::wanted::Wanted;
 use crate::data::paging::{PageLimits, Pager, Resume};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::data::transaction::{Passes, Reading};
-use crate::engine::error::ReadError;
 
 impl Wanted<'_> {
     /// The records after the cursor, by the query's order and then by their keys. The caller applies an offset.

@@ -3,18 +3,17 @@
 
 use std::ops::Bound;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{Condition, Filter, IndexOn, TableKind};
 use tabularaft_store::{IndexBounds, IndexView, TableView};
 
-use super::candidates;
 use super::compiled::{Compiled, index_of};
 use super::order::Order;
 use super::plan::{Chosen, Path};
-use super::planner;
 use super::run::Prepared;
+use super::{candidates, planner};
 use crate::data::paging::{Arrival, Pager, directed};
 use crate::data::transaction::{Passes, Reading};
-use crate::engine::error::ReadError;
 
 /// For a page in key order, the entries of a range of values have to be sorted. With more entries the index is not used.
 const SORTED_MAX: usize = 100_000;

@@ -2,12 +2,12 @@
 
 use std::thread;
 
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::decode;
 use tabularaft_schema::Record;
 
 use super::builder::Query;
 use super::run::Share;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::decode;
 
 impl<R: Record> Query<'_, R> {
     /// Folds all records on `threads` threads, in no particular order, and merges the results of the threads. All

@@ -4,6 +4,8 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{
     Condition, CopyMode, FieldType, Filter, SchemaChange, Subject, TableDef, TableId, TableOption, Value,
 };
@@ -13,8 +15,6 @@ use tabularaft_store::{Batch, Effect, IndexBounds, Position, Store, StoreOptions
 use super::run::Prepared;
 use crate::data::paging::{PageLimits, Pager};
 use crate::data::transaction::{Reading, read_after};
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::ReadError;
 
 const TABLE: TableId = TableId(1);
 const RECORDS: u64 = 900;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{TableKind, Value};
 use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView};
 
@@ -12,7 +13,6 @@ use super::order::Order;
 use super::plan::{Chosen, Path};
 use crate::data::paging::directed;
 use crate::data::transaction::{Next, Reading, Span};
-use crate::engine::error::ReadError;
 
 /// An access path, and the conditions that are still to be checked on each record.
 pub(crate) struct Prepared {

@@ -3,12 +3,12 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use tabularaft_engine::error::TooLarge;
+use tabularaft_engine::write::not_applicable;
 use tabularaft_schema::{TableDef, TableKind};
 use tabularaft_store::{TableView, key_of_storage_key};
 
 use crate::data::transaction::TxError;
-use crate::engine::error::TooLarge;
-use crate::engine::write::not_applicable;
 
 /// What a query has found.
 pub(super) struct Targets {

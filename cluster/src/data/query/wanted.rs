@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::Filter;
 use tabularaft_store::{IndexBounds, TableView};
@@ -13,7 +14,6 @@ use super::plan::Plan;
 use super::planner::{self, COUNTED_MAX};
 use super::run::{Prepared, RecordTest};
 use crate::data::transaction::{Next, Passes, Reading};
-use crate::engine::error::ReadError;
 
 /// What a query asks of a table, without the caller's closures.
 #[derive(Debug, Clone)]

@@ -1,11 +1,11 @@
 //! The three methods that every user of a table needs first.
 
+use tabularaft_engine::error::{ReadError, WriteError};
 use tabularaft_schema::{KeyFor, Record};
 
 use super::write::{count, version};
 use super::{Table, requests};
-use crate::base::example::example;
-use crate::engine::error::{ReadError, WriteError};
+use crate::node::example::example;
 
 /// # Get, insert and delete
 impl<R: Record> Table<R> {

@@ -3,14 +3,14 @@
 use std::borrow::Borrow;
 
 use bytes::Bytes;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::error::fate::{Classified, Fate};
 use tabularaft_schema::Record;
 
 use super::write::parts;
 use super::{Table, requests};
-use crate::base::example::example;
 use crate::data::transaction::TransactionError;
-use crate::engine::error::WriteError;
-use crate::engine::error::fate::{Classified, Fate};
+use crate::node::example::example;
 
 /// The default limits of one step. A larger step may have as many bytes for each record.
 const STEP_RECORDS: usize = 1_000;

@@ -3,15 +3,15 @@
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::functions::Function;
+use tabularaft_engine::write::{Changed, Combine, Delta, Rejection, Update, appendix, not_applicable};
 use tabularaft_schema::__private::{Declaration, FieldChange, FieldPath, LogicalType};
 use tabularaft_schema::{FieldUpdate, Layout, Record, RecordError, TableDef, Value};
 use tabularaft_store::OpResult;
 
 use super::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
-use crate::engine::error::WriteError;
-use crate::engine::write::functions::Function;
-use crate::engine::write::{Changed, Combine, Delta, Rejection, Update, appendix, not_applicable};
 
 /// Who knows whether the record type can hold the outcome of a change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

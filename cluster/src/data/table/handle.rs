@@ -4,16 +4,16 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::lock_token::FencingToken;
+use tabularaft_engine::write::{Durability, Guard};
 use tabularaft_schema::{Record, TableName};
 
 use super::lookup::{self, TableLookup};
 use super::table_id_cache::TableIdCache;
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
 use crate::data::ddl::record_types::InUse;
-use crate::engine::error::ReadError;
-use crate::engine::system::lock_token::FencingToken;
-use crate::engine::write::{Durability, Guard};
+use crate::node::example::example;
 use crate::node::shared::NodeShared;
 
 /// A record with the version under which it is stored. Versions grow with every write anywhere in the cluster and are

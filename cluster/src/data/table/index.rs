@@ -3,13 +3,13 @@
 use std::marker::PhantomData;
 use std::ops::RangeBounds;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{IndexHandle, Record, Value, ValueFor};
 
 use super::Table;
-use crate::base::debug::impl_debug;
 use crate::data::indexes::IndexScan;
 use crate::data::indexes::declared::entries;
-use crate::engine::error::ReadError;
 
 /// A secondary index of a typed table. Reads are local, as those of the [`Table`] are.
 ///

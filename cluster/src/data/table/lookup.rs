@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::ready;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::TableName;
 use tabularaft_store::{TableView, View};
 
 use super::table_id_cache::TableIdCache;
 use crate::data::ddl::record_types::InUse;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::ready;
 use crate::node::shared::NodeShared;
 
 /// The parts of a handle that identify its table.

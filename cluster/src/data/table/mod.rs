@@ -22,6 +22,7 @@ mod lookup;
 mod no_wait;
 mod open;
 pub(crate) mod record_iter;
+mod register_function;
 pub(crate) mod requests;
 pub(crate) mod sum;
 mod table_id_cache;

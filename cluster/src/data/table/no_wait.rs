@@ -5,15 +5,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{FailedWrite, FlushError, WriteError};
+use tabularaft_engine::write::{Op, Rejection, Request};
 use tabularaft_schema::{KeyFor, Record};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::Table;
 use super::write::{bytes, parts};
-use crate::base::debug::impl_debug;
-use crate::base::runtime;
-use crate::engine::error::{FailedWrite, FlushError, WriteError};
-use crate::engine::write::{Op, Rejection, Request};
 
 /// Writes of one handle that may be queued or in flight.
 const WAITING_MAX: usize = 8_192;

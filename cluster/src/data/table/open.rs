@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, TableError};
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{Record, TableName};
 
-use crate::base::example::example;
-use crate::base::runtime;
 use crate::data::ddl::declare::ensure;
 use crate::data::ddl::spread::await_members;
 use crate::data::ddl::wanted::Wanted;
 use crate::data::table::Table;
-use crate::engine::error::{ReadError, TableError};
+use crate::node::example::example;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

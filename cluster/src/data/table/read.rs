@@ -3,16 +3,16 @@
 use std::ops::{Bound, RangeBounds};
 use std::sync::Arc;
 
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::{all_decoded, decode, lend};
 use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, RecordRef, TableKind};
 use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
 
 use super::bounds::key_bounds;
 use super::{Table, Versioned};
-use crate::base::example::example;
 use crate::data::plain_reads::PlainReads;
 use crate::data::table::record_iter::Records;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::{all_decoded, decode, lend};
+use crate::node::example::example;
 
 /// # Reading
 impl<R: Record> Table<R> {

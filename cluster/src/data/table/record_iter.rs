@@ -3,17 +3,17 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::{decode, lend};
 use tabularaft_schema::{Record, RecordRef, TableId};
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView, View};
 
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
 use crate::data::paging::{PageLimits, Pager, Resume};
 use crate::data::table::{Cursor, Page};
 use crate::data::transaction::Reading;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::{decode, lend};
+use crate::node::example::example;
 
 /// How many records are decoded at first, before it is known how many are wanted.
 const BATCH_RECORDS_MIN: usize = 16;

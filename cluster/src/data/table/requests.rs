@@ -1,11 +1,11 @@
 //! The request of each write of a table. Local and remote tables send the same requests.
 
 use bytes::Bytes;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::{Guard, Op, Rejection, Request, not_applicable};
 use tabularaft_schema::{Key, KeyFor, Record, RecordError, TableDef, TableId, TableKind};
 
 use super::Versioned;
-use crate::engine::error::WriteError;
-use crate::engine::write::{Guard, Op, Rejection, Request, not_applicable};
 
 /// A key of any table, in its stored form.
 #[derive(Debug, Clone)]

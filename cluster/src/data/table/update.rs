@@ -5,6 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tabularaft_engine::base::runtime::Boxed;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::functions::Function;
+use tabularaft_engine::write::{Combine, Delta, Op, Request, Update};
 use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
@@ -14,12 +18,8 @@ use super::requests::Encoded;
 use super::sum::{Sum, sum};
 use super::write::{bytes, is_decided_at, version};
 use super::{Table, requests};
-use crate::base::example::example;
-use crate::base::runtime::Boxed;
 use crate::data::transaction::{TransactionError, TransactionOptions, TxError, TxTable};
-use crate::engine::error::WriteError;
-use crate::engine::write::functions::Function;
-use crate::engine::write::{Combine, Delta, Op, Request, Update};
+use crate::node::example::example;
 use crate::node::handle::Node;
 
 /// # Changing a record in place

@@ -2,14 +2,14 @@
 
 use std::ops::Bound;
 
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::decoded;
 use tabularaft_schema::{KeyFor, Record};
 use tabularaft_store::{ALL_KEYS, KeyBounds};
 
 use super::Table;
 use super::bounds::end_of;
 use super::cursor::{Cursor, Page};
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::decoded;
 
 /// # Stepping and paging
 ///

@@ -3,6 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::runtime::{self, Boxed};
+use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
+use tabularaft_engine::write::{Committed, Guard, Rejection, Request};
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{KeyFor, Layout, Record, TableDef, TableId};
 use tabularaft_store::OpResult;
@@ -11,10 +14,7 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 use super::lookup::TableLookup;
 pub(crate) use super::requests::{bytes, parts};
 use super::{Table, requests};
-use crate::base::example::example;
-use crate::base::runtime::{self, Boxed};
-use crate::engine::error::{ReadError, RemoteError, WriteError};
-use crate::engine::write::{Committed, Guard, Rejection, Request};
+use crate::node::example::example;
 use crate::node::shared::NodeShared;
 
 /// # Conditional writes and deletions

@@ -4,6 +4,8 @@ use std::ops::{ControlFlow, RangeBounds};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::write::{Guard, Op};
 use tabularaft_schema::{
     FieldType, IndexKeys, RecordShape, SchemaChange, TableDef, TableId, TableKind, Value,
 };
@@ -12,8 +14,6 @@ use tabularaft_store::{
 };
 
 use super::{Next, Span, read_after};
-use crate::engine::config::node::NodeConfig;
-use crate::engine::write::{Guard, Op};
 
 const TABLE: TableId = TableId(1);
 const KEY: Bytes = Bytes::from_static(&1_u64.to_be_bytes());

@@ -1,13 +1,13 @@
 //! Writes in a transaction that depend on the stored record. The record counts as read, so the leader confirms each refusal.
 
 use bytes::Bytes;
+use tabularaft_engine::write::Rejection;
 use tabularaft_schema::{Key, KeyFor, Record};
 
 use super::error::TxError;
 use super::write_table::TxTable;
-use crate::base::example::example;
 use crate::data::table::requests::{Encoded, bytes, check_one_per_key, check_version, replaced};
-use crate::engine::write::Rejection;
+use crate::node::example::example;
 
 /// # Writing on a condition
 ///

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::hot::marks;
+use tabularaft_engine::write::{RecordKey, Rejection};
 use tabularaft_schema::{Layout, TableDef, TableKind};
 use tabularaft_store::{TableView, View, key_of_storage_key};
 
-use crate::base::runtime;
 use crate::data::transaction::TransactionError;
-use crate::engine::replica::Replica;
-use crate::engine::write::hot::marks;
-use crate::engine::write::{RecordKey, Rejection};
 
 /// How long to wait for a change that was in flight. It may never arrive: another leader may have been elected.
 const WAIT_MAX: Duration = Duration::from_secs(1);

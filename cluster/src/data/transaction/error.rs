@@ -1,10 +1,9 @@
 //! Why a transaction was not committed.
 
+use tabularaft_engine::error::fate::{Classified, Fate, Retry};
+use tabularaft_engine::error::{ReadError, TooLarge, WriteError};
+use tabularaft_engine::write::Rejection;
 use tabularaft_schema::RecordError;
-
-use crate::engine::error::fate::{Classified, Fate, Retry};
-use crate::engine::error::{ReadError, TooLarge, WriteError};
-use crate::engine::write::Rejection;
 
 /// The application's reason for aborting a transaction.
 type Reason = Box<dyn std::error::Error + Send + Sync>;

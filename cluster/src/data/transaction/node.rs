@@ -1,12 +1,13 @@
 //! Transactions and views of a node.
 
+use tabularaft_engine::error::ReadError;
+
 use super::error::{TransactionError, TxError};
 use super::options::{Transacted, TransactionOptions};
 use super::run;
 use super::tx::Tx;
 use super::view::ReadView;
-use crate::base::example::example;
-use crate::engine::error::ReadError;
+use crate::node::example::example;
 use crate::node::handle::Node;
 
 /// # Transactions and views

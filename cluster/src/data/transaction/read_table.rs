@@ -4,19 +4,19 @@ use std::marker::PhantomData;
 use std::ops::{Bound, ControlFlow, RangeBounds};
 
 use bytes::Bytes;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::{all_decoded, decode, lend};
 use tabularaft_schema::{IndexHandle, Key, KeyFor, KeyPrefix, Record, RecordRef, TableId, TableKind};
 use tabularaft_store::TableView;
 
 use super::reading::Reading;
 use super::scan::Scan;
-use crate::base::debug::impl_debug;
 use crate::data::indexes::IndexScan;
 use crate::data::plain_reads::PlainReads;
 use crate::data::table::read::first_row;
 use crate::data::table::requests::unversioned;
 use crate::data::table::{Cursor, Page, TypedIndex, Versioned};
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::{all_decoded, decode, lend};
 
 /// The records of one table, as a transaction or a view sees them: all at one moment, in a transaction with its own
 /// writes.

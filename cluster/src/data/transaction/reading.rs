@@ -7,6 +7,8 @@ use std::iter::Peekable;
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::write::Space;
 use tabularaft_schema::TableKind;
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{
@@ -16,8 +18,6 @@ use tabularaft_store::{
 use super::reads::Range;
 use super::state::TxState;
 use super::writes::Own;
-use crate::engine::error::ReadError;
-use crate::engine::write::Space;
 
 /// If a scan stops within a key of a bag, it guards up to this many records of the key one by one, or else the whole key.
 const GUARDED_RECORDS_MAX: usize = 16;

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::write::Space;
 use tabularaft_schema::IndexValues;
 use tabularaft_store::{IndexEntry, IndexView, key_of_storage_key};
 
 use super::reading::{Next, Reached, Reading, Span, written_key};
-use crate::engine::error::ReadError;
-use crate::engine::write::Space;
 
 /// A record that a transaction has written, and its entry in the index.
 struct OwnEntry {

@@ -4,10 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
+use tabularaft_engine::write::hot::marks;
+use tabularaft_engine::write::{Guard, RecordKey, Space, bound_bytes};
 use tabularaft_schema::TableId;
-
-use crate::engine::write::hot::marks;
-use crate::engine::write::{Guard, RecordKey, Space, bound_bytes};
 
 /// The records and ranges that were read, each once.
 #[derive(Debug, Default)]

@@ -5,6 +5,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use tabularaft_engine::base::runtime::{self, Boxed};
+use tabularaft_engine::error::{ReadError, WriteError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::hot::{Bypass, Lease, marks};
+use tabularaft_engine::write::{RecordKey, Rejection, Request};
 use tabularaft_store::LogIndex;
 
 use super::conflict::{Conflict, wait_for_version};
@@ -13,12 +18,7 @@ use super::options::{Transacted, TransactionOptions};
 use super::reads::Range;
 use super::state::TxState;
 use super::tx::Tx;
-use crate::base::runtime::{self, Boxed};
 use crate::data::plain_reads::PlainReads;
-use crate::engine::error::{ReadError, WriteError};
-use crate::engine::replica::Replica;
-use crate::engine::write::hot::{Bypass, Lease, marks};
-use crate::engine::write::{RecordKey, Rejection, Request};
 use crate::node::handle::LAST_ATTEMPT;
 use crate::node::shared::NodeShared;
 

@@ -3,14 +3,14 @@
 use std::marker::PhantomData;
 use std::ops::{ControlFlow, RangeBounds};
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::readable::decode;
 use tabularaft_schema::{CompoundKey, FieldType, Key, KeyFor, KeyPrefix, Record, Value};
 use tabularaft_store::IndexBounds;
 
 use super::reading::{Reading, Span};
-use crate::base::debug::impl_debug;
 use crate::data::table::key_bounds;
-use crate::engine::error::ReadError;
-use crate::engine::replica::readable::decode;
 
 /// A scan of a table in a transaction or a view: all records in key order, unless narrowed. Several bounds intersect.
 ///

@@ -4,6 +4,10 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::{ReadError, TooLarge};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::{Durability, Guard, Op, RecordKey};
 use tabularaft_schema::TableId;
 use tabularaft_store::{LogIndex, TableView, View};
 
@@ -11,11 +15,6 @@ use super::Reading;
 use crate::data::cautions::Cautions;
 use crate::data::transaction::reads::{Reads, Room};
 use crate::data::transaction::writes::Writes;
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::ReadError;
-use crate::engine::error::TooLarge;
-use crate::engine::replica::Replica;
-use crate::engine::write::{Durability, Guard, Op, RecordKey};
 
 /// What was read and written so far, and the limits for it.
 #[derive(Debug)]

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::system::lock_token::FencingToken;
+use tabularaft_engine::write::{Durability, Guard, RecordKey, Rejection};
 use tabularaft_schema::Record;
 use tabularaft_store::{LogIndex, TableView, View};
 
@@ -12,11 +15,8 @@ use super::error::TxError;
 use super::state::TxState;
 use super::view::logical_time;
 use super::write_table::TxTable;
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
 use crate::data::table::Table;
-use crate::engine::system::lock_token::FencingToken;
-use crate::engine::write::{Durability, Guard, RecordKey, Rejection};
+use crate::node::example::example;
 use crate::node::shared::NodeShared;
 
 /// One attempt of a transaction: reads come from one view, writes are collected. See
@@ -195,7 +195,7 @@ impl Tx {
     pub(super) fn failure(&self) -> TxError {
         let state = self.state.borrow();
         match (&state.unexpanded, state.check_size()) {
-            (Some(table), _) => Rejection::NotExpanded { table: table.clone() }.into(),
+            (Some(table), _) => Rejection::not_expanded(table.clone()).into(),
             (None, Err(limit)) => limit.into(),
             (None, Ok(())) => TxError::abort("the closure has failed"),
         }

@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use serde::Serialize;
+use tabularaft_engine::write::functions::Function;
+use tabularaft_engine::write::{Combine, Delta, Op, Update};
 use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
 
 use super::error::TxError;
 use super::write_table::TxTable;
 use crate::data::table::changes::{Checker, append, call, checker, combine, computed, typed};
-use crate::engine::write::functions::Function;
-use crate::engine::write::{Combine, Delta, Op, Update};
 
 /// # Changing a record in place
 impl<R: Record> TxTable<'_, R> {

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{NodeId, NodeName, Record};
 use tabularaft_store::{LogIndex, View, feature_level};
 
 use super::read_table::ReadTable;
-use crate::base::debug::impl_debug;
 use crate::data::table::Table;
-use crate::engine::error::ReadError;
 use crate::node::shared::NodeShared;
 
 /// All tables of this node at one moment. Taking one costs next to nothing; while it is held, records that are

@@ -5,6 +5,9 @@ use std::cell::RefCell;
 use std::ops::Deref;
 
 use bytes::Bytes;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::write::{Op, Rejection, not_applicable};
 use tabularaft_schema::{KeyFor, Layout, Record, TableId};
 use tabularaft_store::TableView;
 
@@ -13,10 +16,7 @@ use super::read_table::ReadTable;
 use super::reading::Reading;
 use super::state::TxState;
 use super::writing::TableWriting;
-use crate::base::debug::impl_debug;
-use crate::base::example::example;
-use crate::engine::error::ReadError;
-use crate::engine::write::{Op, Rejection, not_applicable};
+use crate::node::example::example;
 
 /// A typed table in a transaction. What is read is checked at the end. Writes happen at the end too, but the
 /// transaction's own reads see them before.

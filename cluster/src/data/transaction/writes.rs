@@ -5,11 +5,10 @@ use std::ops::Bound;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::{Layout, TableDef, TableId, TableKind};
 use tabularaft_store::{KeyBounds, bag_storage_key};
-
-use crate::engine::error::ReadError;
-use crate::engine::write::Op;
 
 /// The approximate size of an operation besides its key and record, in the request and in the log.
 const OP_BYTES: usize = 16;

@@ -4,14 +4,14 @@ use std::cell::RefCell;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::write::{Op, Rejection};
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Key, TableKind};
 
 use super::error::TxError;
 use super::reading::Reading;
 use super::state::TxState;
-use crate::engine::error::ReadError;
-use crate::engine::write::{Op, Rejection};
 
 /// A `TxTable` with a declaration in place of its record type. `TxTable` documents the methods.
 pub(super) struct TableWriting<'t> {
@@ -47,7 +47,7 @@ impl TableWriting<'_> {
             _ => {
                 let table = self.reading.copy.def().name.to_string();
                 self.state.borrow_mut().unexpanded = Some(table.clone());
-                Err(Rejection::NotExpanded { table }.into())
+                Err(Rejection::not_expanded(table).into())
             }
         }
     }

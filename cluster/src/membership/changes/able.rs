@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::raft::RaftHandle;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::copy_sources::Source;
+use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{Member, View};
 
 use super::presence::presence_of;
-use crate::base::concurrent::join_all;
-use crate::base::simulation::{self, Mutation};
-use crate::engine::raft::RaftHandle;
-use crate::engine::replica::Replica;
-use crate::engine::replica::copy_sources::Source;
-use crate::engine::rpc::client::KnownMember;
 use crate::membership::roster::{details, placement};
 use crate::membership::rules::voting::Candidate;
 

@@ -12,11 +12,12 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::replica::{Replica, informants};
-use crate::engine::rpc::message::{Answer, Call};
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::replica::{Replica, informants};
+use tabularaft_engine::rpc::message::{Answer, Call};
+
 use crate::node::shared::NodeShared;
 
 const ANSWER_MS: u64 = 1_000;
@@ -75,7 +76,8 @@ async fn ask(replica: &Replica, hints: &[String]) -> bool {
     for answer in join_all(asked).await {
         match answer {
             Ok(Answer::Addresses(addresses)) => {
-                for address in addresses.iter().take(crate::engine::rpc::learned_addresses::ADDRESSES_MAX) {
+                for address in addresses.iter().take(tabularaft_engine::rpc::learned_addresses::ADDRESSES_MAX)
+                {
                     replica.peers.learn(address);
                 }
             }

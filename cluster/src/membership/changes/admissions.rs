@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_store::SystemState;
 
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::node::shared::NodeShared;
 
 /// Checks the connected peers of this node again after every change of the members.

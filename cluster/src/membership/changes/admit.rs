@@ -2,17 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::raft::{Peer, RaftError, RaftHandle};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::Answer;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 
 use super::leader_answer::{leading, write, write_in_term};
 use super::presence::{is_alive, reach};
 use super::vote_changes::take_vote;
-use crate::base::runtime;
-use crate::engine::raft::{Peer, RaftError, RaftHandle};
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::Answer;
-use crate::engine::write::Op;
 
 /// How long a node that is added may go without gaining on the end of the log.
 const CATCH_UP_MS: u64 = 120_000;

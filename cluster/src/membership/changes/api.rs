@@ -1,12 +1,13 @@
 //! The methods of a node that change the members of its cluster.
 
-use crate::base::example::example;
-use crate::engine::error::{JoinError, MembershipError};
-use crate::engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
+use tabularaft_engine::error::{JoinError, MembershipError};
+use tabularaft_engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
+use tabularaft_schema::NodeName;
+
 use crate::membership::changes::{self, LocalData};
+use crate::node::example::example;
 use crate::node::handle::Node;
 use crate::node::reason::Reason;
-use tabularaft_schema::NodeName;
 
 /// # Joining and leaving
 impl Node {

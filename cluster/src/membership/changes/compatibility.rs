@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tabularaft_engine::error::Mismatch;
+use tabularaft_engine::raft::Hearing;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
+use tabularaft_engine::rpc::message::Answer;
 use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{Fingerprint, Layout, TableDef};
 use tabularaft_store::View;
 
 use crate::data::ddl::wanted;
-use crate::engine::error::Mismatch;
-use crate::engine::raft::Hearing;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
-use crate::engine::rpc::message::Answer;
 use crate::membership::changes::join_checks::{FEATURE_LEVEL, reaches_level};
 use crate::membership::changes::presence::{is_alive, reach};
 use crate::node::shared::NodeShared;

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tabularaft_engine::error::JoinError;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::{CopyMode, SchemaChange, TableName};
 use tabularaft_store::feature_level;
 
 use super::join_request::unreachable;
 use super::last_copy::ask;
-use crate::engine::error::JoinError;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::roster::details::Reported;
 use crate::node::shared::NodeShared;
 

@@ -16,15 +16,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::{Answer, Call, Electorate, Presence};
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
 
 use super::crash_rejoin_decision::{Heard, Verdict, as_voter, verdict};
 use super::not_member::rejoin_later;
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::{Answer, Call, Electorate, Presence};
 use crate::node::shared::NodeShared;
 
 const ASK_EVERY_MS: u64 = 300;

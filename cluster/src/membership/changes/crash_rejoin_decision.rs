@@ -14,10 +14,9 @@
 use std::collections::BTreeMap;
 
 use litemap::LiteMap;
+use tabularaft_engine::rpc::message::{Electorate, Presence};
 use tabularaft_schema::NodeId;
 use tabularaft_store::Position;
-
-use crate::engine::rpc::message::{Electorate, Presence};
 
 /// What a crash-recovering node may do, according to its peers.
 #[derive(Debug, PartialEq, Eq)]

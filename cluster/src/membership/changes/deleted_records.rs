@@ -5,11 +5,11 @@
 
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_store::{Change, MemberChange};
 
 use crate::data::events::{Feed, Selector, SubscribeError};
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::node::any_record::as_any;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;

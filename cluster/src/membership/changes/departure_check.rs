@@ -9,14 +9,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tabularaft_engine::copy_safety::{CopyCommand, CopyContent, CopyRisk};
+use tabularaft_engine::raft::RaftError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::member_survey::{MemberSurvey, learn_disks};
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_schema::{CopyMode, NodeId, Table};
 
 use super::able::Able;
-use crate::engine::copy_safety::{CopyCommand, CopyContent, CopyRisk};
-use crate::engine::raft::RaftError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::member_survey::{MemberSurvey, learn_disks};
-use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::membership::rules::voting::{Candidate, last_disks_going, steps};
 
 /// Refuses new voters of which none runs with a disk, if a node with a disk would lose its vote.

@@ -12,18 +12,19 @@
 //! So such a node rejoins like one whose machine crashed (see `membership::crash_rejoin`). A write that failed for
 //! lack of space has lost nothing that was acknowledged, and the node resumes where it was.
 
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::disk_failure::{DiskFailure, failed};
 use tabularaft_store::log::LogError;
 use tabularaft_store::{DataDirError, StoreError};
 
-use crate::base::backoff::Backoff;
-use crate::base::runtime;
-use crate::engine::error::StartError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::disk_failure::{DiskFailure, failed};
 use crate::membership::changes::incarnation::start_replica;
 use crate::node::shared::NodeShared;
-use std::sync::{Arc, Weak};
-use std::time::Duration;
 
 /// The pause between two attempts to write, which grows from the first value to the second.
 const PAUSE_MIN: Duration = Duration::from_millis(500);

@@ -3,9 +3,10 @@
 
 use std::sync::Weak;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+
 use super::not_member::rejoin_later;
-use crate::base::runtime;
-use crate::engine::replica::Replica;
 use crate::node::shared::NodeShared;
 
 /// Pause between two attempts to rejoin.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::Replica;
 use tabularaft_store::{Identity, Removal, RetainedTables, Retired};
 
-use crate::base::runtime;
-use crate::engine::error::StartError;
-use crate::engine::replica::Replica;
 use crate::membership::changes::incarnation::start_replica;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;

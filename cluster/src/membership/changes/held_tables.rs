@@ -7,14 +7,14 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use litemap::LiteMap;
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::member_survey::learn_disks;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::write::held_copies::{self, Learner};
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{MemberChange, View, feature_level};
 
-use crate::base::text::joined;
-use crate::engine::replica::Replica;
-use crate::engine::replica::member_survey::learn_disks;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::write::held_copies::{self, Learner};
 use crate::node::shared::NodeShared;
 
 pub(crate) struct HeldTables {

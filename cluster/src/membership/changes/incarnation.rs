@@ -11,15 +11,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::raft::Peer;
+use tabularaft_engine::replica::{Opened, Replica};
+use tabularaft_engine::rpc::client::Peers;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{MemberChange, feature_level};
 
 use crate::data::ddl::boot_tables;
-use crate::engine::error::StartError;
-use crate::engine::raft::Peer;
-use crate::engine::replica::{Opened, Replica};
-use crate::engine::rpc::client::Peers;
-use crate::engine::write::Op;
 use crate::membership::changes::{crash_rejoin, incarnation_check};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::running::on_disk;
@@ -61,7 +61,7 @@ pub(crate) fn start_replica<'a>(
         let replica = open_replica(node, opened);
         let identity = node.storage.identity();
         if let Some(term) = identity.as_ref().and_then(|identity| identity.outdated) {
-            let voted = crate::engine::raft::vote_only_after(&replica.log, replica.node(), term).await;
+            let voted = tabularaft_engine::raft::vote_only_after(&replica.log, replica.node(), term).await;
             voted.map_err(|error| StartError::Raft(error.to_string()))?;
         }
         // The replay comes first, so that the members in the log are known before any of them is asked.
@@ -180,12 +180,13 @@ pub(crate) async fn found(node: &Arc<NodeShared>, left_at: Option<u8>) -> Result
 mod tests {
     use std::time::Duration;
 
+    use tabularaft_engine::base::runtime;
+    use tabularaft_engine::config::node::NodeConfig;
+    use tabularaft_engine::rpc::member_outcome::RemoveOptions;
+    use tabularaft_engine::transport::Links;
+
     use super::*;
-    use crate::base::runtime;
-    use crate::engine::config::node::NodeConfig;
-    use crate::engine::rpc::member_outcome::RemoveOptions;
     use crate::node::handle::Node;
-    use crate::transport::Links;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn a_diskless_node_that_runs_again_detects_its_removal_without_a_notification() {

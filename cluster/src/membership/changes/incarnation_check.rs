@@ -16,20 +16,20 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::rpc::client::Peers;
+use tabularaft_engine::rpc::message::{Answer, Call, IncarnationStatus};
+use tabularaft_engine::transport::{Lane, Order};
 use tabularaft_store::{Incarnation, Member, Position};
 
 use super::address_exchange;
 use super::removal_watch::{RoundRobin, other_members};
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::base::simulation::{self, Mutation};
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::rpc::client::Peers;
-use crate::engine::rpc::message::{Answer, Call, IncarnationStatus};
 use crate::membership::changes::not_member::accept_later;
 use crate::node::shared::NodeShared;
-use crate::transport::{Lane, Order};
 
 const ASK_EVERY_MS: u64 = 300;
 /// How long a start waits for unreachable members. If a process is gone, its connection is refused at once.

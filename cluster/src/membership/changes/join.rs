@@ -6,6 +6,17 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::progress_deadline::ProgressDeadline;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::base::text::duration_text;
+use tabularaft_engine::error::JoinError;
+use tabularaft_engine::replica::{Replica, disk_failure};
+use tabularaft_engine::rpc::leader::{LeaderClient, LeaderError};
+use tabularaft_engine::rpc::member_outcome::{Joined, RemoveOptions};
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transport::Lane;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
@@ -16,24 +27,13 @@ use super::join_peer::JoinPeer;
 use super::join_request::{Welcome, check};
 use super::last_copy;
 use super::local_records::{self, GivenUp};
-use crate::base::concurrent::join_all;
-use crate::base::progress_deadline::ProgressDeadline;
-use crate::base::runtime;
-use crate::base::simulation::{self, Mutation};
-use crate::base::text::duration_text;
 use crate::data::ddl::boot_tables;
-use crate::engine::error::JoinError;
-use crate::engine::replica::{Replica, disk_failure};
-use crate::engine::rpc::leader::{LeaderClient, LeaderError};
-use crate::engine::rpc::member_outcome::{Joined, RemoveOptions};
-use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::changes::incarnation::{open_replica, start_member_tasks};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
 use crate::node::shutdown_hooks::HookFailed;
-use crate::transport::Lane;
 
 /// How long the admission may take; another node may become the leader meanwhile.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(30);

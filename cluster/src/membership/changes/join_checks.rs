@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::text::hex;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::Mismatch;
+use tabularaft_engine::transport::{SharedSecret, TransportConfig};
 use tabularaft_schema::__private::unless_it_panics;
 use tabularaft_store::feature_level;
-
-use crate::base::debug::impl_debug;
-use crate::base::text::hex;
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::Mismatch;
-use crate::transport::{SharedSecret, TransportConfig};
 
 const CHECKS_MAX: usize = 256;
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -161,7 +160,7 @@ fn built_in(config: &NodeConfig, understood_level: u8) -> Vec<JoinCheck> {
         JoinCheck::with(FEATURE_LEVEL, understood_level, |theirs| {
             reaches_level(theirs, feature_level::FIRST)
         }),
-        modules_check(crate::base::text::joined(modules, ", ")),
+        modules_check(tabularaft_engine::base::text::joined(modules, ", ")),
     ]
 }
 
@@ -182,8 +181,9 @@ fn modules_check(ours: String) -> JoinCheck {
 
 #[cfg(test)]
 mod tests {
+    use tabularaft_engine::transport::Secret;
+
     use super::*;
-    use crate::transport::Secret;
 
     fn checks(secret: Option<Arc<Secret>>, added: &[JoinCheck]) -> Result<JoinChecks, String> {
         JoinChecks::new(

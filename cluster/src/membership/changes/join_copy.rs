@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::progress_deadline::ProgressDeadline;
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::Peers;
+use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transfer::{CopyError, OpenedCopy, is_removal};
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LogIndex, Staging, StoreError};
 
-use crate::base::backoff::Backoff;
-use crate::base::progress_deadline::ProgressDeadline;
-use crate::base::released_texts::Cause;
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::Peers;
-use crate::engine::rpc::error::PeerError;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::{CopyError, OpenedCopy, is_removal};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
 

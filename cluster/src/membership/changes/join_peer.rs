@@ -1,10 +1,10 @@
 //! The member through which a node joins, as a user writes it.
 
+use tabularaft_engine::error::JoinError;
+use tabularaft_engine::transport::Lane;
 use tabularaft_schema::NodeName;
 
-use crate::engine::error::JoinError;
 use crate::node::shared::NodeShared;
-use crate::transport::Lane;
 
 /// `HOST:PORT`, or `NAME@HOST:PORT`.
 #[derive(Debug, PartialEq, Eq)]

@@ -5,18 +5,17 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{JoinError, Mismatch};
+use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest, NotReached};
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transport::ConnectError;
+use tabularaft_schema::__private::boot_all;
 use tabularaft_schema::NodeId;
 
-use tabularaft_schema::__private::boot_all;
-
-use crate::base::runtime;
-use crate::engine::error::{JoinError, Mismatch};
-use crate::engine::rpc::error::PeerError;
-use crate::engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest, NotReached};
-use crate::engine::rpc::message::{Answer, Call};
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
-use crate::transport::ConnectError;
 
 /// How long the peer may take to resolve the name that this node advertises.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);

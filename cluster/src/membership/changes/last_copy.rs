@@ -2,13 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use tabularaft_engine::error::JoinError;
+use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::transfer::{CopyError, copies_on_disk};
 use tabularaft_schema::TableId;
 
-use crate::engine::error::JoinError;
-
-use crate::engine::rpc::error::PeerError;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::transfer::{CopyError, copies_on_disk};
 use crate::membership::roster::details::Reported;
 use crate::node::shared::NodeShared;
 

@@ -2,14 +2,13 @@
 
 use std::time::Instant;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::raft::{RaftError, RaftHandle};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::Answer;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_store::LogIndex;
-
-use crate::base::runtime;
-use crate::engine::error::WriteError;
-use crate::engine::raft::{RaftError, RaftHandle};
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::Answer;
-use crate::engine::write::{Op, Request};
 
 /// A change of the members waits for the writes before it, which takes several syncs of what may be a slow disk.
 const WRITE_MS: u64 = 15_000;

@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::error::{MembershipError, StartError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::leader::LeaderError;
+use tabularaft_engine::rpc::member_outcome::{RemoveOptions, Removed};
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{MemberStatus, RemovalReason};
 
 use super::former_state::Former;
-use crate::engine::error::{MembershipError, StartError, WITHOUT_QUORUM};
-use crate::engine::replica::Replica;
-use crate::engine::rpc::leader::LeaderError;
-use crate::engine::rpc::member_outcome::{RemoveOptions, Removed};
-use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::changes::incarnation::bootstrap;
 use crate::membership::changes::removal_watch::other_members;
 use crate::node::lifecycle::Lifecycle;
@@ -114,15 +114,8 @@ fn unknown_leave(error: &LeaderError) -> MembershipError {
     MembershipError::NotDone(format!(
         "the outcome of the leave is unknown, and the cluster may still remove this node; leave again to complete \
          it; cause: {}",
-        with_way_out(error)
+        error.with_way_out()
     ))
-}
-
-fn with_way_out(error: &LeaderError) -> String {
-    match error {
-        LeaderError::NoAnswer { .. } => format!("{error}; {WITHOUT_QUORUM}"),
-        other => other.to_string(),
-    }
 }
 
 /// See [`NodeShared::bootstrap`]. False: the node was stopped before it succeeded.
@@ -238,14 +231,4 @@ pub(crate) fn member_id(replica: &Replica, name: &NodeName) -> Result<NodeId, Me
 
 async fn ask_own_leader(replica: &Replica, call: &Call, timeout: Duration) -> Result<Answer, LeaderError> {
     replica.leader().call(call, &other_members(replica), timeout).await
-}
-
-impl From<LeaderError> for MembershipError {
-    fn from(error: LeaderError) -> Self {
-        match error {
-            LeaderError::Refused(why) => Self::Refused(why),
-            LeaderError::Removed => Self::NotDone(error.to_string()),
-            other => Self::NotDone(format!("its outcome is unknown: {}", with_way_out(&other))),
-        }
-    }
 }

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::JoinError;
 use tabularaft_schema::TableName;
 
 use super::export_tables::{self, LocalData};
-use crate::base::runtime;
-use crate::engine::error::JoinError;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::shared::NodeShared;
 

@@ -5,14 +5,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::error::JoinError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::IncarnationStatus;
 use tabularaft_store::LogIndex;
 use tokio::sync::MutexGuard;
 
-use crate::base::runtime;
-use crate::base::simulation;
-use crate::engine::error::JoinError;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::IncarnationStatus;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
@@ -44,7 +43,7 @@ pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
         match joined {
             Ok(_) => {
                 rejoins.failures = 0;
-                crate::base::simulation::mark!("member that came back after a crash");
+                tabularaft_engine::base::simulation::mark!("member that came back after a crash");
             }
             // The caller repeats the attempt, also while one is under way.
             Err(JoinError::Busy) => {}

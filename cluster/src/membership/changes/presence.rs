@@ -1,13 +1,11 @@
 //! Checks from a member whether another node answers, and whether a joiner is at its advertised address.
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::join_check::NotReached;
+use tabularaft_engine::rpc::message::{self, Answer, Call, Presence};
+use tabularaft_engine::transport::{ConnectError, Lane, Order};
 use tabularaft_schema::{NodeId, NodeName};
-
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-
-use crate::engine::rpc::join_check::NotReached;
-use crate::engine::rpc::message::{self, Answer, Call, Presence};
-use crate::transport::{ConnectError, Lane, Order};
 
 /// Pause between two attempts.
 const PAUSE_MS: u64 = 100;

@@ -2,17 +2,16 @@
 
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::replica::{Replica, informants};
+use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::transport::Lane;
 use tabularaft_store::LogIndex;
 
 use super::address_exchange;
-use crate::base::runtime;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::replica::{Replica, informants};
-use crate::engine::rpc::error::PeerError;
-use crate::membership::changes::not_member::become_removed_later;
-use crate::membership::changes::not_member::rejoin_later;
+use crate::membership::changes::not_member::{become_removed_later, rejoin_later};
 use crate::node::shared::NodeShared;
-use crate::transport::Lane;
 
 const ASK_EVERY_MS: u64 = 300;
 const ANSWER_MS: u64 = 1_000;

@@ -14,6 +14,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::raft::{RaftError, RaftHandle};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::rpc::member_outcome::RemoveOptions;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::write::Op;
 use tabularaft_schema::{NodeId, SchemaChange};
 use tabularaft_store::{Member, MemberChange, RemovalReason};
 
@@ -21,13 +28,6 @@ use super::departure_check;
 use super::leader_answer::{leading, write_in_term};
 use super::presence::is_alive_after_retries;
 use super::vote_changes::{Departure, adjust, is_at_best, take_vote, transfer_leadership};
-use crate::base::runtime;
-use crate::engine::raft::{RaftError, RaftHandle};
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::rpc::member_outcome::RemoveOptions;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::write::Op;
 
 /// How long the leader tries to notify a node of its removal.
 const NOTIFY_MS: u64 = 1_000;
@@ -179,7 +179,7 @@ async fn complete_now(replica: &Replica, raft: &RaftHandle, may_hand_over: bool)
         tracing::info!(node, "completes a removal that a leader before this one has begun");
         take_vote(replica, raft, node, false).await?;
         dismiss(replica, raft, node, None).await?;
-        crate::base::simulation::mark!("removal completed by the next leader");
+        tabularaft_engine::base::simulation::mark!("removal completed by the next leader");
     }
     adjust(replica, raft, may_hand_over).await
 }

@@ -3,19 +3,19 @@
 
 use std::collections::BTreeSet;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WITHOUT_QUORUM;
+use tabularaft_engine::raft::{RaftError, RaftHandle};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::member_survey::learn_disks;
+use tabularaft_engine::rpc::message::Answer;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Incarnation, MemberChange, MemberStatus, View};
 
 use super::able::{Able, able, candidates, has_older_release, is_announced, is_eligible, is_spare};
 use super::departure_check::{check_copies, check_votes};
 use super::leader_answer::{leading, not_leader, write};
-use crate::base::runtime;
-use crate::engine::error::WITHOUT_QUORUM;
-use crate::engine::raft::{RaftError, RaftHandle};
-use crate::engine::replica::Replica;
-use crate::engine::replica::member_survey::learn_disks;
-use crate::engine::rpc::message::Answer;
-use crate::engine::write::Op;
 use crate::membership::roster::placement;
 use crate::membership::rules::voting::{Candidate, steps, wanted};
 
@@ -342,7 +342,7 @@ async fn propose(
     for to in possible_steps(replica, &from, &voters, able)? {
         agreed(replica, raft, raft.set_voters(to.clone()).await, able)?;
         tracing::info!(?from, ?to, "the voters have changed");
-        crate::base::simulation::mark!("change of voters");
+        tabularaft_engine::base::simulation::mark!("change of voters");
     }
     Ok(())
 }

@@ -7,9 +7,8 @@
 
 use std::time::{Duration, Instant};
 
+use tabularaft_engine::config::downing::{DowningConfig, DowningStrategy};
 use tabularaft_schema::NodeName;
-
-use crate::engine::config::downing::{DowningConfig, DowningStrategy};
 
 /// A member, as one node sees it.
 #[derive(Debug, Clone)]
@@ -157,8 +156,9 @@ impl Stability {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use DowningStrategy::*;
+
+    use super::*;
 
     fn name(number: usize) -> NodeName {
         format!("n{number}@h").parse().unwrap()
@@ -272,7 +272,7 @@ mod tests {
             [(None, Partition::Changing), (Some(15_000), Partition::ChangingTooLong)]
         {
             let config = DowningConfig { down_all_when_unstable_ms, ..DowningConfig::default() };
-            let (mut stability, start) = (Stability::default(), crate::base::runtime::now());
+            let (mut stability, start) = (Stability::default(), tabularaft_engine::base::runtime::now());
             let mut at = |s, dead| {
                 stability.observe(&config, start + Duration::from_secs(s), (0..dead).map(name).collect())
             };

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tabularaft_discovery::Lease;
+use tabularaft_engine::base::runtime;
 use tabularaft_schema::NodeName;
 
 use super::decision::Participant;
-use crate::base::runtime;
 use crate::node::shared::NodeShared;
 
 /// The time between two requests for the lease, and the deadline of each.

@@ -6,6 +6,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use tabularaft_discovery::Lease;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::config::downing::OnDown;
+use tabularaft_engine::replica::{Replica, failover};
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, Member, MemberStatus};
 
@@ -13,10 +16,6 @@ use super::decision::{
     Decision, Participant, Partition, Stability, decide, is_majority_of_voters, other_side,
 };
 use super::lease::SideLease;
-use crate::base::runtime;
-use crate::base::simulation;
-use crate::engine::config::downing::OnDown;
-use crate::engine::replica::{Replica, failover};
 use crate::membership::changes::incarnation::run_again;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
@@ -99,7 +98,7 @@ impl Resolver {
 
     async fn verdict(&mut self, node: &NodeShared, members: &[Participant], may_be_removed: bool) -> Verdict {
         let (config, unreachable) = (&node.config.downing, other_side(members));
-        let names = crate::base::text::joined(&unreachable, ", ");
+        let names = tabularaft_engine::base::text::joined(&unreachable, ", ");
         let lost_lease = || Verdict::Down("the side of this node has lost the lease".to_owned());
         let partition = self.stability.observe(config, runtime::now(), unreachable);
         let guards_lease = self.lease.has_losers(members) && partition == Partition::None;
@@ -189,7 +188,7 @@ async fn may_resume(replica: &Weak<Replica>, verdict: &Verdict, members: &[Parti
 
 fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
     let (view, unreachable) = (replica.store.view(), node.membership.reachability.unreachable());
-    let voters = crate::engine::raft::voters_of(&view);
+    let voters = tabularaft_engine::raft::voters_of(&view);
     let is_away = |id: &NodeId| {
         unreachable.contains(id)
             && view.system().members.get(id).is_some_and(|member| member.status.is_active())

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::host::Host;
+use tabularaft_engine::base::{runtime, system};
+use tabularaft_engine::error::MembershipError;
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
 
 use super::safety;
-use crate::base::host::Host;
-use crate::base::{runtime, system};
-use crate::engine::error::MembershipError;
 use crate::membership::roster::{details, leadership};
 use crate::node::handle::Node;
 use crate::node::reason::{Reason, StopCause};
@@ -145,7 +145,7 @@ impl Node {
 fn unprepared(view: &View) -> String {
     let is_unprepared =
         |member: &&Member| member.status.is_active() && member.status != MemberStatus::ReadyForShutdown;
-    crate::base::text::joined(
+    tabularaft_engine::base::text::joined(
         view.system().members.values().filter(is_unprepared).map(|member| &member.name),
         ", ",
     )

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WITHOUT_QUORUM;
+use tabularaft_engine::raft::RaftHandle;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Member, MemberStatus};
 
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::error::WITHOUT_QUORUM;
-use crate::engine::raft::RaftHandle;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::changes::departure_check;
 use crate::membership::changes::presence::presence_of;
 use crate::membership::roster::details::{self, Reported, drain_order};

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
+use tabularaft_engine::config::failure_detector::{DetectorMethod, FailureDetectorConfig};
 use tabularaft_schema::NodeId;
-
-use crate::engine::config::failure_detector::{DetectorMethod, FailureDetectorConfig};
 
 const SAMPLES_MAX: usize = 1_000;
 /// A late observer waits at most this many intervals longer.
@@ -121,15 +120,16 @@ fn expected_by_phi(samples: &VecDeque<f64>, config: &FailureDetectorConfig) -> D
 
 #[cfg(test)]
 mod tests {
+    use tabularaft_engine::base::runtime::{self, ms};
+    use tabularaft_engine::config::failure_detector::ZoneDistance;
+
     use super::*;
-    use crate::base::runtime::{self, ms};
-    use crate::engine::config::failure_detector::ZoneDistance;
 
     /// A detector whose subject has answered at these intervals, and the time of the last answer.
     fn after(config: FailureDetectorConfig, intervals_ms: [u64; 2]) -> (Detector, Instant) {
         let distance = config.distance(Some("b"), Some("a"));
         let (mut detector, mut now) = (Detector::new(config), runtime::now());
-        detector.watch(now, &BTreeMap::from([(2, distance)]));
+        detector.watch(now, &LiteMap::from_iter([(2, distance)]));
         assert!(detector.links().is_empty(), "nothing is known yet");
         for interval in intervals_ms.repeat(600) {
             now += ms(interval);

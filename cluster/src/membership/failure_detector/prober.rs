@@ -9,19 +9,19 @@ use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use litemap::LiteMap;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::{Replica, informants};
+use tabularaft_engine::rpc::client::Peers;
+use tabularaft_engine::rpc::matrix::{self, Matrix};
+use tabularaft_engine::rpc::message::{Answer, Call, decode};
+use tabularaft_engine::transport::{Lane, Order};
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Member, SystemState};
 use tokio::sync::watch;
 
 use super::detector::Detector;
-use crate::base::runtime;
-use crate::engine::replica::{Replica, informants};
-use crate::engine::rpc::client::Peers;
-use crate::engine::rpc::matrix::{self, Matrix};
-use crate::engine::rpc::message::{Answer, Call, decode};
 use crate::node::health;
 use crate::node::shared::NodeShared;
-use crate::transport::{Lane, Order};
 
 /// News is sent before the next periodic probe, after this delay, so that one probe carries several changes.
 const NEWS_DELAY: Duration = Duration::from_millis(20);

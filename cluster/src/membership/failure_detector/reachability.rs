@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::rpc::matrix::Matrix;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Member, SystemState};
 use tokio::sync::broadcast;
 
-use crate::engine::rpc::matrix::Matrix;
 use crate::node::journal::{EventKind, Journal};
 
 const EVENTS_KEPT: usize = 1_024;

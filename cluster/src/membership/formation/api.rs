@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::error::MembershipError;
 use tokio::sync::watch;
 
-use super::DiscoveryStatus;
-use super::autocluster;
 use super::state::Control;
 use super::status::DiscoveryPhase;
-use crate::engine::error::MembershipError;
+use super::{DiscoveryStatus, autocluster};
 use crate::node::handle::Node;
 
 /// # Discovery

@@ -11,17 +11,17 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_discovery::{Discovery, DiscoveryFuture, LocalNode};
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::duration_text;
+use tabularaft_engine::error::JoinError;
+use tabularaft_engine::rpc::probe::ProbedState;
 use tokio::sync::OwnedMutexGuard;
 
 use super::decision::Round;
 use super::probe;
 use super::state::{Control, RELEASE_TIMEOUT};
 use super::status::DiscoveryPhase;
-use crate::base::backoff::Backoff;
-use crate::base::runtime;
-use crate::base::text::duration_text;
-use crate::engine::error::JoinError;
-use crate::engine::rpc::probe::ProbedState;
 use crate::membership::changes;
 use crate::membership::changes::LocalData;
 use crate::membership::changes::address_exchange::is_connected;

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft_discovery::Form;
+use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
 use tabularaft_schema::NodeName;
-
-use crate::engine::rpc::probe::{NodeProbe, ProbedState};
 
 /// What the probe of one address found, or why it found no node of ours.
 pub(super) type Contact = Result<NodeProbe, String>;

@@ -3,18 +3,18 @@
 use std::collections::BTreeSet;
 
 use tabularaft_discovery::Form;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::Peers;
+use tabularaft_engine::rpc::learned_addresses::NodeAddress;
+use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
+use tabularaft_engine::transport::{PeerIdentity, check_address};
 
 use super::decision::{Contact, Known, Round, ordinal};
 use super::state::KNOWN_MAX;
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::Peers;
-use crate::engine::rpc::learned_addresses::NodeAddress;
-use crate::engine::rpc::message::{Answer, Call};
-use crate::engine::rpc::probe::{NodeProbe, ProbedState};
 use crate::node::shared::NodeShared;
-use crate::transport::{PeerIdentity, check_address};
 
 const ANSWER_MS: u64 = 2_000;
 /// How long the warning about a refused member of another cluster lasts. That member dials more often.

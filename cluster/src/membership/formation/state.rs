@@ -7,6 +7,8 @@ use std::time::{Duration, Instant};
 use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, LocalNode};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_schema::NodeName;
 use tokio::sync::{Notify, RwLock, RwLockReadGuard, watch};
 
@@ -14,8 +16,6 @@ use super::DiscoveryStatus;
 use super::decision::{Known, ordinal};
 use super::restraint::Restraint;
 use super::status::DiscoveryPhase;
-use crate::base::runtime;
-use crate::engine::config::node::NodeConfig;
 
 /// How many nodes are remembered: the largest `expect`.
 pub(super) const KNOWN_MAX: usize = 256;

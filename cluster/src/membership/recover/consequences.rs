@@ -3,14 +3,13 @@
 use std::fmt;
 
 use serde::Serialize;
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::token_record::TokenRecord;
+use tabularaft_engine::transfer::copies_on_disk;
 use tabularaft_schema::TableName;
 use tabularaft_store::{View, feature_level};
-
-use crate::base::text::joined;
-use crate::engine::error::ReadError;
-use crate::engine::system::read;
-use crate::engine::system::token_record::TokenRecord;
-use crate::engine::transfer::copies_on_disk;
 
 /// What holds in a recovered cluster, beside its records. An operator reads it, printed, after the
 /// [`Plan`](crate::recover::Plan).

@@ -2,11 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_schema::NodeName;
 use tabularaft_store::{DataDir, DataDirError, Identity, Retired};
 
 use super::RecoverError;
-use crate::base::debug::impl_debug;
 
 /// The data directory of a stopped node whose data cannot be used any more.
 pub struct DamagedNode {

@@ -1,12 +1,12 @@
 //! The epoch of a running cluster: reading it, and raising it above that of another history.
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::{ReadError, WriteError};
+use tabularaft_engine::write::{Op, Rejection};
 use tabularaft_store::{MemberChange, feature_level};
 
-use crate::base::runtime;
-use crate::base::simulation::{self, Mutation};
-use crate::engine::error::{ReadError, WriteError};
-use crate::engine::write::{Op, Rejection};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

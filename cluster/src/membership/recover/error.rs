@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::{ReadError, StartError};
 use tabularaft_schema::NodeName;
 use tabularaft_store::{DataDirError, IdentityError, MemberError};
-
-use crate::base::text::joined;
-use crate::engine::error::{ReadError, StartError};
 
 /// Why a recovery did not happen. The data is as it was unless the variant says otherwise.
 #[derive(Debug, thiserror::Error)]

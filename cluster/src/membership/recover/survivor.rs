@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::config::node::NodeConfig;
+use tabularaft_engine::error::StartError;
+use tabularaft_engine::raft::{self, Peer};
+use tabularaft_engine::replica::Opened;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange};
 use tabularaft_store::os::files::{FileSystem, Opening};
 use tabularaft_store::{Effect, Identity, MemberChange, Recovery};
 
 use super::plan::Known;
 use super::{Consequences, Plan, RecoverError, epoch};
-use crate::base::debug::impl_debug;
-use crate::base::runtime;
-use crate::engine::config::node::NodeConfig;
-use crate::engine::error::StartError;
-use crate::engine::raft::{self, Peer};
-use crate::engine::replica::Opened;
 use crate::node::storage::{NodeStorage, StorageSeams};
 
 /// A stopped node's data, opened to recover the cluster from it.

@@ -5,20 +5,19 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::config::membership::{check_labels, check_roles};
+use tabularaft_engine::error::{MembershipError, ReadError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::NodeName;
 use tabularaft_store::{LabelOverride, MemberChange, MemberStatus};
-use tokio::sync::OwnedMutexGuard;
-use tokio::sync::{broadcast, oneshot};
+use tokio::sync::{OwnedMutexGuard, broadcast, oneshot};
 
 use super::leadership;
 use super::subscription::MemberSubscription;
-use crate::base::runtime;
 use crate::data::events::{Feed, Selector, SubscribeError};
 use crate::data::member_view::snapshot::Membership;
-use crate::engine::config::membership::{check_labels, check_roles};
-use crate::engine::error::{MembershipError, ReadError};
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::changes;
 use crate::membership::changes::incarnation::run_again;
 use crate::membership::changes::removal_watch::other_members;
@@ -216,7 +215,7 @@ impl Node {
 
 fn set_address(node: Arc<NodeShared>, address: String) -> BoxFuture<'static, Result<(), MembershipError>> {
     Box::pin(async move {
-        crate::transport::check_address(&address).map_err(MembershipError::Refused)?;
+        tabularaft_engine::transport::check_address(&address).map_err(MembershipError::Refused)?;
         if address == node.advertise() {
             return Ok(());
         }

@@ -5,18 +5,18 @@ use std::path::Path;
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::base::{runtime, simulation, system};
+use tabularaft_engine::raft::RaftHandle;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::waiting::{self, Waiting};
+use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::message::{Answer, Call, Description};
+use tabularaft_engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Position, View, feature_level};
 
-use crate::base::concurrent::join_all;
-use crate::base::progress::Progress;
-use crate::base::{runtime, simulation, system};
-use crate::engine::raft::RaftHandle;
-use crate::engine::replica::Replica;
-use crate::engine::replica::waiting::{self, Waiting};
-use crate::engine::rpc::client::KnownMember;
-use crate::engine::rpc::message::{Answer, Call, Description};
-use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use crate::membership::changes::held_tables;
 use crate::membership::roster::index_memory;
 use crate::membership::roster::needed_functions::Functions;

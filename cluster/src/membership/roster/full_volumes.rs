@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::write::VoterSpace;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 
 use super::details::{self, Reported};
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::write::VoterSpace;
 
 const ASK_MS: u64 = 500;
 /// While the leader and a majority have this much free, the others are asked rarely, and only after changes.

@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use litemap::LiteMap;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::config::membership::MembershipConfig;
+use tabularaft_engine::error::MembershipError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 use tabularaft_store::Member;
 
 use super::details;
-use crate::base::concurrent::join_all;
-use crate::base::{runtime, simulation};
-use crate::engine::config::membership::MembershipConfig;
-use crate::engine::error::MembershipError;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::{Answer, Call};
 use crate::membership::changes::leader_answer::not_leader;
 use crate::membership::changes::presence::presence_of;
 use crate::membership::changes::removal_watch::other_members;

@@ -8,14 +8,14 @@ use std::collections::BTreeSet;
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::raft::voters_of;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::ReportedState;
+use tabularaft_engine::write::functions;
 use tabularaft_schema::{IndexOn, NodeName, Schema, TableName};
 use tabularaft_store::{IndexState, View};
 
 use crate::data::indexes::report;
-use crate::engine::raft::voters_of;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::ReportedState;
-use crate::engine::write::functions;
 
 /// How many missing functions a warning names.
 const NAMED_MAX: usize = 5;

@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::MembershipError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_store::{MemberChange, MemberStatus};
 
-use crate::base::runtime;
-use crate::engine::error::MembershipError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::node::shared::NodeShared;
 
 const RETRY_MS: u64 = 200;
@@ -55,7 +55,7 @@ impl Reconcile for OwnStatus {
 /// The log is synced before the identity says so. In the other order a power loss could go unnoticed.
 async fn get_ready_for_shutdown(node: Arc<NodeShared>, replica: &Replica) -> Result<(), MembershipError> {
     let failed = |error: &dyn std::fmt::Display| MembershipError::NotDone(error.to_string());
-    crate::engine::raft::sync_every_entry(&replica.log).await.map_err(|error| failed(&error))?;
+    tabularaft_engine::raft::sync_every_entry(&replica.log).await.map_err(|error| failed(&error))?;
     let incarnation = replica.incarnation;
     let noted = runtime::blocking(move || node.storage.note_all_synced(incarnation)).await;
     noted.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;

@@ -4,16 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::raft::voters_of;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, Table, TableName};
 use tabularaft_store::View;
 
 use super::details::{self, Reported};
-use crate::base::simulation::{self, Mutation};
-use crate::base::text::joined;
-use crate::engine::raft::voters_of;
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 
 const ASK_MS: u64 = 1_000;

@@ -3,10 +3,11 @@
 
 use std::sync::Weak;
 
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::error::Mismatch;
+use tabularaft_engine::replica::{Replica, informants};
+
 use super::details::{self, Reported};
-use crate::base::concurrent::join_all;
-use crate::engine::error::Mismatch;
-use crate::engine::replica::{Replica, informants};
 use crate::node::shared::NodeShared;
 
 const ANSWER_MS: u64 = 1_000;

@@ -6,11 +6,11 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::replica::held_views::HeldView;
 use tabularaft_schema::{NodeName, TableName};
 
 use super::status_advice::{NextStep, StatusWarning};
-use crate::base::progress::Progress;
-use crate::engine::replica::held_views::HeldView;
 
 /// More about the cluster, as seen by the node that answered.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -1,10 +1,11 @@
 //! A subscription to the members.
 
-use crate::base::runtime;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::ReadError;
+
 use crate::data::events::{ClusterPosition, Feed, SubscribeError};
 use crate::data::member_view::event::{MemberEvent, MemberEventKind};
 use crate::data::member_view::snapshot::Membership;
-use crate::engine::error::ReadError;
 
 /// The changes of the members, each once and in the order of the log. Dropping it unsubscribes.
 ///

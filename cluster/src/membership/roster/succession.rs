@@ -7,17 +7,17 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::raft::voters_of;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_schema::NodeId;
 use tabularaft_store::View;
 
 use super::details;
 use super::leadership::{self, Rank};
 use super::needed_functions::Functions;
-use crate::base::concurrent::join_all;
-use crate::base::runtime;
-use crate::engine::raft::voters_of;
-use crate::engine::replica::Replica;
-use crate::engine::rpc::client::KnownMember;
 use crate::node::health::indexes;
 
 const ANSWER_MS: u64 = 1_000;

@@ -3,13 +3,13 @@
 use std::sync::{Arc, Weak};
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::text::joined;
+use tabularaft_engine::error::{MembershipError, ReadError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_store::{MemberChange, feature_level};
 
 use super::details::{self, Reported};
-use crate::base::text::joined;
-use crate::engine::error::{MembershipError, ReadError};
-use crate::engine::replica::Replica;
-use crate::engine::replica::reconcile::{Next, Reconcile};
 use crate::node::handle::Node;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;

@@ -6,13 +6,13 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use tabularaft_engine::copy_safety::{CopyCommand, CopyRisk};
+use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
 use tabularaft_schema::{CopyMode, NodeId, TableId};
 
 use super::cluster_facts::{Attendance, ClusterFacts, MemberFacts, MemberFault};
 use super::recovering::{self, BackupSources};
 use super::voting;
-use crate::engine::copy_safety::{CopyCommand, CopyRisk};
-use crate::engine::replica::awaited_holder::AwaitedHolder;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Situation {

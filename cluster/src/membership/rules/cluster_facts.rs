@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use litemap::LiteMap;
+use tabularaft_engine::copy_safety::MemberCopy;
+use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
 
 use super::voting::Candidate;
-use crate::engine::copy_safety::MemberCopy;
-use crate::engine::replica::awaited_holder::AwaitedHolder;
 
 #[derive(Debug, Clone)]
 pub(crate) struct ClusterFacts {

@@ -1,11 +1,11 @@
 //! Gathers what the health of this node is decided from. It asks no other node, and reads no file.
 
+use tabularaft_engine::raft::Hearing;
+use tabularaft_engine::replica::Replica;
 use tabularaft_store::TableView;
 
 use super::indexes;
 use super::verdict::{Exclusion, Facts, ReplicaFacts, Verdict, judge};
-use crate::engine::raft::Hearing;
-use crate::engine::replica::Replica;
 use crate::node::shared::NodeShared;
 
 /// The health of this node now. The replica remembers when it was first found ready.

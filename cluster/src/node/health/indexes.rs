@@ -1,8 +1,7 @@
 //! The secondary indexes that a node must build before it is ready.
 
+use tabularaft_engine::base::text::size_text;
 use tabularaft_store::{IndexState, IndexView, TableView};
-
-use crate::base::text::size_text;
 
 /// An active index that cannot be read until this node has built it.
 pub(crate) struct AwaitedIndex<'a> {

@@ -1,10 +1,9 @@
 //! How many voters the cluster can count on. A pure core.
 
+use tabularaft_engine::rpc::matrix::Matrix;
+use tabularaft_engine::rpc::message::Electorate;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
-
-use crate::engine::rpc::matrix::Matrix;
-use crate::engine::rpc::message::Electorate;
 
 /// As many of the fit voters as all reach each other. Two that reach only the leader elect no other one.
 pub(crate) fn connected(fit: &[NodeId], matrix: &Matrix) -> Vec<NodeId> {

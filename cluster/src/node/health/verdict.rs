@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use tabularaft_engine::raft::{Hearing, Stage, Stall};
+
 use super::indexes::awaiting_space_text;
-use crate::engine::raft::{Hearing, Stage, Stall};
 
 /// What a node knows about itself.
 pub(super) struct Facts {

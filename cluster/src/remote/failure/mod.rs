@@ -1,16 +1,16 @@
 //! The errors of remote requests as they travel, and as callers get them.
 
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_engine::error::fate::{Classified, Fate, Retry};
+use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
+use tabularaft_engine::write::Rejection;
 use tabularaft_schema::{Difference, TableName};
 use tabularaft_store::{IndexReadError, LogIndex};
 
 use super::shape::Known;
-use crate::base::released_texts::Cause;
 use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::write::write_error;
-use crate::engine::error::fate::{Classified, Fate, Retry};
-use crate::engine::error::{ReadError, RemoteError, WriteError};
-use crate::engine::write::Rejection;
 
 /// Stands between the node and the cause in the refusal of a full node.
 pub(super) const TAKES_NO_CLIENTS: &str = Cause::TooManyClients.words();

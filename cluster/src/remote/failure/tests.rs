@@ -2,14 +2,15 @@
 
 use std::fmt::Debug;
 
+use tabularaft_engine::error::fate::Applied;
+use tabularaft_engine::error::{FailedWrite, FlushError, TableError};
+
 use super::*;
 use crate::Error;
 use crate::admin::{AdminError, AdminErrorKind};
 use crate::data::table::BulkError;
 use crate::data::table::changes::failed_change;
 use crate::data::transaction::{TransactionError, TxError};
-use crate::engine::error::fate::Applied;
-use crate::engine::error::{FailedWrite, FlushError, TableError};
 use crate::error::{BackupFailure, CallError, MembershipError};
 
 fn text() -> String {

@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use futures::TryFutureExt as _;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::absent::Insertions;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::TableKind;
 
 use super::{RawTable, Shape, key_of};
-use crate::engine::error::WriteError;
-use crate::engine::write::absent::Insertions;
-use crate::engine::write::{Op, Request};
 
 impl RawTable {
     /// Overwrites no record. A bag is sent all records, since a write to a bag

@@ -4,6 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use tabularaft_engine::base::budget::Part;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::{Schema, TableId, TableName};
 use tabularaft_store::View;
 
@@ -15,13 +20,8 @@ use crate::admin::auth::caller::Caller;
 use crate::admin::auth::tokens;
 use crate::admin::protocol::TableRef;
 use crate::admin::{AdminError, AdminErrorKind, TokenRole};
-use crate::base::budget::Part;
-use crate::base::runtime;
 use crate::data::ddl::declare::catch_up;
 use crate::data::ddl::sharded;
-use crate::engine::error::RemoteError;
-use crate::engine::replica::Replica;
-use crate::engine::write::{Guard, Op, Rejection, Request};
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Fence, Outcome};

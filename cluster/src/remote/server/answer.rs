@@ -5,6 +5,12 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::base::encoding::encode_message;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::message::Answer;
 use tabularaft_schema::__private::LeanSort;
 
 use super::access::Sender;
@@ -12,12 +18,6 @@ use super::tables::{Origin, open, seen};
 use super::{changes, definitions, reads, writes};
 use crate::admin::auth::admission::Admitted;
 use crate::admin::auth::caller::Caller;
-use crate::base::budget::{Part, Share};
-use crate::base::encoding::encode_message;
-use crate::base::runtime;
-use crate::engine::error::{ReadError, RemoteError, WriteError};
-use crate::engine::replica::Replica;
-use crate::engine::rpc::message::Answer;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Head, Outcome, Reply};

@@ -4,19 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::ReadError;
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::readable::ready;
 use tabularaft_schema::{Layout, TableDef, TableKind};
 use tabularaft_store::{IndexBounds, TableEvent, bag_storage_key, key_of_storage_key};
 
 use super::reads::check_fence;
 use crate::admin::handlers::watch::{Gathered, watched_kind};
 use crate::admin::protocol::{PAGE_BYTES_MAX, WatchCursor};
-use crate::base::runtime;
 use crate::data::events::{
     Change, ChangeKind, ClusterPosition, Feed, SelectedChange, Selector, SubscribeError, check_followed,
 };
-use crate::engine::error::ReadError;
-use crate::engine::replica::Replica;
-use crate::engine::replica::readable::ready;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Changes, Fence, Outcome, StoredChange};

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::error::TableError;
+use tabularaft_engine::write::Rejection;
 use tabularaft_schema::{Difference, TableName};
 use tabularaft_store::View;
 use tabularaft_store::feature_level::LAYOUTS;
@@ -13,8 +15,6 @@ use crate::data::ddl::declare::{catch_up, ensure};
 use crate::data::ddl::dropping;
 use crate::data::ddl::spread::await_members;
 use crate::data::ddl::wanted::{Missing, Wanted};
-use crate::engine::error::TableError;
-use crate::engine::write::Rejection;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::Outcome;

@@ -3,13 +3,13 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
+use tabularaft_engine::error::ReadError;
 use tabularaft_schema::TableKind;
 use tabularaft_store::{ContentDigest, TableView, key_of_storage_key};
 use xxhash_rust::xxh3::xxh3_128;
 
 use crate::data::query::Wanted;
 use crate::data::transaction::{Passes, Reading};
-use crate::engine::error::ReadError;
 use crate::remote::message::Found;
 
 /// Hashes the records in the table's present shape, so the result does not depend on how far a rewrite has got.

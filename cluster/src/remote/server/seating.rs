@@ -1,10 +1,11 @@
 //! Counts the sender of a request as a client, before the request takes anything else of the node.
 
+use tabularaft_engine::transport::{Reply, Seat};
+
 use super::encode_refusal;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::{Failure, TAKES_NO_CLIENTS};
 use crate::remote::message::Head;
-use crate::transport::{Reply, Seat};
 
 /// The place of `Ask::Watch` among the variants.
 const WATCH_TAG: u32 = 6;

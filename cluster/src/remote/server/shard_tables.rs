@@ -4,11 +4,11 @@
 //! audit event.
 
 use serde_json::Value as Json;
+use tabularaft_engine::write::Op;
 use tabularaft_schema::{Schema, TableName};
 use tabularaft_store::View;
 
 use crate::data::ddl::sharded::{CATALOG, HOLDING, PART_SUFFIX};
-use crate::engine::write::Op;
 
 /// In each shard: its copy of the catalog.
 const DIRECTORY: &str = "shards.directory";

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::replica::Replica;
 use tabularaft_schema::{Table, TableName};
 use tabularaft_store::View;
 
 use crate::data::events::ClusterPosition;
-use crate::engine::replica::Replica;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Opened, Outcome};
 use crate::remote::seen::Seen;

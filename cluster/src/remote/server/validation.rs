@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tabularaft_engine::write::{Guard, Op, Rejection, Request, Space, Update, not_applicable};
 use tabularaft_schema::__private::Fit;
 use tabularaft_schema::{Layout, Schema, TableDef, TableId};
 
-use crate::engine::write::{Guard, Op, Rejection, Request, Space, Update, not_applicable};
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Read, What};
 use crate::remote::shape::{Known, Shape};
@@ -131,7 +131,7 @@ impl<'s> WrittenTable<'s> {
         let table = self.def.name.to_string();
         match self.layout.fit(program) {
             Ok(Fit::Exact | Fit::Converted) => Ok(()),
-            Ok(Fit::Unexpanded) => Err(Failure::Rejected(Rejection::NotExpanded { table })),
+            Ok(Fit::Unexpanded) => Err(Failure::Rejected(Rejection::not_expanded(table))),
             Err(why) => Err(Failure::Rejected(Rejection::RecordVersion {
                 table,
                 written: program.version(),

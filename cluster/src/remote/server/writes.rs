@@ -2,11 +2,11 @@
 
 use std::time::Instant;
 
+use tabularaft_engine::replica::Replica;
+use tabularaft_engine::write::{Op, Request};
 use tabularaft_store::View;
 
 use super::tables::{Origin, table_of};
-use crate::engine::replica::Replica;
-use crate::engine::write::{Op, Request};
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::Outcome;

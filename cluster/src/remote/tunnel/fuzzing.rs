@@ -4,10 +4,10 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::write::{Guard, Op};
 use tabularaft_schema::{Layout, Record, Schema, TableDef};
 
 use super::decoding::decode_bounded;
-use crate::engine::write::{Guard, Op};
 use crate::remote::message::Ask;
 use crate::remote::server::validation;
 

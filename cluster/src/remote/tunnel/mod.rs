@@ -17,6 +17,10 @@ mod fuzzing;
 use bytes::Bytes;
 #[cfg(feature = "test-hooks")]
 pub(crate) use fuzzing::fuzz;
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::transport::wire::confirmed;
 
 use self::decoding::{Undecodable, decode_bounded, decoded_bytes};
 use super::failure::Failure;
@@ -25,10 +29,6 @@ use super::server::{Sender, answer_sender, encode_refusal, not_understood};
 use crate::admin::TokenRole;
 use crate::admin::gateway::{Body, Session};
 use crate::admin::protocol::ADMIN_VERSION;
-use crate::base::budget::{Part, Share};
-use crate::base::debug::impl_debug;
-use crate::engine::error::RemoteError;
-use crate::transport::wire::confirmed;
 
 const NAME: &str = "remote";
 const ANSWER_MARK: u8 = 0xff;

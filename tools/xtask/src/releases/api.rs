@@ -17,8 +17,8 @@ use super::list::Release;
 use super::signature::render;
 use crate::{files, step};
 
-/// Only what `tabularaft` re-exports of this crate is public.
-const INTERNAL: &str = "tabularaft_store";
+/// Only what `tabularaft` re-exports of these crates is public.
+const INTERNAL: [&str; 2] = ["tabularaft_engine", "tabularaft_store"];
 const HOOKS: &str = "test-hooks";
 /// The automatic traits that programs rely on.
 const AUTO_TRAITS: [&str; 3] = ["Send", "Sync", "Unpin"];
@@ -42,8 +42,11 @@ pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(),
     if !finished.is_file() {
         // The crate for users' tests needs the hooks, which the release's programs were built without.
         let mut hooked = old.clone();
-        for name in ["tabularaft-store", "tabularaft"] {
-            hooked.check(old.package(name)?, &[HOOKS], &old_folder)?;
+        for name in ["tabularaft-store", "tabularaft-engine", "tabularaft"] {
+            // Up to 0.1.4 the engine is no crate.
+            if let Ok(package) = old.package(name) {
+                hooked.check(package, &[HOOKS], &old_folder)?;
+            }
         }
         // They were also built without the optional dependencies, such as `jiff`.
         document(&hooked.completed_by(today), &old_folder)?;
@@ -206,7 +209,7 @@ impl Crates {
     /// The items of modules, by each of their public paths. A macro's path ends in `!`.
     fn public_items(&self) -> BTreeMap<String, Item<'_>> {
         let mut public = BTreeMap::new();
-        for (name, document) in self.0.iter().filter(|(name, _)| *name != INTERNAL) {
+        for (name, document) in self.0.iter().filter(|(name, _)| !INTERNAL.contains(&name.as_str())) {
             if let Some(root) = document.get("root").and_then(|root| self.resolve(document, root)) {
                 self.gather(root, name, &mut public);
             }

@@ -1,11 +1,12 @@
-//! The folders of `cluster/src` are layers, and a layer imports only from those before it. A method that is added to a
-//! type of a lower layer would hide an import, so the two shared types have their methods in their own layers.
+//! The engine and `cluster/src` consist of layers, and a layer imports only from those before it. A method that is added to a
+//! type of a lower layer would hide an import, so `NodeShared` has its methods in its own layer.
 
 use super::Finding;
 use super::imports::imports;
 use super::tree::Tree;
 
 const ROOT: &str = "cluster/src/";
+const ENGINE_ROOT: &str = "cluster/engine/src/";
 const LAYERS: [&str; 10] = [
     "base",
     "transport",
@@ -33,10 +34,14 @@ const STATES: [&str; 5] = [
 const RELEASED_PATH: (&str, &str) = ("cluster/src/admin/mod.rs", "cluster/src/remote/mod.rs");
 
 /// A type, and the only layer that may add methods to it.
-const SHARED_TYPES: [(&str, &str); 2] = [("NodeShared", "node"), ("Replica", "engine")];
+const SHARED_TYPES: [(&str, &str); 1] = [("NodeShared", "node")];
 
-/// The folder of `cluster/src` in which a file is.
+/// The folder of `cluster/src` in which a file is. In the engine, all that is above `transport` is one layer.
 fn layer(path: &str) -> Option<&str> {
+    if let Some(inside) = path.strip_prefix(ENGINE_ROOT) {
+        let lower = inside.split('/').next().filter(|folder| matches!(*folder, "base" | "transport"));
+        return lower.or(Some("engine"));
+    }
     Some(path.strip_prefix(ROOT)?.split_once('/')?.0)
 }
 
@@ -83,7 +88,7 @@ pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Each layer with those from which it imports, and then the exception.
+/// Each layer with the layers of its crate from which it imports, and then the exception.
 pub(super) fn overview(tree: &Tree) -> String {
     let imports = imports(tree);
     let edges = || imports.iter().flat_map(|(from, sources)| sources.iter().map(move |to| (*from, *to)));
@@ -96,7 +101,7 @@ pub(super) fn overview(tree: &Tree) -> String {
                 })
         };
         text += &format!(
-            "{ROOT}{own} -> {}\n",
+            "layer {own} -> {}\n",
             LAYERS.into_iter().filter(is_used).collect::<Vec<_>>().join(", ")
         );
     }
@@ -111,21 +116,21 @@ mod tests {
     #[test]
     fn an_import_upwards_a_method_in_another_layer_and_a_stray_folder_are_found() {
         let tree = Tree::of(&[
-            ("cluster/src/engine/replica.rs", "use crate::node::shared::NodeShared;\nimpl Replica {\n}"),
+            ("cluster/engine/src/transport/dial.rs", "use crate::replica::Replica;"),
             (
                 "cluster/src/node/shared.rs",
                 "use crate::admin::state::State;\nuse crate::admin::client::Client;",
             ),
-            ("cluster/src/admin/state.rs", "use crate::engine::replica::Replica;"),
+            ("cluster/src/admin/state.rs", "use crate::node::shared::NodeShared;"),
             ("cluster/src/admin/client.rs", "impl NodeShared {\n}"),
             ("cluster/src/misc/thing.rs", ""),
             ("cluster/src/admin/mod.rs", ""),
-            ("cluster/src/engine/mod.rs", ""),
+            ("cluster/engine/src/replica.rs", ""),
             ("cluster/src/node/mod.rs", ""),
         ]);
         let found: Vec<String> = findings(&tree).iter().map(ToString::to_string).collect();
         let expected = [
-            "cluster/src/engine/replica.rs: imports from cluster/src/node/shared.rs",
+            "cluster/engine/src/transport/dial.rs: imports from cluster/engine/src/replica.rs",
             "cluster/src/misc/thing.rs: its folder is none of the layers",
             "cluster/src/node/shared.rs: imports from cluster/src/admin/client.rs",
             "cluster/src/admin/client.rs:1: methods of NodeShared belong in node/",

@@ -1,4 +1,4 @@
-//! `schema <- store <- cluster <- tools`: what each package may not depend on, and which parts of the standard
+//! `schema <- store <- engine <- cluster <- tools`: what each package may not depend on, and which parts of the standard
 //! library a lower layer may not name. Read from the manifests, so that a wrong dependency fails before it is
 //! used.
 //!
@@ -13,8 +13,9 @@ const MUST_NOT_DEPEND: &[(&str, &[&str])] = &[
     ("schema", &["tokio", "redb", "openraft", "clap", "anyhow", "rustix", "tabularaft-store", "tabularaft"]),
     ("schema/derive", &["tabularaft-schema", "tabularaft-store", "tabularaft", "anyhow"]),
     ("store", &["tokio", "openraft", "futures", "clap", "anyhow", "tabularaft"]),
-    ("cluster", &["clap", "anyhow", "redb", "axum", "tabularaft-http", "tabularaft-shards"]),
-    ("cluster/shards", &["clap", "anyhow", "openraft", "tabularaft-store"]),
+    ("cluster/engine", &["clap", "anyhow", "redb", "axum", "tabularaft"]),
+    ("cluster", &["clap", "anyhow", "redb", "openraft", "axum", "tabularaft-http", "tabularaft-shards"]),
+    ("cluster/shards", &["clap", "anyhow", "openraft", "tabularaft-engine", "tabularaft-store"]),
     ("cluster/discovery", &["tabularaft-schema", "tabularaft-store", "tabularaft", "clap", "anyhow"]),
 ];
 

@@ -5,9 +5,9 @@
 //!
 //! # Invariants
 //!
-//! - Only `cluster/src/engine/raft/` names the Raft library (`raft_adapter.rs`; decision 0001).
-//! - Every queue has a limit. Time and randomness come through `cluster/src/base/runtime.rs`, and tasks
-//!   through `cluster/src/base/executor.rs`. Clippy checks these rules with `cluster/clippy.toml`.
+//! - Only `cluster/engine/src/raft/` names the Raft library (`raft_adapter.rs`; decision 0001).
+//! - Every queue has a limit. Time and randomness come through `cluster/engine/src/base/runtime.rs`, and tasks
+//!   through `cluster/engine/src/base/executor.rs`. Clippy checks these rules with `cluster/clippy.toml`.
 //! - There is no unsafe code. The lints in the workspace's `Cargo.toml` check this rule.
 //! - The links of the book work (`book/links.rs`), and the published packages are complete (`package.rs`).
 
@@ -22,6 +22,7 @@ mod inheritance;
 mod layers;
 mod length;
 mod links;
+mod log_targets;
 mod pins;
 mod raft_adapter;
 mod root_imports;
@@ -30,8 +31,9 @@ mod words;
 
 use std::fmt;
 
-use crate::step;
 use tree::Tree;
+
+use crate::step;
 
 /// One violation of one rule.
 #[derive(Debug, PartialEq, Eq)]
@@ -68,6 +70,7 @@ const RULES: &[Rule] = &[
     cluster_layers::findings,
     inheritance::findings,
     pins::findings,
+    log_targets::findings,
     raft_adapter::findings,
     cancel::findings,
     circles::findings,

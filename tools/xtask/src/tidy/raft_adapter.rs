@@ -1,10 +1,10 @@
-//! Only `cluster/src/engine/raft/` names openraft: its API moves between releases, and an upgrade must touch one folder.
+//! Only `cluster/engine/src/raft/` names openraft: its API moves between releases, and an upgrade must touch one folder.
 
 use super::Finding;
 use super::code::{code_of, names};
 use super::tree::Tree;
 
-const DOOR: &str = "cluster/src/engine/raft/";
+const DOOR: &str = "cluster/engine/src/raft/";
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
@@ -26,12 +26,12 @@ mod tests {
     #[test]
     fn openraft_named_outside_its_folder_is_found() {
         let tree = Tree::of(&[
-            ("cluster/src/engine/raft/types.rs", "use openraft::Raft;\n"),
+            ("cluster/engine/src/raft/types.rs", "use openraft::Raft;\n"),
             (
                 "cluster/src/node/handle.rs",
                 "//! Wraps openraft::Raft.\nuse openraft::Raft;\nlet r: openraft::Raft<C>;\n",
             ),
-            ("cluster/src/engine/rafting.rs", "use openraft as raft;\n"),
+            ("cluster/engine/src/rafting.rs", "use openraft as raft;\n"),
         ]);
         let found: Vec<(String, Option<usize>)> =
             findings(&tree).into_iter().map(|finding| (finding.path, finding.line)).collect();
@@ -40,7 +40,7 @@ mod tests {
             [
                 ("cluster/src/node/handle.rs".to_owned(), Some(2)),
                 ("cluster/src/node/handle.rs".to_owned(), Some(3)),
-                ("cluster/src/engine/rafting.rs".to_owned(), Some(1)),
+                ("cluster/engine/src/rafting.rs".to_owned(), Some(1)),
             ]
         );
     }

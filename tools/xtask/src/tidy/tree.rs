@@ -6,8 +6,14 @@ use std::path::Path;
 use crate::step::git;
 
 /// The source folders of the libraries.
-pub(super) const LIBRARIES: [&str; 5] =
-    ["schema/src", "store/src", "cluster/src", "cluster/discovery/src", "cluster/shards/src"];
+pub(super) const LIBRARIES: [&str; 6] = [
+    "schema/src",
+    "store/src",
+    "cluster/src",
+    "cluster/discovery/src",
+    "cluster/engine/src",
+    "cluster/shards/src",
+];
 
 /// All text files that are tracked, or would be by `git add --all`.
 pub(super) struct Tree {

@@ -1,5 +1,6 @@
 //! What a restore reports.
 
+use tabularaft_engine::write::absent::Insertions;
 use tabularaft_store::feature_level::STORED_INDEXES;
 
 use super::Restore;
@@ -9,7 +10,6 @@ use crate::admin::backup::load::Received;
 use crate::admin::backup::plan::{How, Planned};
 use crate::admin::backup::report::{RestoreOutcome, RestoreReport, Restored, RestoredTable};
 use crate::admin::backup::warnings;
-use crate::engine::write::absent::Insertions;
 
 impl Restore<'_> {
     pub(super) fn outcome(&self) -> RestoreOutcome {

@@ -1,6 +1,7 @@
 //! Chooses the backup that a restore reads.
 
 use litemap::LiteMap;
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::LeanSort;
 
 use super::emptied::EmptiedTable;
@@ -9,7 +10,6 @@ use super::location::BackupLocation;
 use super::stored::{Scope, StoredBackup, plain, time_text};
 use super::verification::{is_damage, verify};
 use crate::admin::backup::BackupFailure;
-use crate::base::text::joined;
 
 const EMPTIED_WARNINGS_MAX: usize = 5;
 

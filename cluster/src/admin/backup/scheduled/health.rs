@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tabularaft_engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use tabularaft_store::View;
 
-use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use crate::node::shared::NodeShared;
 
 /// With an interval of seconds, a backup is not late because the job has moved to another member.

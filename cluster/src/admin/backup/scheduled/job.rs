@@ -8,6 +8,12 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, stream};
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::table_facts::RestartedTable;
+use tabularaft_engine::write::{Guard, Op, Request};
 use tabularaft_schema::Record as _;
 use tabularaft_store::{BackupHeader, BackupSource};
 
@@ -24,14 +30,8 @@ use crate::admin::backup::feed::blocking;
 use crate::admin::handlers::backups::{PART_BYTES, source};
 use crate::admin::handlers::response::with_sources;
 use crate::admin::protocol::ReadMode;
-use crate::base::runtime;
 use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::singletons::{Schedule, SingletonContext, SingletonHandle, clock};
-use crate::engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
-use crate::engine::system::op::SystemOp;
-use crate::engine::system::read;
-use crate::engine::system::table_facts::RestartedTable;
-use crate::engine::write::{Guard, Op, Request};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 

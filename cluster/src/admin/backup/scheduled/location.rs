@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use litemap::LiteMap;
+use tabularaft_engine::base::debug::impl_debug;
 
 use super::contents::BackupContents;
 use super::folder::Folder;
@@ -18,7 +19,6 @@ use super::storage::BackupStorage;
 use super::stored::{Scope, StoredBackup};
 use super::verification::read_header;
 use crate::admin::backup::BackupFailure;
-use crate::base::debug::impl_debug;
 
 const MARKER_BYTES_MAX: usize = 64 << 20;
 /// Persistent: the subfolder with the backups of all shards. Release 0.1.2 and scripts that take the newest file do not look into it.

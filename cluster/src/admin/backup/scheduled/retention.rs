@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use litemap::LiteMap;
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::LeanSort;
 
 use super::contents::{BackupContents, RetentionSettings};
 use super::emptied::{EmptiedTable, Fall};
 use super::stored::{StoredBackup, time_text};
-use crate::base::text::joined;
 
 const KEEP: &str = "keep";
 const DAY_MS: u64 = 86_400_000;

@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::joined;
 use tabularaft_store::{BackupError, BackupHeader};
 
 use super::contents::RetentionSettings;
@@ -17,8 +19,6 @@ use super::storage::Pieces;
 use super::stored::{Scope, StoredBackup, stem_of};
 use super::verification::{VerifiedBackup, is_damage, verify};
 use crate::admin::backup::BackupFailure;
-use crate::base::runtime;
-use crate::base::text::joined;
 
 /// One file that cannot be read or deleted does not keep the others. A location that refuses everything is not asked for long.
 const FILE_FAILURES_MAX: usize = 3;

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::progress::Progress;
 use tabularaft_schema::TableName;
 use tabularaft_store::{BackupDecoder, BackupError, BackupItem};
 
@@ -18,8 +20,6 @@ use crate::admin::AdminClient;
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::feed::{Pull, blocking};
 use crate::admin::protocol::ReadMode;
-use crate::base::debug::impl_debug;
-use crate::base::progress::Progress;
 
 const MANIFEST_BYTES_MAX: usize = 16 << 20;
 

@@ -1,8 +1,9 @@
 //! Everything that can happen to the model: writes, commands, kills, power losses, lost disks and restarts.
 
+use tabularaft_engine::copy_safety::{CopyCommand, CopyRisk};
+
 use super::model::{Cluster, Machine, Process, Records, mode};
 use super::{Outcomes, explore, operator};
-use crate::engine::copy_safety::{CopyCommand, CopyRisk};
 use crate::membership::rules::starting::{JoinFlag, StartAction, StartFacts, StoredRole, start_action};
 
 pub(super) fn check(nodes_max: usize) -> usize {

@@ -4,11 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use tabularaft_engine::copy_safety::{CopyContent, MemberCopy};
+use tabularaft_engine::rpc::message::{Electorate, Presence};
 use tabularaft_schema::CopyMode;
 use tabularaft_store::Position;
 
-use crate::engine::copy_safety::{CopyContent, MemberCopy};
-use crate::engine::rpc::message::{Electorate, Presence};
 use crate::membership::changes::crash_rejoin_decision::{Heard, Verdict, verdict};
 use crate::membership::rules::voting::{Candidate, last_disks_going, steps, wanted};
 

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
+use tabularaft_engine::copy_safety::CopyCommand;
+use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
 use tabularaft_schema::TableId;
 use tabularaft_store::Position;
 
 use super::model::{Cluster, Machine, Process, Records, VOTERS_MAX};
-use crate::engine::copy_safety::CopyCommand;
-use crate::engine::replica::awaited_holder::AwaitedHolder;
 use crate::membership::rules::advising::{Advice, Situation, Step, advice};
 use crate::membership::rules::cluster_facts::{Attendance, ClusterFacts, MemberFacts, TableFacts};
 use crate::membership::rules::recovering::is_needless;
@@ -182,7 +183,7 @@ fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
         voter_sets: vec![cluster.ids(|machine| machine.votes)],
         voters_max: VOTERS_MAX,
         members: members.collect(),
-        tables: BTreeMap::from([(
+        tables: LiteMap::from_iter([(
             TableId(1),
             TableFacts { copies: cluster.copies(), is_restorable: true, awaited },
         )]),

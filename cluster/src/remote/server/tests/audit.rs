@@ -1,8 +1,9 @@
 //! Which requests of remote tables leave an audit event.
 
+use tabularaft_engine::write::Op;
+
 use super::fixture::{Fixture, Item, NotedItem, Route, key, name, shape};
 use crate::admin::TokenRole;
-use crate::engine::write::Op;
 use crate::remote::message::Ask;
 
 /// Who has asked for what, and whether that has failed.

@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::rpc::message::Answer;
+use tabularaft_engine::write::{Guard, Op, Request};
 use tabularaft_schema::{Record, TableDef, TableName};
 use tabularaft_store::IndexBounds;
 
@@ -11,9 +14,6 @@ use crate::admin::TokenRole;
 use crate::admin::auth::tokens;
 use crate::admin::gateway::{Body, Part, Session};
 use crate::admin::protocol::{AdminReply, TokenRequest, TokenScope, WatchCursor};
-use crate::engine::error::RemoteError;
-use crate::engine::rpc::message::Answer;
-use crate::engine::write::{Guard, Op, Request};
 use crate::node::handle::Node;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Head, Outcome, Read, Reply, What};

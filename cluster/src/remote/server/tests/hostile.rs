@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::write::{Combine, Delta, Guard, Op, Rejection, Request, Space, Update};
 use tabularaft_schema::{Record, SchemaChange, TableOption};
 use tabularaft_store::IndexBounds;
 
 use super::fixture::{Fixture, Item, NotedItem, Route, key, name, record, shape};
 use crate::admin::TokenRole;
-use crate::engine::error::RemoteError;
-use crate::engine::write::{Combine, Delta, Guard, Op, Rejection, Request, Space, Update};
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Found, Outcome, Read, What};
 use crate::remote::selection::Selection;

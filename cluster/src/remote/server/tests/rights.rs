@@ -2,16 +2,16 @@
 
 use std::ops::Bound;
 
+use tabularaft_engine::system::op::SystemOp;
+use tabularaft_engine::system::read;
+use tabularaft_engine::system::token_record::TokenRecord;
+use tabularaft_engine::write::{Combine, Delta, Guard, Op, Space, Update};
 use tabularaft_schema::{Record, TableId};
 use tabularaft_store::IndexBounds;
 
 use super::fixture::{Fixture, Item, NotedItem, Route, is_forbidden, key, name, record, shape};
 use crate::admin::TokenRole;
 use crate::admin::gateway::Session;
-use crate::engine::system::op::SystemOp;
-use crate::engine::system::read;
-use crate::engine::system::token_record::TokenRecord;
-use crate::engine::write::{Combine, Delta, Guard, Op, Space, Update};
 use crate::remote::message::{Ask, Fence, Read, What};
 use crate::remote::selection::Selection;
 

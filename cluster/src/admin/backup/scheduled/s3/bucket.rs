@@ -10,14 +10,14 @@ use object_store::path::Path;
 use object_store::{
     GetOptions, GetRange, MultipartUpload, ObjectStore as _, ObjectStoreExt as _, PutPayloadMut,
 };
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime;
 
 use super::cause::Secrets;
 use super::connector::SILENCE_MAX;
 use super::environment::{self, Variables};
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::scheduled::storage::{BackupStorage, Done, Pieces};
-use crate::base::executor::Executor;
-use crate::base::runtime;
 
 /// S3 takes 10,000 parts, and some stores need them to be of one size. So a backup has at most 156 GiB.
 const UPLOAD_PART_BYTES: usize = 16 << 20;

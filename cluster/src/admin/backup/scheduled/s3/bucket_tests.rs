@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use tabularaft_engine::base::runtime;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::TcpListener;
 
@@ -9,7 +10,6 @@ use super::bucket::Bucket;
 use super::cause::TlsFailure;
 use super::connector::SILENCE_MAX;
 use crate::admin::backup::scheduled::storage::BackupStorage as _;
-use crate::base::runtime;
 
 const KEY_ID: &str = "the-key-id";
 const KEY: &str = "the-secret";

@@ -13,6 +13,8 @@ use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody,
     HttpService,
 };
+use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -22,8 +24,6 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::cause::{Refusal, TlsFailure};
-use crate::base::executor::Executor;
-use crate::base::runtime;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A store that sends nothing for this long has stalled.

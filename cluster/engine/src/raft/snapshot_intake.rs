@@ -1,0 +1,75 @@
+//! A follower copies the content of a snapshot that its leader offers, and hands the copy to Raft.
+
+use std::sync::Arc;
+
+use openraft::storage::{Snapshot, SnapshotMeta};
+use tabularaft_store::{LogIndex, Store};
+
+use super::handle::RaftHandle;
+use super::role_watch::vote_after;
+use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
+use super::state_machine::SnapshotData;
+use super::types::{Vote, log_id};
+use crate::base::logging;
+use crate::rpc::client::Peers;
+use crate::transfer::{OpenedCopy, copies_on_disk};
+use crate::transport::fault_log::Report;
+
+impl RaftHandle {
+    /// Copies the offered snapshot, and hands it to Raft. The snapshot of a deposed leader is useless, so the copy
+    /// is aborted as soon as this node knows of a newer vote.
+    pub(crate) async fn take_snapshot(
+        &self,
+        store: &Arc<Store>,
+        peers: &Arc<Peers>,
+        offer: SnapshotOffer,
+    ) -> SnapshotAnswer {
+        let (term, source) = (Vote::from(offer.vote).leader_id.term, offer.address.clone());
+        let taken = tokio::select! {
+            // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
+            biased;
+            Ok(newer) = vote_after(&self.raft, term) => return SnapshotAnswer::Answered(newer.into()),
+            taken = self.try_take_snapshot(store, peers, offer) => taken,
+        };
+        match taken {
+            Ok(vote) => SnapshotAnswer::Answered(vote.into()),
+            Err(why) => {
+                if let Some(Report { times, .. }) = peers.faults.note(&source, "snapshot not taken") {
+                    let peer = peers.name_at(&source);
+                    logging::warn!(peer, address = source, times, why, "a snapshot was not taken");
+                }
+                SnapshotAnswer::Failed(why)
+            }
+        }
+    }
+
+    async fn try_take_snapshot(
+        &self,
+        store: &Arc<Store>,
+        peers: &Arc<Peers>,
+        offer: SnapshotOffer,
+    ) -> Result<Vote, String> {
+        logging::info!(at = ?offer.last, "a snapshot is offered");
+        let (vote, last_log_id) = (Vote::from(offer.vote), offer.last.map(log_id));
+        if self.divergence.contradicts_snapshot(vote.leader_id.voted_for, last_log_id.as_ref()) {
+            return Err("this node has applied entries that the voters have lost".to_owned());
+        }
+        self.check_log(vote.leader_id.term, offer.acknowledged);
+        if self.outdated_in().is_some() {
+            return Err("the data directory of this node was restored from an older copy".to_owned());
+        }
+        let at = LogIndex(offer.last.map_or(0, |last| last.index));
+        let peers = Arc::clone(peers);
+        let SnapshotOffer { address, token, meta, tables, .. } = offer;
+        let copy = OpenedCopy::new(peers, address, token, at, meta, tables);
+        let on_disk = copies_on_disk(&store.view());
+        let staging =
+            copy.fetch_store(store, &on_disk, &|_, _| {}).await.map_err(|error| error.to_string())?;
+        let snapshot = Snapshot {
+            meta: SnapshotMeta { last_log_id, last_membership: offer.last_membership.into() },
+            snapshot: SnapshotData::Received(Box::new(staging)),
+        };
+        let installed = self.log.around(self.raft.install_full_snapshot(vote, snapshot)).await;
+        installed.map(|answer| answer.vote).map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,199 @@
+//! What a member says about its copy of one table, for the commands that plan and await a copy.
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{CopyMode, NodeName, TableId};
+use tabularaft_store::{IndexState, IndexView, LogIndex, TableView};
+
+use super::Replica;
+use super::progress::ObstacleCause;
+use crate::base::progress::Progress;
+use crate::base::{memory_limit, simulation, system};
+use crate::rpc::client::KnownMember;
+use crate::rpc::message::{Answer, Call, DescribedTable, ReportedState};
+
+const ANSWER_MS: u64 = 2_000;
+
+/// It travels as JSON: add fields, never change one.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CopyReport {
+    pub applied: LogIndex,
+    pub copy: Option<ReportedCopy>,
+    pub is_diskless: bool,
+    pub disk_free_bytes: Option<u64>,
+    pub resident_bytes: Option<u64>,
+    pub memory_limit_bytes: Option<u64>,
+}
+
+/// It travels as JSON: add fields, never change one.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ReportedCopy {
+    pub mode: Option<CopyMode>,
+    pub is_loaded: bool,
+    /// Whether the running node has got the copy by a change of the schema.
+    pub is_added: bool,
+    pub is_read_from_disk: bool,
+    pub records: u64,
+    /// Keys and values together.
+    pub payload_bytes: u64,
+    /// As `table info` shows them.
+    pub held_bytes: u64,
+    /// What the indexes take while they are built on disk: those that can be stored, and all. `None` if that is not known.
+    pub storable_index_bytes: Option<u64>,
+    pub all_index_bytes: Option<u64>,
+    /// Of the transfer, while one is under way.
+    pub transfer: Option<Progress>,
+    /// `Some` while the records have to be read from the disk into memory.
+    pub refill: Option<Progress>,
+    /// `Some` while an active index is not built, or not in its place.
+    pub indexing: Option<Progress>,
+    /// The free space for which the build of an index waits.
+    pub index_awaits_bytes: Option<u64>,
+    /// Why the transfer waits for free space.
+    pub lack_of_room: Option<String>,
+    /// The node that has sent the records of an added copy.
+    pub source: Option<NodeName>,
+    pub failures: u64,
+    pub last_failure: Option<String>,
+    /// How many snapshots the node has installed. Each snapshot replaces the copy, and begins its indexes again.
+    pub snapshots: u64,
+}
+
+impl CopyReport {
+    pub fn own(replica: &Replica, table: TableId) -> Self {
+        let view = replica.store.view();
+        Self {
+            applied: view.applied_index(),
+            copy: view.table(table).map(|copy| ReportedCopy::own(replica, copy)),
+            is_diskless: replica.member_disks.has_disk(replica.node()) == Some(false),
+            disk_free_bytes: replica.store.free_bytes(),
+            // It would differ between two runs of a seed.
+            resident_bytes: if simulation::is_running() { None } else { system::resident_bytes() },
+            memory_limit_bytes: memory_limit::limit_bytes(),
+        }
+    }
+
+    /// The error says why the member gives no report.
+    pub async fn ask(replica: &Replica, member: &KnownMember, table: TableId) -> Result<Self, String> {
+        match call(replica, member, &Call::CopyReport { table }).await? {
+            Answer::Json(json) => serde_json::from_str(&json).map_err(|error| error.to_string()),
+            _ => Self::of_older_release(replica, member, table).await,
+        }
+    }
+
+    async fn of_older_release(
+        replica: &Replica,
+        member: &KnownMember,
+        table: TableId,
+    ) -> Result<Self, String> {
+        let description = match call(replica, member, &Call::Describe).await? {
+            Answer::Describe(description) => description,
+            Answer::Failed(why) => return Err(why),
+            other => return Err(format!("it answered {other:?}")),
+        };
+        // The details have the fields about the volume and the memory under the same names.
+        let mut report = match call(replica, member, &Call::Details).await? {
+            Answer::Details { json, .. } => serde_json::from_str(&json).unwrap_or_default(),
+            _ => Self::default(),
+        };
+
+        report.applied = description.applied;
+        if let Some(held) = description.tables.iter().find(|held| held.id == table) {
+            let indexing = indexing_of_older_release(replica, member, table).await?;
+            report.copy = Some(ReportedCopy { indexing, ..ReportedCopy::described(held) });
+        }
+        Ok(report)
+    }
+}
+
+impl ReportedCopy {
+    pub fn own(replica: &Replica, copy: &TableView) -> Self {
+        let attempts = replica.loading.attempts(copy.id());
+        let source = attempts.source.filter(|(_, at)| copy.added_at().is_some_and(|added| added <= *at));
+        let lack_of_room =
+            replica.loading.obstacles.lock().get(&copy.id()).and_then(|obstacle| match &obstacle.cause {
+                ObstacleCause::NoRoom(why) => Some(why.clone()),
+                ObstacleCause::Holder(_) => None,
+            });
+
+        let active = copy.indexes().iter().filter(|index| index.is_active());
+        let (refilled, to_refill) = copy.refill_progress().unwrap_or_default();
+        let awaits_refill = copy.is_read_from_disk() && copy.mode() != CopyMode::DiscOnly;
+        Self {
+            mode: Some(copy.mode()),
+            is_loaded: copy.is_ready(),
+            is_added: copy.added_at().is_some(),
+            is_read_from_disk: copy.is_read_from_disk(),
+            records: copy.len(),
+            payload_bytes: copy.payload_bytes(),
+            held_bytes: copy.bytes(),
+            storable_index_bytes: build_bytes(
+                copy.indexes().iter().filter(|index| index.def().can_be_stored()),
+            ),
+            all_index_bytes: build_bytes(copy.indexes().iter()),
+            transfer: replica.loading.progress(copy.id()),
+            refill: awaits_refill.then(|| Progress::of_records(refilled, to_refill)),
+            indexing: active.clone().filter_map(build_progress).max_by_key(|build| build.records),
+            index_awaits_bytes: active.filter_map(IndexView::awaited_free_bytes).max(),
+            lack_of_room,
+            source: source.map(|(name, _)| name),
+            failures: attempts.failures,
+            last_failure: attempts.last_failure,
+            snapshots: replica.peers.counters().snapshots_installed.get(),
+        }
+    }
+
+    fn described(held: &DescribedTable) -> Self {
+        Self {
+            mode: Some(held.mode),
+            is_loaded: !held.loading,
+            is_read_from_disk: held.mode == CopyMode::DiscOnly,
+            records: held.records,
+            payload_bytes: held.payload_bytes(),
+            held_bytes: held.bytes,
+            transfer: held.progress,
+            ..Self::default()
+        }
+    }
+}
+
+fn build_bytes<'i>(indexes: impl Iterator<Item = &'i IndexView>) -> Option<u64> {
+    indexes.map(|index| index.is_ready().then(|| index.build_bytes())).sum()
+}
+
+/// An index whose function the program lacks is never built.
+fn build_progress(index: &IndexView) -> Option<Progress> {
+    let (records, records_total) = match index.state() {
+        IndexState::Building { records, records_total } => (records, records_total),
+        _ => index.rebuild_progress()?,
+    };
+    Some(Progress::of_records(records, records_total))
+}
+
+/// An index that the answer lacks is not built yet.
+async fn indexing_of_older_release(
+    replica: &Replica,
+    member: &KnownMember,
+    id: TableId,
+) -> Result<Option<Progress>, String> {
+    let Answer::Indexes(reports) = call(replica, member, &Call::Indexes { table: id }).await? else {
+        return Err("it does not report its indexes".to_owned());
+    };
+
+    let view = replica.store.view();
+    let Some(table) = view.schema().table_by_id(id) else { return Ok(None) };
+    let mut active = table.def.indexes.iter().filter(|index| !table.building.contains(&index.name));
+    Ok(active.find_map(|index| {
+        match reports.iter().find(|report| report.name == index.name).map(|report| &report.state) {
+            Some(ReportedState::Ready | ReportedState::Unavailable { .. }) => None,
+            Some(ReportedState::Building(progress)) => Some(*progress),
+            None => Some(Progress::default()),
+        }
+    }))
+}
+
+async fn call(replica: &Replica, member: &KnownMember, call: &Call) -> Result<Answer, String> {
+    let answer = replica.peers.call_within(&member.address, call, replica.config.patience_ms(ANSWER_MS));
+    answer.await.map_err(|error| error.to_string())
+}

@@ -1,0 +1,30 @@
+//! What a replica knows of crashes: its own, and those that have cost other members their ids.
+
+use std::collections::BTreeSet;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use tabularaft_schema::NodeId;
+
+use crate::raft::StoredVoters;
+
+#[derive(Default)]
+pub struct CrashState {
+    /// This incarnation began after a crash of the machine; see `crash_rejoin`.
+    crashed: AtomicBool,
+    /// What the disk says of the cluster. Set when a start replays the log, and empty after a join.
+    pub remembered: OnceLock<StoredVoters>,
+    /// Members whose ids are lost: other nodes run at their addresses, so they will not return under these ids.
+    pub gone: Mutex<BTreeSet<NodeId>>,
+}
+
+impl CrashState {
+    pub fn note_crash(&self) {
+        self.crashed.store(true, Ordering::Release);
+    }
+
+    pub fn began_after_crash(&self) -> bool {
+        self.crashed.load(Ordering::Acquire)
+    }
+}

@@ -1,0 +1,441 @@
+//! The replica: its parts, how they start and stop, and how a write enters them.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+use litemap::LiteMap;
+use parking_lot::Mutex;
+use tabularaft_schema::{NodeId, NodeName, TableId, TableName};
+use tabularaft_store::log::RaftLog;
+use tabularaft_store::{Incarnation, Position, Store, View};
+use tokio::sync::{mpsc, watch};
+
+use super::held_views::HeldViews;
+use super::progress::{Loading, Rewriting};
+use crate::base::handover::chained;
+use crate::base::runtimes::Tasks;
+use crate::base::{logging, runtime};
+use crate::config::node::NodeConfig;
+use crate::error::{StartError, WriteError};
+use crate::raft::{
+    AppliedSignals, Decisions, Hearing, Leadership, Offering, RaftHandle, RaftParts, ScopeSignals,
+};
+use crate::replica::crash_state::CrashState;
+use crate::replica::read_index::ReadIndex;
+use crate::rpc::client::Peers;
+use crate::rpc::leader::LeaderClient;
+use crate::rpc::learned_addresses::NodeAddress;
+use crate::rpc::matrix::Matrix;
+use crate::rpc::message::Electorate;
+use crate::transfer::Digests;
+use crate::transfer::view_leases::ViewLeases;
+use crate::write::hot::HotRecords;
+use crate::write::member_disks::MemberDisks;
+use crate::write::{
+    Committed, EFFECTS_BYTES_MAX, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
+    SharedVoterSpace, Submitted, Unconfirmed, Work, is_local, write_local,
+};
+
+/// Batches that may wait for the sequencer.
+const WORK_WAITING_MAX: usize = 1_024;
+/// Views that are held for copies at once.
+const COPIES_MAX: usize = 8;
+/// How long a majority may take to confirm its leader.
+const PROOF_TIMEOUT: Duration = Duration::from_millis(700);
+/// How long a stopping leader waits until another leads.
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long stopping waits for tasks to end.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The store and the log of one incarnation.
+pub struct Opened {
+    pub store: Arc<Store>,
+    pub log: RaftLog,
+    /// Notifies when a checkpoint was written, and when the store or the log has failed.
+    pub storage: watch::Receiver<()>,
+    pub incarnation: Incarnation,
+    /// The machine crashed since the last incarnation: what was only written to its page cache may be gone.
+    pub machine_crashed: bool,
+}
+
+/// A running store, and Raft once this node may participate in it.
+pub struct Replica {
+    pub name: NodeName,
+    pub incarnation: Incarnation,
+    /// Where peers reach this node.
+    pub advertise: String,
+    pub config: NodeConfig,
+    pub store: Arc<Store>,
+    pub log: RaftLog,
+    /// Signals that a checkpoint was written, or that store or log have failed.
+    pub storage: watch::Receiver<()>,
+    pub peers: Arc<Peers>,
+    pub sources: Arc<ViewLeases>,
+    pub held_views: HeldViews,
+    /// See `drain_order` in `membership/roster/details.rs`.
+    pub drained_at: Mutex<Option<u64>>,
+    /// Tells the sequencer how much it may accept for the disk.
+    pub voter_space: SharedVoterSpace,
+    pub(crate) digests: Digests,
+    pub loading: Loading,
+    pub rewriting: Rewriting,
+    /// The tables whose owner cleanup this incarnation has awaited, so that each table is scanned only once.
+    pub(super) awaited_cleanups: Mutex<BTreeSet<TableId>>,
+    pub proposer: Proposer,
+    pub hot_records: Arc<HotRecords>,
+    pub work: mpsc::Sender<Work>,
+    pub leadership: watch::Receiver<Leadership>,
+    pub applied: watch::Receiver<u64>,
+    /// See [`AppliedSignals::system`].
+    pub system_applied: watch::Receiver<u64>,
+    pub scope_signals: ScopeSignals,
+    /// The leader whose entries contradict what this node has applied; see `engine/raft/divergence.rs`.
+    pub contradicted_by: watch::Receiver<Option<NodeId>>,
+    /// Empty while the node must not vote, see `membership/changes/crash_rejoin.rs`.
+    raft: OnceLock<(RaftHandle, ReadIndex)>,
+    /// What [`Replica::start_raft`] starts Raft with; taken once.
+    idle: Mutex<Option<Idle>>,
+    pub tasks: Tasks,
+    /// Set before Raft is stopped on purpose.
+    pub(super) is_pausing: AtomicBool,
+    /// Held by the leader while it changes the members: nodes join and leave one at a time. It has the time at which
+    /// the request arrived, for each member that this node has admitted.
+    pub membership: tokio::sync::Mutex<LiteMap<NodeName, Instant>>,
+    pub member_disks: Arc<MemberDisks>,
+    pub crash_state: CrashState,
+    /// The reports of the failure detectors.
+    pub matrix: watch::Sender<Matrix>,
+    /// How long the last answered probe of each watched member took.
+    pub round_trips: Mutex<LiteMap<NodeId, Duration>>,
+    /// Why this node is no longer a member of its cluster, if so.
+    removal: OnceLock<String>,
+}
+
+struct Idle {
+    applied: AppliedSignals,
+    leadership: watch::Sender<Leadership>,
+    contradicted_by: watch::Sender<Option<NodeId>>,
+    work: mpsc::Receiver<Work>,
+}
+
+impl Replica {
+    /// Serves local reads from now on; nothing of Raft runs until [`Replica::start_raft`].
+    pub fn open(name: NodeName, config: NodeConfig, opened: Opened, peers: Arc<Peers>) -> Arc<Self> {
+        let Opened { store, log, storage, incarnation, .. } = opened;
+        store.guard_leases_below(4 * super::disk_failure::working_space_bytes(&config));
+        let at = store.view().applied().map_or(0, |position| position.index);
+        let applied_tx = AppliedSignals::at(at);
+        let applied = applied_tx.index.subscribe();
+        let (leadership_tx, leadership) = watch::channel(Leadership::UNKNOWN);
+        let (contradicted_tx, contradicted_by) = watch::channel(None);
+        let (work, waiting) = mpsc::channel(WORK_WAITING_MAX);
+        let (proposer, proposing) = Proposer::new(ProposerParts {
+            incarnation,
+            store: Arc::downgrade(&store),
+            peers: Arc::clone(&peers),
+            leadership: leadership.clone(),
+            sequencer: work.clone(),
+            applied: applied.clone(),
+        });
+        let leader = LeaderClient { peers: Arc::clone(&peers), leadership: leadership.clone() };
+        let (hot_records, leasing) =
+            HotRecords::new(LockClient { node: incarnation.node, leader, sequencer: work.clone() });
+        let tasks = Tasks::new(peers.runtimes());
+        tasks.spawn("proposer", peers.runtimes().woken_by_callers(proposing));
+        tasks.spawn("row locks", peers.runtimes().woken_by_callers(leasing));
+        Arc::new(Self {
+            name,
+            incarnation,
+            advertise: peers.own_address().to_owned(),
+            config,
+            store,
+            log,
+            storage,
+            sources: Arc::new(ViewLeases::new(COPIES_MAX, peers.runtimes().own.clone())),
+            peers,
+            held_views: HeldViews::default(),
+            drained_at: Mutex::default(),
+            voter_space: Arc::default(),
+            digests: Digests::default(),
+            loading: Loading::default(),
+            rewriting: Rewriting::default(),
+            awaited_cleanups: Mutex::default(),
+            proposer,
+            hot_records,
+            work,
+            leadership,
+            applied,
+            system_applied: applied_tx.system.subscribe(),
+            scope_signals: applied_tx.scopes(),
+            contradicted_by,
+            raft: OnceLock::new(),
+            idle: Mutex::new(Some(Idle {
+                applied: applied_tx,
+                leadership: leadership_tx,
+                contradicted_by: contradicted_tx,
+                work: waiting,
+            })),
+            tasks,
+            is_pausing: AtomicBool::new(false),
+            membership: tokio::sync::Mutex::default(),
+            member_disks: Arc::default(),
+            crash_state: CrashState::default(),
+            matrix: watch::Sender::default(),
+            round_trips: Mutex::default(),
+            removal: OnceLock::new(),
+        })
+    }
+
+    /// The last position in this node's log, or the last applied one if a crash has truncated the log before that.
+    pub fn last_position(&self) -> Option<Position> {
+        self.log.bounds().last.max(self.store.view().applied())
+    }
+
+    /// The end of the log, unless a machine crash may have shortened it, which `crash_rejoin` handles.
+    pub fn complete_until(&self) -> Option<Position> {
+        self.last_position().filter(|_| !self.crash_state.began_after_crash())
+    }
+
+    /// Applies what is known to be committed, for a node that starts without Raft.
+    pub async fn replay(&self) -> Result<(), StartError> {
+        let (store, log) = (Arc::clone(&self.store), self.log.clone());
+        let replayed = runtime::blocking(move || crate::raft::replay(&store, &log)).await;
+        let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
+        let remembered = replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+        let _ = self.crash_state.remembered.set(remembered);
+        Ok(())
+    }
+
+    /// The voters, as far as this node knows them.
+    pub fn electorate(&self) -> Electorate {
+        let newest =
+            || self.crash_state.remembered.get().map(|known| known.newest.clone()).unwrap_or_default();
+        let sets = self.raft().map_or_else(newest, RaftHandle::voter_sets);
+        Electorate { last: self.last_position(), sets, gone: self.crash_state.gone.lock().clone() }
+    }
+
+    /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
+    pub async fn start_raft(&self, campaigns: bool) -> Result<bool, StartError> {
+        let Some(mut idle) = self.idle.lock().take() else { return Ok(false) };
+        idle.applied.send_all(&self.store);
+        let activity = Arc::default();
+        let parts = RaftParts {
+            node: self.node(),
+            config: self.config.clone(),
+            store: Arc::clone(&self.store),
+            log: self.log.clone(),
+            peers: Arc::clone(&self.peers),
+            offering: Offering { sources: Arc::clone(&self.sources), address: self.advertise.clone() },
+            applied: idle.applied,
+            leadership: idle.leadership,
+            contradicted_by: idle.contradicted_by,
+            complete_until: self.complete_until(),
+            campaigns,
+            decisions: Decisions::new(Arc::clone(&activity), &self.work),
+        };
+        let (raft, watching) =
+            crate::raft::start(parts).await.map_err(|error| StartError::Raft(error.to_string()))?;
+        if campaigns {
+            raft.lead_if_alone().await.map_err(|error| StartError::Raft(error.to_string()))?;
+        }
+        let (read_index, answering) =
+            ReadIndex::new(raft.clone(), self.leader(), self.applied.clone(), self.config.election_ms);
+        let (unconfirmed, confirming) = Unconfirmed::channel(raft.clone());
+        let sequencer = Sequencer {
+            raft: raft.clone(),
+            store: Arc::clone(&self.store),
+            leadership: self.leadership.clone(),
+            work: idle.work,
+            rules: Rules {
+                record_bytes_max: u64::from(self.config.record_bytes_max),
+                effects_bytes_max: EFFECTS_BYTES_MAX,
+                is_local: false,
+            },
+            voter_space: Arc::clone(&self.voter_space),
+            member_disks: Arc::clone(&self.member_disks),
+            unconfirmed,
+            activity,
+            runtimes: self.peers.runtimes().clone(),
+        };
+        let _ = self.raft.set((raft, read_index));
+        self.tasks.spawn("raft", watching);
+        self.tasks.spawn("read index", answering);
+        self.tasks.spawn("confirmations", chained(confirming));
+        self.tasks.spawn("sequencer", chained(sequencer.run()));
+        Ok(true)
+    }
+
+    pub fn node(&self) -> NodeId {
+        self.incarnation.node
+    }
+
+    /// This node's id, incarnation and address.
+    pub fn own_address(&self) -> NodeAddress {
+        let Incarnation { node, start } = self.incarnation;
+        NodeAddress { node, start, address: self.advertise.clone() }
+    }
+
+    pub fn raft(&self) -> Option<&RaftHandle> {
+        self.raft.get().map(|(raft, _)| raft)
+    }
+
+    /// The current term; 0 while this node is excluded from Raft.
+    pub fn term(&self) -> u64 {
+        self.raft().map_or(0, |raft| raft.status().term)
+    }
+
+    pub fn read_index(&self) -> Option<&ReadIndex> {
+        self.raft.get().map(|(_, read_index)| read_index)
+    }
+
+    /// Records that the cluster has removed this node: it still serves reads, but rejects writes to replicated
+    /// tables.
+    pub fn note_removal(&self, reason: String) {
+        let _ = self.removal.set(reason);
+    }
+
+    pub fn removal(&self) -> Option<&str> {
+        self.removal.get().map(String::as_str)
+    }
+
+    /// Whether the entries that this node has applied are known to match the quorum's.
+    pub(crate) fn matches_quorum(&self, known_term: u64) -> bool {
+        self.raft().is_none_or(|raft| raft.matches_quorum(known_term, self.config.election_ms))
+    }
+
+    /// This node's contact with a leader within the election timeout.
+    pub fn hearing(&self) -> Hearing {
+        self.raft().map_or(Hearing::Silence, |raft| raft.hearing(self.config.election_ms))
+    }
+
+    /// A client for the current leader.
+    pub fn leader(&self) -> LeaderClient {
+        LeaderClient { peers: Arc::clone(&self.peers), leadership: self.leadership.clone() }
+    }
+
+    pub fn is_leading(&self) -> bool {
+        self.leadership.borrow().is_leading()
+    }
+
+    /// As [`Replica::is_leading`], but false for a leader without a majority: none of its decisions is committed.
+    pub fn leads_a_majority(&self) -> bool {
+        self.is_leading() && self.raft().is_some_and(|raft| raft.has_majority(self.config.election_ms))
+    }
+
+    /// Asks a majority whether this node still leads.
+    pub async fn proves_leadership(&self) -> bool {
+        let Some(raft) = self.raft().filter(|_| self.is_leading()) else { return false };
+        matches!(runtime::within(self.config.patience(PROOF_TIMEOUT), raft.read_index()).await, Some(Ok(_)))
+    }
+
+    pub fn table_id(&self, name: &TableName) -> Result<TableId, WriteError> {
+        let id = self.store.view().schema().table(name.as_str()).map(|table| table.id);
+        id.ok_or_else(|| WriteError::NoSuchTable(name.clone()))
+    }
+
+    /// Writes, and waits until the write is applied on this node.
+    pub async fn write(&self, mut request: Request, deadline: Instant) -> Result<Committed, WriteError> {
+        self.write_lent(&mut request, deadline).await
+    }
+
+    /// As [`Replica::write`]. The request is still there after a rejection; after other outcomes it may be empty.
+    pub async fn write_lent(
+        &self,
+        request: &mut Request,
+        deadline: Instant,
+    ) -> Result<Committed, WriteError> {
+        if is_local(&self.store.read(), request) {
+            // Boxed, so that the future of each replicated write does not carry this one.
+            return Box::pin(self.write_on_this_node(request.clone(), deadline)).await;
+        }
+        let mut submitted = self.submit(request, true, deadline).await?;
+        let outcome = submitted.outcome().await.map_err(|error| self.explain(error));
+        if let Err(WriteError::Rejected(rejection)) = &outcome {
+            self.catch_up_with(rejection, deadline).await;
+        }
+        outcome
+    }
+
+    async fn write_on_this_node(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
+        self.check_disk()?;
+        let (store, owner) = (Arc::clone(&self.store), self.incarnation);
+        let limit = u64::from(self.config.record_bytes_max);
+        let is_nearly_full = self.is_nearly_full();
+        let written = runtime::blocking(move || write_local(&store, owner, limit, is_nearly_full, &request));
+        let late = || WriteError::Unknown { why: "the disk did not answer before the deadline".to_owned() };
+        runtime::until(deadline, written).await.ok_or_else(late)?.unwrap_or(Err(WriteError::Stopped))
+    }
+
+    /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.
+    pub async fn wait_until(&self, limit: Duration, holds: impl Fn(&View) -> bool) -> bool {
+        let mut applied = self.applied.clone();
+        matches!(runtime::within(limit, applied.wait_for(|_| holds(&self.store.read()))).await, Some(Ok(_)))
+    }
+
+    /// See [`Proposer::submit`]; for requests to replicated tables.
+    pub async fn submit<'r>(
+        &'r self,
+        request: &'r mut Request,
+        is_droppable: bool,
+        deadline: Instant,
+    ) -> Result<Submitted<'r>, WriteError> {
+        self.check_disk()?;
+        if let Some(reason) = self.removal() {
+            return Err(WriteError::NotMember { reason: reason.to_owned() });
+        }
+        self.proposer.submit(request, is_droppable, deadline).await.map_err(|error| self.explain(error))
+    }
+
+    /// Stops in an order that loses nothing: first Raft, so that nothing more is accepted or applied, then the
+    /// tasks that wait for it, then the store, which writes its last checkpoint, and finally the log, which that
+    /// checkpoint refers to. Returns whether everything acknowledged is on disk.
+    pub async fn stop(&self) -> bool {
+        self.pause().await;
+        let (store, log) = (Arc::clone(&self.store), self.log.clone());
+        runtime::blocking(move || super::closing::close(&store, &log)).await.unwrap_or(false)
+    }
+
+    /// Asks this voter to take over, and waits a moment until another node leads.
+    pub async fn hand_over_to(&self, raft: &RaftHandle, next: NodeId) {
+        if let Err(error) = raft.hand_over_to(next).await {
+            logging::debug!(%error, "leadership was not handed over");
+            return;
+        }
+        let mut leadership = self.leadership.clone();
+        let handed_over = leadership.wait_for(|leadership| leadership.leader().is_some());
+        let _ = runtime::within(self.config.patience(HAND_OVER_TIMEOUT), handed_over).await;
+    }
+
+    /// Raft has stopped, but entries that it has committed may still be being applied. Another replica may be
+    /// about to take over the store, or its files about to be moved: this replica must apply nothing after that.
+    async fn wait_for_last_apply(&self) {
+        let mut applied = self.applied.clone();
+        let ended = applied.wait_for(|_| false);
+        if runtime::within(STOP_TIMEOUT, ended).await.is_none() {
+            logging::warn!("entries are still being applied after Raft has stopped");
+        }
+    }
+
+    pub(super) async fn stop_raft(&self) {
+        if let Some(raft) = self.raft() {
+            // A leader hands over to the voter with the most up-to-date log, so that no node has to detect its absence.
+            if let Some(next) = raft.most_up_to_date(&raft.membership().voters).filter(|_| self.is_leading())
+            {
+                self.hand_over_to(raft, next).await;
+            }
+            raft.stop().await;
+            self.wait_for_last_apply().await;
+        }
+    }
+
+    /// Stops everything but the store and the log, which another replica may take over.
+    pub async fn pause(&self) {
+        self.is_pausing.store(true, Ordering::Release);
+        self.stop_raft().await;
+        if runtime::within(STOP_TIMEOUT, self.tasks.end()).await.is_none() {
+            logging::warn!("tasks of the replica did not end in time");
+        }
+    }
+}

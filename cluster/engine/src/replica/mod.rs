@@ -1,0 +1,62 @@
+//! One incarnation of a node's store, log and Raft, with its tasks: failover, loading copies, time to live, owned
+//! records, purging the log.
+//!
+//! # Invariants
+//!
+//! - A node whose Raft or sequencer has ended does not lead. The node is not live either, unless the node is
+//!   recovering from a failed disk (`supervisor.rs`).
+//! - What a leader decides by itself, such as a removal, is carried out in that leader's term or not at all
+//!   (`Replica::write_as_leader` in `task_writes.rs`).
+//! - A record with `#[expires]` expires only when the clocks of a majority of the voters have passed the
+//!   record's time. The deletion misses a record that has been renewed (`record_ends.rs`).
+//! - No record is deleted by an expiry rule that has been changed or removed (`ttl.rs`, `record_ends.rs`).
+//! - A task that deletes records holds one slice of a table at a time, and holds no view between two slices
+//!   (`sliced_scan.rs`, `record_ends.rs`).
+//! - A copy catches up by the same effects that apply takes from the log (`copy_catch_up.rs`,
+//!   `store/src/copy/catch_up.rs`). The log that is kept for a copy is limited to twice the size of the
+//!   tables and the usual log (`log_retention.rs`), and to about a third of the space that the volume has for
+//!   the log (`log_purge.rs`).
+//! - No table starts again empty while a member may have the table on disk. Only a forced removal gives that
+//!   copy up (`copy_loader.rs`, `membership/changes/last_copy.rs`; decision 0006).
+
+pub mod awaited_holder;
+mod checked_writes;
+mod closing;
+mod cluster_time;
+pub mod commit_index;
+mod copy_catch_up;
+pub mod copy_loader;
+pub mod copy_report;
+mod copy_run;
+pub mod copy_sources;
+pub(crate) mod crash_state;
+pub mod description;
+pub mod disk_failure;
+pub mod failover;
+mod former_records;
+mod handle;
+pub mod held_views;
+pub mod informants;
+pub mod liveness;
+pub mod log_purge;
+mod log_retention;
+pub mod member_survey;
+pub mod migration;
+pub(crate) mod own_member;
+pub mod owner_cleanup;
+pub mod postponed_loads;
+pub(crate) mod progress;
+pub mod read_index;
+pub mod readable;
+pub mod reconcile;
+pub mod record_ends;
+mod rejections;
+mod restart_notes;
+mod sliced_scan;
+pub mod supervisor;
+mod task_writes;
+pub mod ttl;
+pub mod view_ages;
+pub mod waiting;
+
+pub use handle::{Opened, Replica};

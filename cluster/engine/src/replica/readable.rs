@@ -1,0 +1,48 @@
+//! Whether a copy can be read as records of a type, and their decoding.
+
+use std::sync::Arc;
+
+use tabularaft_schema::{Record, RecordRef, TableName};
+use tabularaft_store::{RowRef, StoreError, StoredRecord, TableView};
+
+use crate::error::ReadError;
+
+/// The copy, if there is one that can be read.
+pub fn ready<'v>(
+    copy: Option<&'v Arc<TableView>>,
+    name: &TableName,
+) -> Result<&'v Arc<TableView>, ReadError> {
+    let copy = copy.ok_or_else(|| ReadError::NoCopy(name.clone()))?;
+    if copy.is_ready() { Ok(copy) } else { Err(ReadError::Loading(name.clone())) }
+}
+
+/// Decodes a record that is in the copy's present shape.
+#[inline]
+pub fn decode<R: Record>(copy: &TableView, record: &[u8]) -> Result<R, ReadError> {
+    Ok(copy.layout().decode(copy.def(), record)?)
+}
+
+/// Decodes a stored record.
+pub fn decoded<R: Record>(
+    copy: &TableView,
+    stored: Result<StoredRecord<'_>, StoreError>,
+) -> Result<R, ReadError> {
+    let stored = stored?;
+    decode(copy, &copy.record_bytes(&stored)?)
+}
+
+/// All records under an encoded key.
+pub fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
+    copy.get_all_with(key, |row| decode(copy, &copy.record_of(row)?))
+}
+
+/// Lends a row as a record of the type.
+#[inline]
+pub fn lend<R: Record, T>(
+    copy: &TableView,
+    row: RowRef<'_>,
+    read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
+) -> Result<T, ReadError> {
+    let record = copy.record_of(row)?;
+    read(RecordRef::of_encoded(&R::declaration().converted::<R>(copy.def(), copy.layout(), &record)?))
+}

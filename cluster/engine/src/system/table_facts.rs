@@ -1,0 +1,45 @@
+//! What the cluster remembers about tables for a later restore.
+//!
+//! A fact is written beside the change that it describes, and not in the same log entry. So a fact may be missing, as after
+//! a crash or under an older release, and its reader must be safe without the fact.
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::{Record, TableName};
+use tabularaft_store::View;
+
+use super::read;
+
+/// The last table of this name was dropped while it had a `ttl`.
+///
+/// Persistent: the order of the fields is the format.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "tabularaft_dropped", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+pub struct DroppedTable {
+    #[key]
+    pub name: String,
+    pub ttl_ms: u64,
+}
+
+impl DroppedTable {
+    pub fn ttl_ms_of(view: &View, table: &TableName) -> Option<u64> {
+        Some(read::get::<Self>(view, table.as_str()).ok()??.ttl_ms)
+    }
+}
+
+/// A table of this name has restarted empty, because no member had its records.
+///
+/// Persistent: the order of the fields is the format.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "tabularaft_restarted", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+pub struct RestartedTable {
+    #[key]
+    pub name: String,
+    /// Tells this restart from the earlier restarts.
+    pub log_index: u64,
+}
+
+impl RestartedTable {
+    pub fn log_index_of(view: &View, table: &TableName) -> Option<u64> {
+        Some(read::get::<Self>(view, table.as_str()).ok()??.log_index)
+    }
+}

@@ -1,0 +1,305 @@
+//! The proposer: batches the requests of this node's callers, and retries each until it has an outcome.
+//!
+//! While one batch is in flight the next one fills. A request keeps its id over every
+//! retry; the exactly-once window at the leader makes retries idempotent.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use tabularaft_store::{Incarnation, Store};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Sleep;
+
+use super::outcome_slot::{Outcome, OutcomeSender};
+use super::request::{Op, Request};
+use super::submission::{Caller, Proposer, Submissions, unknown};
+use super::work::Work;
+use crate::base::send_window::{NextSend, SendLimits, SendWindow, WindowPlace};
+use crate::base::{logging, runtime};
+use crate::error::WriteError;
+use crate::raft::Leadership;
+use crate::rpc::client::Peers;
+use crate::rpc::leader::while_unchanged;
+use crate::rpc::message::{Answer, Call, GROUP, RequestOutcome, Sending, WriteBatch};
+
+/// A leader of any release queues 64 batches of one peer.
+const BATCHES_IN_FLIGHT: SendLimits =
+    SendLimits { messages_min: 4, messages_max: 56, bytes_max: 4 * BATCH_BYTES_MAX };
+const BATCH_REQUESTS_MAX: usize = 4_096;
+const BATCH_BYTES_MAX: usize = 1024 * 1024;
+/// After this time without writes the proposer lets the leader drop the outcomes that have reached their callers,
+/// if there may be more than `OUTCOMES_KEPT`: every node keeps them in memory, checkpoints and snapshots.
+const IDLE_AFTER: Duration = Duration::from_secs(1);
+const OUTCOMES_KEPT: u64 = 128;
+/// How long to wait before a retry when there is no leader, or the node asked does not lead.
+const RETRY_AFTER: Duration = Duration::from_millis(10);
+
+/// What the proposer's task works with.
+pub(crate) struct ProposerParts {
+    pub(crate) incarnation: Incarnation,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) store: Weak<Store>,
+    pub(crate) leadership: watch::Receiver<Leadership>,
+    pub(crate) sequencer: mpsc::Sender<Work>,
+    pub(crate) applied: watch::Receiver<u64>,
+}
+
+impl Proposer {
+    /// The handle, and the task that its owner runs.
+    pub(crate) fn new(parts: ProposerParts) -> (Self, impl Future<Output = ()> + Send) {
+        let (proposer, submissions) = Self::channel(Arc::clone(parts.peers.counters()));
+        let task = Task {
+            parts,
+            submissions,
+            queue: VecDeque::new(),
+            next_sequence: 1,
+            in_flight: Vec::new(),
+            window: SendWindow::new(BATCHES_IN_FLIGHT),
+            first_in_flight: Vec::new(),
+            hold_until: None,
+            announced: 0,
+            active_at: runtime::now(),
+            idle_timer: Box::pin(tokio::time::sleep(IDLE_AFTER)),
+        };
+        (proposer, task.run())
+    }
+}
+
+struct Task {
+    parts: ProposerParts,
+    submissions: Submissions,
+    /// Requests that wait to be sent, in sequence order.
+    queue: VecDeque<(Sending, Caller)>,
+    next_sequence: u64,
+    in_flight: Vec<BoxFuture<'static, SentBatch>>,
+    window: SendWindow,
+    /// The lowest sequence number of each batch in flight.
+    first_in_flight: Vec<u64>,
+    /// Nothing is sent before this instant: there was no leader, or the last batch got no answer.
+    hold_until: Option<Instant>,
+    /// The leader knows that it may drop the outcomes of all lower sequence numbers.
+    announced: u64,
+    /// When something was last submitted or answered.
+    active_at: Instant,
+    /// Runs until `IDLE_AFTER` has passed since an earlier `active_at`: a new timer for each write would cost more.
+    idle_timer: Pin<Box<Sleep>>,
+}
+
+/// A batch, its callers, and the outcomes of its first requests. The other requests are sent again.
+struct SentBatch {
+    place: WindowPlace,
+    batch: Arc<WriteBatch>,
+    callers: Vec<Caller>,
+    outcomes: Vec<RequestOutcome>,
+}
+
+impl Task {
+    async fn run(mut self) {
+        let mut gathered = Vec::new();
+        loop {
+            let next_send = self.send_batches();
+            let held = self.hold_until.filter(|_| !self.queue.is_empty());
+            let is_idle = self.queue.is_empty() && self.in_flight.is_empty();
+            let keeps_outcomes = is_idle && self.next_sequence > self.announced + OUTCOMES_KEPT;
+            // While no batch could leave, a caller need not wake this task.
+            let may_send = next_send == NextSend::Now;
+            tokio::select! {
+                // All arms are cancel-safe: futures polled in place, a channel receive, a watch change and a timer.
+                // Rare events are polled first, so that many callers do not starve them.
+                biased;
+                changed = self.parts.leadership.changed() => {
+                    if changed.is_err() { return; }
+                    self.hold_until = None;
+                }
+                batch = runtime::next_ready(&mut self.in_flight) => self.complete(batch),
+                () = runtime::sleep_until(held), if held.is_some() => self.hold_until = None,
+                () = runtime::sleep_until(next_send.instant()), if next_send.instant().is_some() => {}
+                () = &mut self.idle_timer, if keeps_outcomes => self.announce_if_idle(),
+                received = self.submissions.incoming.recv_many(&mut gathered, BATCH_REQUESTS_MAX), if may_send => {
+                    if received == 0 { return; }
+                    self.active_at = runtime::now();
+                    gathered.drain(..).for_each(|(request, caller)| self.enqueue(request, caller));
+                }
+            }
+        }
+    }
+
+    /// Submits a request that changes nothing: its batch says that everything before it has been answered.
+    fn announce_if_idle(&mut self) {
+        if runtime::now() >= self.active_at + IDLE_AFTER {
+            self.active_at = runtime::now();
+            let deadline = self.active_at + IDLE_AFTER;
+            let nobody =
+                Caller { outcome: OutcomeSender::default(), is_droppable: false, deadline, room_bytes: 0 };
+            self.enqueue(Request::one(Op::Nothing), nobody);
+        }
+        self.idle_timer.as_mut().reset((self.active_at + IDLE_AFTER).into());
+    }
+
+    fn enqueue(&mut self, request: Request, caller: Caller) {
+        self.queue.push_back((Sending { sequence: self.next_sequence, attempt: 0, request }, caller));
+        self.next_sequence += 1;
+    }
+
+    /// Returns when the window has a place again.
+    fn send_batches(&mut self) -> NextSend {
+        loop {
+            let next_send = self.window.next_send();
+            if next_send != NextSend::Now || self.hold_until.is_some() || self.queue.is_empty() {
+                return next_send;
+            }
+
+            let leadership = self.parts.leadership.borrow_and_update().clone();
+            let term = match leadership {
+                Leadership::Leading { term } | Leadership::Following { leader: Some(_), term } => term,
+                Leadership::Following { leader: None, .. } => {
+                    self.hold_until = Some(runtime::now() + RETRY_AFTER);
+                    return next_send;
+                }
+            };
+            let (requests, callers, bytes) = self.next_batch();
+            let Some(first) = requests.first() else { return next_send };
+
+            // The queue is in order, so none of its requests is below this batch's.
+            self.first_in_flight.push(first.sequence);
+            let completed_below = self.first_in_flight.iter().copied().min().unwrap_or(first.sequence);
+            let batch = WriteBatch { incarnation: self.parts.incarnation, completed_below, term, requests };
+            let place = self.window.take_place(bytes);
+            self.send(Arc::new(batch), callers, leadership, place);
+        }
+    }
+
+    fn send(
+        &mut self,
+        batch: Arc<WriteBatch>,
+        callers: Vec<Caller>,
+        leadership: Leadership,
+        place: WindowPlace,
+    ) {
+        let deciding = match &leadership {
+            Leadership::Following { leader: Some((_, address)), .. } => {
+                send_remote(Arc::clone(&self.parts.peers), address.clone(), Arc::clone(&batch))
+                    .boxed()
+                    .left_future()
+            }
+            _ => send_local(self.parts.sequencer.clone(), Arc::clone(&batch)).right_future(),
+        };
+        let applied = self.parts.applied.clone();
+        let store = Weak::clone(&self.parts.store);
+        let watched = self.parts.leadership.clone();
+
+        self.in_flight.push(Box::pin(async move {
+            // When leadership changes, the batch is sent to the new leader.
+            let outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
+            wait_applied(applied, &store, batch.term, &outcomes).await;
+            SentBatch { place, batch, callers, outcomes }
+        }));
+    }
+
+    /// Takes requests off the queue, and drops those that were given up or too late before they were sent.
+    fn next_batch(&mut self) -> (Vec<Sending>, Vec<Caller>, usize) {
+        let count = self.queue.len().min(BATCH_REQUESTS_MAX);
+        let mut requests = Vec::with_capacity(count);
+        let mut callers = Vec::with_capacity(count);
+        let mut bytes = 0;
+        let now = runtime::now();
+        while requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX {
+            let Some((sending, caller)) = self.queue.pop_front() else { break };
+            let is_abandoned =
+                now > caller.deadline || (caller.is_droppable && caller.outcome.is_caller_gone());
+            if !caller.outcome.mark_sent(!is_abandoned) {
+                self.submissions.give_back_room(caller.room_bytes as usize);
+                caller.outcome.send(Err(Box::new((WriteError::NoLeader, sending.request))));
+                continue;
+            }
+
+            bytes += sending.request.bytes();
+            requests.push(sending);
+            callers.push(caller);
+        }
+        (requests, callers, bytes)
+    }
+
+    fn complete(&mut self, SentBatch { place, batch, callers, mut outcomes }: SentBatch) {
+        self.window.give_back(place, !outcomes.is_empty());
+        self.active_at = runtime::now();
+        // The batch is copied only if a sequencer that has not answered still holds it.
+        let WriteBatch { completed_below, requests, .. } = Arc::unwrap_or_clone(batch);
+        let first = requests.first().map(|sending| sending.sequence);
+        self.first_in_flight.retain(|sequence| Some(*sequence) != first);
+        if outcomes.is_empty() || outcomes.len() > requests.len() {
+            outcomes.clear();
+            self.hold_until = Some(self.active_at + RETRY_AFTER);
+        }
+
+        // Before the callers are woken, who may submit again at once.
+        let answered = callers.iter().take(outcomes.len());
+        self.submissions.give_back_room(answered.map(|caller| caller.room_bytes as usize).sum());
+
+        let mut sent = requests.into_iter().zip(callers);
+        for (outcome, (sending, caller)) in outcomes.into_iter().zip(&mut sent) {
+            // A request that only reads has no entry, so the leader did not record its `completed_below`.
+            if matches!(&outcome, RequestOutcome::Committed(committed) if committed.index.0 > 0) {
+                self.announced = self.announced.max(completed_below);
+            }
+            caller.outcome.send(result_of(outcome, sending.request));
+        }
+        sent.rev().for_each(|(sending, caller)| self.requeue(sending, caller));
+    }
+
+    /// Puts a request back so that the queue stays in sequence order.
+    fn requeue(&mut self, mut sending: Sending, caller: Caller) {
+        sending.attempt = sending.attempt.saturating_add(1);
+        let at = self.queue.partition_point(|(other, _)| other.sequence < sending.sequence);
+        self.queue.insert(at, (sending, caller));
+    }
+}
+
+fn result_of(outcome: RequestOutcome, request: Request) -> Outcome {
+    let error = match outcome {
+        RequestOutcome::Committed(committed) => return Ok(committed),
+        RequestOutcome::Rejected(rejection) => WriteError::Rejected(rejection),
+        RequestOutcome::Forgotten => unknown("the leader no longer keeps its outcome"),
+    };
+    Err(Box::new((error, request)))
+}
+
+async fn send_local(sequencer: mpsc::Sender<Work>, batch: Arc<WriteBatch>) -> Vec<RequestOutcome> {
+    let (reply, outcomes) = oneshot::channel();
+    if sequencer.send(Work::Batch { batch, reply }).await.is_err() {
+        return Vec::new();
+    }
+    outcomes.await.unwrap_or_default()
+}
+
+async fn send_remote(peers: Arc<Peers>, address: String, batch: Arc<WriteBatch>) -> Vec<RequestOutcome> {
+    match peers.call(&address, &Call::Write { group: GROUP, batch }).await {
+        Ok(Answer::Write(outcomes)) => return outcomes,
+        Ok(other) => logging::debug!(?other, "a write batch was not taken"),
+        Err(error) => logging::debug!(%error, "a write batch got no answer"),
+    }
+    Vec::new()
+}
+
+/// Callers read their own writes: an outcome is held back until this node has applied it.
+///
+/// The index alone would not do: a learner may have applied other entries up to it, which all voters have lost.
+async fn wait_applied(
+    mut applied: watch::Receiver<u64>,
+    store: &Weak<Store>,
+    term: u64,
+    outcomes: &[RequestOutcome],
+) {
+    let index = outcomes.iter().map(|outcome| match outcome {
+        RequestOutcome::Committed(committed) => committed.index.0,
+        _ => 0,
+    });
+    let index = index.max().unwrap_or(0);
+    let has_term =
+        || store.upgrade().and_then(|store| store.read().applied()).is_some_and(|at| at.term >= term);
+    let _ = applied.wait_for(|applied| index == 0 || (*applied >= index && has_term())).await;
+}

@@ -1,0 +1,324 @@
+//! What a caller asks for: guards that must hold, and operations that become effects if they do.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LayoutChange;
+use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, TableName};
+use tabularaft_store::{LogIndex, MemberChange, OpResult, OpResults};
+
+use super::guard::Guard;
+use super::hot::row_lock_table::LockId;
+use super::update::Update;
+use crate::system::op::SystemOp;
+
+/// What each function call counts for in the proposer's room, so that the results of all calls in flight fit into
+/// [`RESULT_BYTES_PER_INCARNATION`](tabularaft_store::RESULT_BYTES_PER_INCARNATION).
+const CALL_ROOM_BYTES: usize = 256 * 1024;
+/// The limits of one [`Op::DeleteIfUnchanged`], in records and in bytes of their keys.
+const DELETIONS_MAX: usize = 500;
+const DELETIONS_BYTES: usize = 128 * 1024;
+
+/// One request: all of its operations happen at one log index, or none.
+///
+/// Wire format: add, never change or reuse a variant.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct Request {
+    pub guards: Vec<Guard>,
+    pub ops: Vec<Op>,
+    /// The record versions of what it writes, by table; version 1 is left out. The leader converts the records to
+    /// the version that the table has by then. It also carries the conditions of [`Request::if_defined_as`].
+    pub record_versions: Vec<(TableId, u32)>,
+    /// The caller does not need the results of the single operations, so the log does not keep them.
+    pub silent: bool,
+    /// A lock that is released as soon as this request is decided, whatever the outcome.
+    pub releases: Option<LockId>,
+}
+
+impl Request {
+    pub fn one(op: Op) -> Self {
+        Self { silent: false, ..Self::transaction(Vec::new(), vec![op], None) }
+    }
+
+    pub fn guarded(guard: Guard, op: Op) -> Self {
+        Self { silent: false, ..Self::transaction(vec![guard], vec![op], None) }
+    }
+
+    /// A whole transaction.
+    pub fn transaction(guards: Vec<Guard>, ops: Vec<Op>, releases: Option<LockId>) -> Self {
+        Self { guards, ops, record_versions: Vec::new(), silent: true, releases }
+    }
+
+    /// Says that the records it writes to a table are of this record version.
+    #[must_use]
+    pub fn with_record_version(mut self, table: TableId, version: u32) -> Self {
+        if version != 1 {
+            self.record_versions.push((table, version));
+        }
+        self
+    }
+
+    /// Exclusive requests change what other decisions are based on, so they are decided with nothing in flight.
+    pub(crate) fn is_exclusive(&self) -> bool {
+        self.ops.iter().any(Op::is_exclusive)
+    }
+
+    /// An estimate of the bytes this request adds to a batch.
+    pub fn bytes(&self) -> usize {
+        let guards: usize = self.guards.iter().map(Guard::bytes).sum();
+        32 + guards + 12 * self.record_versions.len() + self.ops.iter().map(Op::bytes).sum::<usize>()
+    }
+
+    /// How many bytes it takes of the room for requests without an outcome. Results of functions are kept until
+    /// they have arrived, so calls count for more: the exactly-once window has room for all calls in flight.
+    pub(crate) fn room_bytes(&self) -> usize {
+        let is_call = |op: &&Op| matches!(op, Op::Update { change: Update::Call { .. }, .. });
+        let calls = if self.silent { 0 } else { self.ops.iter().filter(is_call).count() };
+        self.bytes() + calls * CALL_ROOM_BYTES
+    }
+}
+
+/// A committed request. Its caller is notified once it is applied on the caller's node.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Committed {
+    pub index: LogIndex,
+    /// The results of its operations, unless it is silent.
+    pub results: OpResults,
+}
+
+impl Committed {
+    /// For a request of one operation that may do nothing.
+    pub fn had_effect(&self) -> bool {
+        self.results.first() == Some(&OpResult::HadEffect(true))
+    }
+}
+
+/// One operation on one record, table or the schema.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub enum Op {
+    /// Inserts or replaces; in a bag adds the record unless it is there.
+    Put {
+        table: TableId,
+        key: Bytes,
+        value: Bytes,
+    },
+    /// Inserts, rejected if the key is taken.
+    InsertNew {
+        table: TableId,
+        key: Bytes,
+        value: Bytes,
+    },
+    /// Deletes the record, or in a bag all records, under the key.
+    Delete {
+        table: TableId,
+        key: Bytes,
+    },
+    /// Deletes exactly this record.
+    DeleteObject {
+        table: TableId,
+        key: Bytes,
+        value: Bytes,
+    },
+    /// Changes the record based on its present value.
+    Update {
+        table: TableId,
+        key: Bytes,
+        change: Update,
+    },
+    /// Deletes every record of the table.
+    Clear {
+        table: TableId,
+    },
+    /// Declares that no live copy of a ram table is left: it starts again, empty, on every node.
+    Restart {
+        table: TableId,
+    },
+    Schema(SchemaChange),
+    Member(MemberChange),
+    /// Changes nothing; the entry says that all requests before it have been answered.
+    Nothing,
+    /// Marks an index at which every node captures a view.
+    Barrier {
+        token: u64,
+    },
+    /// Deletes the records under these storage keys that still have these versions. The leader uses it for
+    /// cleanup, also in read-only tables.
+    DeleteIfUnchanged {
+        table: TableId,
+        records: Vec<(Bytes, u64)>,
+    },
+    /// Gives the records of a table another shape. All records of versions up to `checked` are known to be fit for it.
+    Transform {
+        table: TableName,
+        shape: RecordShape,
+        checked: u64,
+    },
+    /// Migrates records of former record versions to this one, if they have not changed since they were read.
+    Rewrite {
+        table: TableId,
+        record_version: u32,
+        records: Vec<Rewritten>,
+    },
+    /// Logs the cluster's time, and the last version that had been written by then; see `replica::ttl`. Has no
+    /// effect if the last logged time is not `after_ms`: the clock must not run ahead.
+    Clock {
+        at_ms: u64,
+        upto: u64,
+        after_ms: Option<u64>,
+    },
+    /// Changes a system table.
+    System(SystemOp),
+    /// Creates the table of a record type, or expands it for that type. Has an effect if the table is new. Since feature
+    /// level 2, as the next one.
+    Declare {
+        def: Box<TableDef>,
+        layout: Arc<Layout>,
+    },
+    /// Changes a layout. All records of versions up to `checked` are known to be fit for it.
+    Reshape {
+        change: LayoutChange,
+        checked: u64,
+    },
+}
+
+impl Op {
+    /// The table whose records it changes, if it is one that changes records.
+    pub fn table(&self) -> Option<TableId> {
+        match self {
+            Op::Put { table, .. }
+            | Op::InsertNew { table, .. }
+            | Op::Delete { table, .. }
+            | Op::DeleteObject { table, .. }
+            | Op::Update { table, .. }
+            | Op::Clear { table }
+            | Op::DeleteIfUnchanged { table, .. }
+            | Op::Rewrite { table, .. } => Some(*table),
+            Op::Restart { .. }
+            | Op::Schema(_)
+            | Op::Member(_)
+            | Op::Nothing
+            | Op::Barrier { .. }
+            | Op::Declare { .. }
+            | Op::Reshape { .. }
+            | Op::Transform { .. }
+            | Op::System(_)
+            | Op::Clock { .. } => None,
+        }
+    }
+
+    /// The key whose records it changes, if it names one key.
+    pub fn key(&self) -> Option<&Bytes> {
+        match self {
+            Op::Put { key, .. }
+            | Op::InsertNew { key, .. }
+            | Op::Delete { key, .. }
+            | Op::DeleteObject { key, .. }
+            | Op::Update { key, .. } => Some(key),
+            _ => None,
+        }
+    }
+
+    /// See [`Request::is_exclusive`].
+    fn is_exclusive(&self) -> bool {
+        match self {
+            Op::Clear { .. }
+            | Op::Restart { .. }
+            | Op::Schema(_)
+            | Op::Member(_)
+            | Op::Barrier { .. }
+            | Op::Clock { .. }
+            | Op::Declare { .. }
+            | Op::Reshape { .. }
+            | Op::Transform { .. } => true,
+            Op::Put { .. }
+            | Op::InsertNew { .. }
+            | Op::Delete { .. }
+            | Op::DeleteObject { .. }
+            | Op::Update { .. }
+            | Op::Nothing
+            | Op::DeleteIfUnchanged { .. }
+            | Op::System(_)
+            | Op::Rewrite { .. } => false,
+        }
+    }
+
+    /// An estimate of the bytes this operation adds to a batch.
+    pub fn bytes(&self) -> usize {
+        match self {
+            Op::Put { key, value, .. }
+            | Op::InsertNew { key, value, .. }
+            | Op::DeleteObject { key, value, .. } => key.len() + value.len(),
+            Op::Delete { key, .. } => key.len(),
+            Op::System(op) => op.bytes(),
+            Op::Rewrite { records, .. } => records.iter().map(Rewritten::bytes).sum(),
+            Op::DeleteIfUnchanged { records, .. } => records.iter().map(|(key, _)| key.len() + 8).sum(),
+            Op::Update { key, change, .. } => key.len() + change.bytes(),
+            Op::Clear { .. }
+            | Op::Restart { .. }
+            | Op::Schema(_)
+            | Op::Member(_)
+            | Op::Nothing
+            | Op::Barrier { .. }
+            | Op::Declare { .. }
+            | Op::Reshape { .. }
+            | Op::Transform { .. }
+            | Op::Clock { .. } => 256,
+        }
+    }
+}
+
+/// A record of a former record version in its new form.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Rewritten {
+    /// The storage key under which it was found, with this version.
+    pub(crate) key: Bytes,
+    pub(crate) version: u64,
+    /// The storage key of the new form: another one in a bag.
+    pub(crate) to: Bytes,
+    pub(crate) value: Bytes,
+}
+
+impl Rewritten {
+    pub(crate) fn bytes(&self) -> usize {
+        16 + self.key.len() + self.to.len() + self.value.len()
+    }
+}
+
+/// Deletes the records under these storage keys that still have these versions, in as many requests as it takes.
+pub(crate) fn conditional_deletions(table: TableId, records: Vec<(Bytes, u64)>) -> Vec<Op> {
+    let mut requests: Vec<Vec<(Bytes, u64)>> = Vec::new();
+    let mut bytes = DELETIONS_BYTES;
+    for (key, version) in records {
+        match requests.last_mut().filter(|last| last.len() < DELETIONS_MAX && bytes < DELETIONS_BYTES) {
+            Some(last) => last.push((key.clone(), version)),
+            None => {
+                bytes = 0;
+                requests.push(vec![(key.clone(), version)]);
+            }
+        }
+        bytes += key.len();
+    }
+    requests.into_iter().map(|records| Op::DeleteIfUnchanged { table, records }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_deletions_are_cut_by_number_and_by_bytes() {
+        let sizes = |key_bytes: usize, count: u64| -> Vec<usize> {
+            let records = (0..count).map(|version| (Bytes::from(vec![7; key_bytes]), version)).collect();
+            let length = |op| match op {
+                Op::DeleteIfUnchanged { records, .. } => records.len(),
+                other => panic!("{other:?}"),
+            };
+            conditional_deletions(TableId(1), records).into_iter().map(length).collect()
+        };
+        assert_eq!(sizes(1, 0), [0; 0]);
+        assert_eq!(sizes(1, 1_200), [500, 500, 200]);
+        assert_eq!(sizes(DELETIONS_BYTES / 2, 5), [2, 2, 1]);
+        assert_eq!(sizes(2 * DELETIONS_BYTES, 3), [1, 1, 1]);
+    }
+}
