@@ -184,9 +184,11 @@ impl NodeShared {
         Ok(self.write_op(Op::Schema(SchemaChange::from(def))).await?.had_effect())
     }
 
-    pub(crate) async fn change_schema(&self, change: SchemaChange) -> Result<LogIndex, TableError> {
-        change.given_name().map_or(Ok(()), TableName::check_not_reserved)?;
-        Ok(self.write_op(Op::Schema(change)).await?.index)
+    pub(crate) fn change_schema(&self, change: SchemaChange) -> Boxed<'_, Result<LogIndex, TableError>> {
+        runtime::boxed(async move {
+            change.given_name().map_or(Ok(()), TableName::check_not_reserved)?;
+            Ok(self.write_op(Op::Schema(change)).await?.index)
+        })
     }
 
     pub(crate) fn write_op(&self, op: Op) -> BoxFuture<'_, Result<Committed, WriteError>> {

@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_schema::{NodeId, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::{broadcast, watch};
@@ -207,13 +208,15 @@ impl LifecycleHub {
 
     /// Runs the prepare hooks for a change that they cannot stop. An objection does not keep the later hooks from
     /// stopping their services.
-    pub(crate) async fn prepare_regardless(&self, reason: Reason) {
-        self.emit(Lifecycle::Preparing(reason));
-        for (name, hook) in &self.prepare {
-            if let Err(why) = self.run_prepare_hook(hook, reason).await {
-                tracing::warn!(hook = %name, why, ?reason, "a prepare hook objects to a change, which continues");
+    pub(crate) fn prepare_regardless(&self, reason: Reason) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            self.emit(Lifecycle::Preparing(reason));
+            for (name, hook) in &self.prepare {
+                if let Err(why) = self.run_prepare_hook(hook, reason).await {
+                    tracing::warn!(hook = %name, why, ?reason, "a prepare hook objects to a change, which continues");
+                }
             }
-        }
+        })
     }
 
     async fn run_prepare_hook(&self, hook: &PrepareHook, reason: Reason) -> Result<(), String> {
@@ -281,20 +284,22 @@ impl LifecycleHub {
 
     /// Runs the reboot hooks. They start the application's services, so they wait while the node drains, is down, or
     /// is removed.
-    pub(crate) async fn rebooted(&self, reason: Reason) {
-        if self.is_draining() || self.is_down() || self.is_removed() {
-            return;
-        }
-        self.are_stopped.send_replace(false);
-        for (name, hook) in &self.reboot {
-            self.is_rebooting.send_replace(true);
-            let hook = Arc::clone(hook);
-            if let Err(why) =
-                run_hook(&self.application, HOOK_TIMEOUT, async move { hook(reason).await }).await
-            {
-                tracing::warn!(hook = %name, why, "a reboot hook has failed");
+    pub(crate) fn rebooted(&self, reason: Reason) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            if self.is_draining() || self.is_down() || self.is_removed() {
+                return;
             }
-        }
-        self.is_rebooting.send_replace(false);
+            self.are_stopped.send_replace(false);
+            for (name, hook) in &self.reboot {
+                self.is_rebooting.send_replace(true);
+                let hook = Arc::clone(hook);
+                if let Err(why) =
+                    run_hook(&self.application, HOOK_TIMEOUT, async move { hook(reason).await }).await
+                {
+                    tracing::warn!(hook = %name, why, "a reboot hook has failed");
+                }
+            }
+            self.is_rebooting.send_replace(false);
+        })
     }
 }

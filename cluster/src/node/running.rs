@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tabularaft_engine::base::backoff::Backoff;
-use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::task::Task;
 use tabularaft_engine::error::StartError;
 use tabularaft_engine::replica::Replica;
@@ -35,10 +35,12 @@ impl NodeShared {
         })
     }
 
-    pub(crate) async fn shutdown(self: &Arc<Self>) {
-        if let Err(error) = self.begin_shutdown(StopCause::Shutdown).await {
-            tracing::error!(%error, "the node did not stop in order");
-        }
+    pub(crate) fn shutdown(self: &Arc<Self>) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            if let Err(error) = self.begin_shutdown(StopCause::Shutdown).await {
+                tracing::error!(%error, "the node did not stop in order");
+            }
+        })
     }
 
     /// Stops the node in a task of its own: dropping the caller's future does not leave it half stopped.
@@ -102,19 +104,21 @@ impl NodeShared {
     }
 
     /// As [`NodeShared::stop_replica`], but a diskless node keeps store and log open: its data exists only there.
-    pub(crate) async fn suspend_replica(&self) -> Option<Arc<Replica>> {
-        if !self.storage.is_diskless() {
-            self.stop_replica().await;
-            return None;
-        }
-        let replica = self.replica.swap(None);
-        if let Some(replica) = &replica {
-            replica.pause().await;
-            replica.peers.close().await;
-        }
-        self.disconnect_all();
-        self.lifecycle.emit(Lifecycle::Stopped);
-        replica
+    pub(crate) fn suspend_replica(&self) -> Boxed<'_, Option<Arc<Replica>>> {
+        runtime::boxed(async move {
+            if !self.storage.is_diskless() {
+                self.stop_replica().await;
+                return None;
+            }
+            let replica = self.replica.swap(None);
+            if let Some(replica) = &replica {
+                replica.pause().await;
+                replica.peers.close().await;
+            }
+            self.disconnect_all();
+            self.lifecycle.emit(Lifecycle::Stopped);
+            replica
+        })
     }
 }
 

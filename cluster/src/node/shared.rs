@@ -9,6 +9,7 @@ use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
 use tabularaft_discovery::LocalNode;
 use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::runtimes::{Runtimes, Tasks};
 use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::{MembershipError, ReadError};
@@ -236,18 +237,20 @@ impl NodeShared {
 
     /// Stops the current replica, and disconnects all peers so that they introduce themselves again. Its files can then
     /// be moved away or opened again, whatever views are still held.
-    pub(crate) async fn stop_replica(&self) {
-        if let Some(replica) = self.replica.swap(None) {
-            let is_clean = replica.stop().await;
-            self.storage.retain(Some(replica.store.retained()));
-            replica.peers.close().await;
-            if is_clean {
-                self.storage.end_incarnation();
+    pub(crate) fn stop_replica(&self) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            if let Some(replica) = self.replica.swap(None) {
+                let is_clean = replica.stop().await;
+                self.storage.retain(Some(replica.store.retained()));
+                replica.peers.close().await;
+                if is_clean {
+                    self.storage.end_incarnation();
+                }
             }
-        }
-        self.admin.release_views();
-        self.disconnect_all();
-        self.lifecycle.emit(Lifecycle::Stopped);
+            self.admin.release_views();
+            self.disconnect_all();
+            self.lifecycle.emit(Lifecycle::Stopped);
+        })
     }
 
     /// Whether this is still the node's replica.

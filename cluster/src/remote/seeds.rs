@@ -14,6 +14,7 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
+use tabularaft_schema::__private::LeanCollect;
 
 use super::carrier::{ATTEMPT, Carrier, most_telling, silent};
 use super::failure::Failure;
@@ -233,7 +234,7 @@ impl Survey {
         // Recoveries first: what a cluster of the past says about its members is outdated.
         let seeds = without(&seeds, GreetedSeed::was_recovered_by);
         let seeds = without(&seeds, GreetedSeed::was_removed_by);
-        let clusters: BTreeSet<_> = seeds.iter().map(|seed| seed.cluster).collect();
+        let clusters: BTreeSet<_> = seeds.iter().map(|seed| seed.cluster).lean_collect();
         let (Some(chosen), 1) = (seeds.first(), clusters.len()) else {
             let problem =
                 "the seeds are in different clusters; correct the seeds, or state the expected cluster";

@@ -6,6 +6,7 @@ use std::ops::Bound;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::portable_limit;
 use tabularaft_engine::error::ReadError;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{Condition, Filter, Record, Subject, Value};
 use tabularaft_store::IndexBounds;
 
@@ -224,7 +225,9 @@ macro_rules! impl_conversions {
                     $value::String(it) => Self::String(it),
                     $value::Bytes(it) => Self::Bytes(it),
                     $value::List(it) => Self::List(each(it)),
-                    $value::Map(it) => Self::Map(it.into_iter().map(|(key, it)| (key, it.into())).collect()),
+                    $value::Map(it) => {
+                        Self::Map(it.into_iter().map(|(key, it)| (key, it.into())).lean_collect())
+                    }
                 }
             }
         }

@@ -8,17 +8,8 @@ use std::sync::{Arc, Weak};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use tabularaft_engine::raft;
-use tabularaft_engine::replica::commit_index::CommitIndex;
-use tabularaft_engine::replica::copy_loader::CopyLoader;
-use tabularaft_engine::replica::log_purge::LogPurge;
-use tabularaft_engine::replica::migration::Migrations;
-use tabularaft_engine::replica::owner_cleanup::OwnerCleanup;
-use tabularaft_engine::replica::postponed_loads::PostponedLoads;
 use tabularaft_engine::replica::reconcile::run;
-use tabularaft_engine::replica::record_ends::RecordEnds;
-use tabularaft_engine::replica::ttl::Expiry;
-use tabularaft_engine::replica::view_ages::ViewAges;
-use tabularaft_engine::replica::{Replica, failover, supervisor};
+use tabularaft_engine::replica::{Replica, background, failover, supervisor};
 
 use crate::admin::monitoring::observer::Observer;
 use crate::coordination::locks::expiry::{LockSweep, SessionExpiry};
@@ -49,23 +40,23 @@ type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
 const TASKS: [(&str, When, Run); 35] = [
-    ("supervisor", When::Raft, |_, replica| supervisor::run(replica).boxed()),
-    ("log purge", When::Raft, |_, replica| run(LogPurge::new(&replica), replica)),
-    ("postponed loads", When::Raft, |_, replica| run(PostponedLoads::default(), replica)),
-    ("view ages", When::Raft, |_, replica| run(ViewAges::default(), replica)),
-    ("commit index", When::Raft, |_, replica| run(CommitIndex::default(), replica)),
+    ("supervisor", When::Raft, |_, replica| supervisor::run(replica)),
+    ("log purge", When::Raft, |_, replica| background::log_purge(replica)),
+    ("postponed loads", When::Raft, |_, replica| background::postponed_loads(replica)),
+    ("view ages", When::Raft, |_, replica| background::view_ages(replica)),
+    ("commit index", When::Raft, |_, replica| background::commit_index(replica)),
     ("raft clock", When::Raft, |_, replica| raft_clock(replica).boxed()),
-    ("failover", When::Raft, |_, replica| failover::run(replica).boxed()),
-    ("copies", When::Raft, |_, replica| run(CopyLoader::default(), replica)),
-    ("expiry", When::Raft, |_, replica| run(Expiry::default(), replica)),
+    ("failover", When::Raft, |_, replica| failover::run(replica)),
+    ("copies", When::Raft, |_, replica| background::copy_loader(replica)),
+    ("expiry", When::Raft, |_, replica| background::expiry(replica)),
     ("lock sessions", When::Raft, |node, replica| run(SessionExpiry::new(node), replica)),
     ("lock sweep", When::Raft, |_, replica| run(LockSweep::default(), replica)),
-    ("record ends", When::Leading, |_, replica| run(RecordEnds::default(), replica)),
-    ("owned records", When::Leading, |_, replica| run(OwnerCleanup::default(), replica)),
+    ("record ends", When::Leading, |_, replica| background::record_ends(replica)),
+    ("owned records", When::Leading, |_, replica| background::owner_cleanup(replica)),
     ("member changes", When::Leading, |_, replica| run(MemberChanges::default(), replica)),
     ("placement", When::Leading, |node, replica| run(Placement::new(node), replica)),
     ("index completion", When::Leading, |_, replica| run(IndexCompletion::default(), replica)),
-    ("migrations", When::Leading, |_, replica| run(Migrations, replica)),
+    ("migrations", When::Leading, |_, replica| background::migrations(replica)),
     ("admissions", When::Raft, |node, replica| run(Admissions::new(node), replica)),
     ("feature level", When::Raft, |node, replica| run(LevelOnDisk(node), replica)),
     ("removal", When::Member, |node, replica| run(RemovalWatch::new(node), replica)),

@@ -223,7 +223,7 @@ impl SessionFactory for PeerAdmission {
         match peer.lane {
             Lane::Raft | Lane::Heartbeats => {
                 let raft = move || replica().and_then(|replica| replica.raft().cloned());
-                Box::new(RaftSession::open(&self.executor, peer.lane, faults, raft))
+                Box::new(RaftSession::open(&self.executor, peer.lane, faults, Box::new(raft)))
             }
             Lane::Services => Box::new(ServicesSession::open(node, peer.identity.name)),
             Lane::Bulk => Box::new(BulkSession::open(self.executor.clone(), replica)),

@@ -5,6 +5,7 @@
 use crate::index::definition::IndexDef;
 use crate::layout::history::{Declared, History};
 use crate::layout::table_layout::Layout;
+use crate::lean::collect::LeanCollect;
 use crate::table::definition::TableDef;
 use crate::table::setting::Setting;
 
@@ -39,7 +40,7 @@ pub(super) fn settle(def: &mut TableDef, present: &Layout, next: &Layout, is_fin
 fn remember(history: &mut History, def: &mut TableDef, own: &Declared) {
     let Some(last) = history.declared.last_mut() else {
         let differing = own.settings().into_iter().filter(|setting| !Setting::of(def).contains(setting));
-        history.unexplained = differing.map(|setting| setting.name().to_owned()).collect();
+        history.unexplained = differing.map(|setting| setting.name().to_owned()).lean_collect();
         return history.declared.push(own.clone());
     };
     if own.version == last.version {

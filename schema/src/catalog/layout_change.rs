@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::catalog::table::Table;
-use crate::logical::expansion::Expansion;
-
 use crate::catalog::declared::settle;
+use crate::catalog::table::Table;
 use crate::error::SchemaError;
 use crate::index::definition::IndexDef;
 use crate::layout::table_layout::Layout;
+use crate::lean::collect::LeanCollect;
+use crate::logical::expansion::Expansion;
 use crate::name::TableName;
 use crate::record::declaration::Fit;
 use crate::table::definition::TableDef;
@@ -93,7 +93,7 @@ pub(super) fn reshape(
             unbuilt.stands_for(index) && (unbuilt.name == index.name || def.index(&unbuilt.name).is_none())
         })
     });
-    next.building = building.map(|index| index.name.clone()).collect();
+    next.building = building.map(|index| index.name.clone()).lean_collect();
     // Only deviations from the default are stored.
     next.copies.retain(|_, mode| *mode != Some(def.copy));
     next.def = Arc::new(def);

@@ -9,6 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::catalog::schema::Schema;
 use crate::catalog::table::{Table, TableId};
 use crate::layout::table_layout::Layout;
+use crate::lean::collect::LeanCollect;
 
 // Persistent: the order of the variants is their tag.
 #[derive(Serialize, Deserialize)]
@@ -50,7 +51,8 @@ impl From<&Schema> for Fields {
 impl Serialize for Schema {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let stored = |table: &Arc<Table>| Some((table.id, self.stored_layouts(table)?.to_vec()));
-        let (fields, layouts): (Fields, Layouts) = (self.into(), self.tables().filter_map(stored).collect());
+        let (fields, layouts): (Fields, Layouts) =
+            (self.into(), self.tables().filter_map(stored).lean_collect());
         match serializer.is_human_readable() {
             true => Readable { fields, layouts }.serialize(serializer),
             false if layouts.is_empty() => Format::V1(fields).serialize(serializer),

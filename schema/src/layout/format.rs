@@ -33,35 +33,55 @@ fn without_details(fields: &[Named]) -> Vec<Named> {
 /// Binary formats hold the JSON as text, whose reader bounds the nesting.
 impl Serialize for Layout {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let fields = without_details(self.fields());
-        let form = Form {
-            version: self.version,
-            oldest: self.oldest,
-            record: self.record.clone(),
-            details: (fields != self.fields()).then(|| self.fields().to_vec()),
-            fields,
-            history: (self.history != History::default()).then(|| self.encoded_history()),
-        };
         match serializer.is_human_readable() {
-            true => form.serialize(serializer),
-            false => serializer.serialize_str(&serde_json::to_string(&form).map_err(S::Error::custom)?),
+            true => self.form().serialize(serializer),
+            false => serializer.serialize_str(&self.to_text().map_err(S::Error::custom)?),
         }
     }
 }
 
 impl<'de> Deserialize<'de> for Layout {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let Form { version, oldest, record, fields, details, history } = match deserializer
-            .is_human_readable()
-        {
-            true => Form::deserialize(deserializer)?,
-            false => serde_json::from_str(&String::deserialize(deserializer)?).map_err(D::Error::custom)?,
+        let layout = match deserializer.is_human_readable() {
+            true => Self::of_json(serde_json::Value::deserialize(deserializer)?),
+            false => Self::of_text(&String::deserialize(deserializer)?),
         };
-        if details.as_ref().is_some_and(|details| without_details(details) != fields) {
-            return Err(D::Error::custom("`details` and `fields` differ; change both, or remove `details`"));
+        layout.map_err(D::Error::custom)
+    }
+}
+
+// These steps are not generic, so that no other crate compiles the code of `Form` again.
+impl Layout {
+    fn form(&self) -> Form {
+        let fields = without_details(self.fields());
+        Form {
+            version: self.version,
+            oldest: self.oldest,
+            record: self.record.clone(),
+            details: (fields != self.fields()).then(|| self.fields().to_vec()),
+            fields,
+            history: (self.history != History::default()).then(|| self.encoded_history()),
         }
+    }
+
+    fn to_text(&self) -> serde_json::Result<String> {
+        serde_json::to_string(&self.form())
+    }
+
+    fn of_text(text: &str) -> serde_json::Result<Self> {
+        Self::of_json(serde_json::from_str(text)?)
+    }
+
+    fn of_json(json: serde_json::Value) -> serde_json::Result<Self> {
+        let Form { version, oldest, record, fields, details, history } = serde_json::from_value(json)?;
+        if details.as_ref().is_some_and(|details| without_details(details) != fields) {
+            return Err(serde::de::Error::custom(
+                "`details` and `fields` differ; change both, or remove `details`",
+            ));
+        }
+
         let layout = Self::from_parts(version, oldest, record, details.unwrap_or(fields), true);
-        layout.validate().map_err(D::Error::custom)?;
+        layout.validate().map_err(serde::de::Error::custom)?;
         Ok(layout.with_encoded_history(history.unwrap_or_default()))
     }
 }

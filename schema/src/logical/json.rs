@@ -7,6 +7,7 @@ use super::logical_type::{LogicalType, Named};
 use super::marks::Mark;
 use super::scalars::{AFTER_ALL_TIMES, BEFORE_ALL_TIMES, time_bytes};
 use crate::error::{RecordError, shortened};
+use crate::lean::collect::LeanCollect;
 use crate::record::field_type::FieldType;
 use crate::record::json::describe;
 use crate::record::json_text::{json_text, read_json};
@@ -306,7 +307,7 @@ fn json_value(json: Json) -> Value {
         Json::String(text) => Value::String(text),
         Json::Array(items) => Value::List(items.into_iter().map(json_value).collect()),
         Json::Object(items) => {
-            Value::Map(items.into_iter().map(|(name, item)| (name, json_value(item))).collect())
+            Value::Map(items.into_iter().map(|(name, item)| (name, json_value(item))).lean_collect())
         }
     }
 }

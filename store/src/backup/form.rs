@@ -113,5 +113,5 @@ pub(super) fn checksum(kind: u8, length: [u8; 4], payload: &[u8]) -> u32 {
 
 /// Postcard of a form.
 pub(super) fn encode(form: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(form).expect("forms have only types that postcard encodes")
+    postcard::to_io(form, Vec::new()).expect("forms have only types that postcard encodes")
 }

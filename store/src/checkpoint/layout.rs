@@ -20,6 +20,7 @@ use std::ops::Bound;
 
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::TableId;
 
 use super::database::TablesFile;
@@ -71,7 +72,7 @@ pub(crate) struct SavedTrees {
 impl SavedTrees {
     fn generations(&self) -> BTreeSet<u64> {
         let of_indexes = self.indexes.values().flatten().map(|index| index.generation);
-        self.tables.values().map(|table| table.generation).chain(of_indexes).collect()
+        self.tables.values().map(|table| table.generation).chain(of_indexes).lean_collect()
     }
 
     pub(super) fn seal(&self) -> Vec<u8> {

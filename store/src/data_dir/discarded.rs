@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use tabularaft_schema::__private::LeanCollect;
+
 use super::{DataDir, DataDirError, Retired};
 
 /// Persistent.
@@ -27,6 +29,6 @@ impl DataDir {
             let unix_ms = name.to_str()?.strip_prefix(DISCARDED_PREFIX)?.parse().ok()?;
             Some((unix_ms, self.path.join(name)))
         });
-        Ok(folders.collect())
+        Ok(folders.lean_collect())
     }
 }

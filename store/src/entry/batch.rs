@@ -161,9 +161,9 @@ impl Effect {
                 of_place + LENGTH_BYTES_MAX + key.len()
             }
             Effect::Clear { .. } | Effect::Barrier { .. } | Effect::Clock { .. } => of_place,
-            Effect::Schema(change) => encoded(postcard::to_stdvec(change)),
-            Effect::Layout(change) => encoded(postcard::to_stdvec(change)),
-            Effect::Member(change) => encoded(postcard::to_stdvec(change)),
+            Effect::Schema(change) => encoded(postcard::to_io(change, Vec::new())),
+            Effect::Layout(change) => encoded(postcard::to_io(change, Vec::new())),
+            Effect::Member(change) => encoded(postcard::to_io(change, Vec::new())),
         }
     }
 }

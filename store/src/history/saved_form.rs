@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{Layout, TableDef, TableId};
 
 use super::change::{Change, ChangedMember, HistoryEntry, NewRow, TableEvent};
@@ -86,7 +87,7 @@ impl SavedHistory {
             HistoryScope::Table(table) if own_begin > begin => Some((table, own_begin)),
             _ => None,
         });
-        let table_begins = table_begins.collect();
+        let table_begins = table_begins.lean_collect();
 
         let mut encoder = ChangeEncoder::default();
         let entries = entries.iter().map(|(entry, memory_bytes)| SavedEntry {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tabularaft_schema::__private::LeanCollect;
 
 use super::entry::{LogBounds, Recovered, SyncedMark};
 use super::purge_limit::PurgeLimit;
@@ -71,7 +72,8 @@ impl RaftLog {
         let Replayed { table, vote, committed, mut spans, .. } = replayed;
         let shared = Arc::new(Shared::new(table, vote, committed, options.queue_bytes));
         let mut state = shared.lock();
-        state.segments = spans.iter().map(|(&number, span)| (number, Arc::clone(&span.segment))).collect();
+        state.segments =
+            spans.iter().map(|(&number, span)| (number, Arc::clone(&span.segment))).lean_collect();
         state.segment_bytes = spans.values().map(|span| span.end).sum();
         let (number, current) =
             spans.pop_last().expect("the first segment was created above if there was none");

@@ -41,7 +41,7 @@ pub enum SealError {
 pub(crate) fn seal<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
     let start = vec![version, 0, 0, 0, 0];
     let mut bytes =
-        postcard::to_extend(value, start).expect("sealed values have only types that postcard encodes");
+        postcard::to_io(value, start).expect("sealed values have only types that postcard encodes");
     let crc = checksum_around(&bytes, 1);
     put(&mut bytes, 1, &crc.to_le_bytes());
     bytes

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, Table};
 
 use crate::apply::writer_state::{State, Unsaved};
@@ -50,7 +51,7 @@ fn write(file: &Arc<TablesFile>, staging: &Staging) -> Result<(), StoreError> {
         let generation = loaded.generation.as_ref()?.number();
         Some((loaded.table(), SavedTable { generation, from, bytes: loaded.bytes }))
     });
-    let saved = SavedTrees { tables: saved.collect(), ..SavedTrees::default() };
+    let saved = SavedTrees { tables: saved.lean_collect(), ..SavedTrees::default() };
     let transaction = file.write()?;
     layout::write_meta(file, &transaction, &staging.cluster, &saved)?;
     file.commit(transaction)

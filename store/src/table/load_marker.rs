@@ -12,6 +12,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::TableId;
 
 use crate::error::StoreError;
@@ -41,7 +42,7 @@ impl<'a> LoadMarker<'a> {
         let names = options.files.names(dir).map_err(|error| StoreError::io("listing", dir, error))?;
 
         let ids = names.iter().filter_map(|name| name.to_str()?.strip_prefix(NAME_BEGINNING)?.parse().ok());
-        Ok(ids.map(TableId).collect())
+        Ok(ids.map(TableId).lean_collect())
     }
 
     /// A marker that stays only delays one load.

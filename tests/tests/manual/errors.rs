@@ -14,6 +14,10 @@ use tabularaft::error::{
 /// Users meet these only inside another error, whose row covers them.
 const NESTED: &[&str] = &["ConnectError", "TransportError"];
 
+/// The engine shows these to `tabularaft`, which does not re-export them.
+const INTERNAL: &[&str] =
+    &["CopyError", "HandshakeError", "LeaderError", "PeerError", "RaftError", "RequestError"];
+
 /// These have a section too, but are structs.
 const STRUCTS: &[&str] = &["BulkError"];
 
@@ -95,7 +99,7 @@ fn each_public_error_enum_has_a_section() {
     let documented = documented();
     assert!(documented.len() > 10, "the page has only {} sections", documented.len());
     for (name, _) in public_enums() {
-        if name.ends_with("Error") && !NESTED.contains(&name.as_str()) {
+        if name.ends_with("Error") && !NESTED.contains(&name.as_str()) && !INTERNAL.contains(&name.as_str()) {
             assert!(documented.iter().any(|(other, _)| *other == name), "the page lacks {name}");
         }
     }

@@ -1,18 +1,19 @@
 //! Waits for several futures in one task.
 
 use futures::future::BoxFuture;
-use sync_wrapper::SyncFuture;
+
+use crate::base::runtime::{self, Boxed};
 
 /// The outputs of all futures, in their order. As `futures::future::join_all`, whose code is compiled only once here;
 /// see decision 0030.
 pub fn join_all<'a, T: Send + 'a>(
     futures: impl IntoIterator<Item: Future<Output = T> + Send + 'a>,
-) -> SyncFuture<BoxFuture<'a, Vec<T>>> {
+) -> Boxed<'a, Vec<T>> {
     let mut boxed: Vec<BoxFuture<'a, T>> = Vec::new();
     for future in futures {
         boxed.push(Box::pin(future));
     }
-    SyncFuture::new(Box::pin(outputs_of(boxed)))
+    runtime::boxed(outputs_of(boxed))
 }
 
 async fn outputs_of<T: Send>(futures: Vec<BoxFuture<'_, T>>) -> Vec<T> {
@@ -35,7 +36,6 @@ fn finish_all(futures: Vec<BoxFuture<'_, ()>>) -> BoxFuture<'_, Vec<()>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::base::runtime;
 
     #[tokio::test(start_paused = true)]
     async fn the_futures_run_at_once_and_their_outputs_keep_their_order() {

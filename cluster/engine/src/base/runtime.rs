@@ -24,8 +24,8 @@ pub type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + Sync + 'a>>;
 /// Boxes a future, so that its code is compiled here and not in each module and crate that awaits it. The result is `Sync`,
 /// whatever the future holds.
 #[inline(never)]
-pub fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> SyncFuture<BoxFuture<'a, T>> {
-    SyncFuture::new(Box::pin(future))
+pub fn boxed<'a, T>(future: impl Future<Output = T> + Send + 'a) -> Boxed<'a, T> {
+    Box::pin(SyncFuture::new(future))
 }
 
 /// Monotonic time.

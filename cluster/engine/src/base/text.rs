@@ -23,7 +23,12 @@ pub fn size_text(bytes: u64) -> String {
 
 /// The items one after the other.
 pub fn joined(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
+    // Each caller would compile its own `collect`.
+    let mut texts = Vec::new();
+    for item in items {
+        texts.push(item.to_string());
+    }
+    texts.join(separator)
 }
 
 /// The message for a setting that is outside its range.

@@ -27,7 +27,7 @@ pub(crate) fn to_log(entry: Entry) -> io::Result<(LogEntry, Durability)> {
         }
         EntryPayload::Blank => (Bytes::from_static(&[TAG_BLANK]), Durability::Synced),
         EntryPayload::Membership(membership) => {
-            let bytes = postcard::to_extend(&wire::Membership(membership), vec![TAG_MEMBERSHIP])
+            let bytes = postcard::to_io(&wire::Membership(membership), vec![TAG_MEMBERSHIP])
                 .map_err(io::Error::other)?;
             (Bytes::from(bytes), Durability::Synced)
         }

@@ -14,6 +14,7 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 
 use super::handle::RaftHandle;
@@ -60,10 +61,10 @@ impl RaftHandle {
         let others = self.membership().voters.into_iter().filter(|voter| *voter != self.node());
         let asked =
             others.map(|voter| async move { self.voter_can_work(voter, config).await.then_some(voter) });
-        let mut working: BTreeSet<NodeId> = join_all(asked).await.into_iter().flatten().collect();
+        let mut working: BTreeSet<NodeId> = join_all(asked).await.into_iter().flatten().lean_collect();
 
         let beyond_the_fault =
-            working.iter().copied().filter(|voter| self.lacks_waiting_entry(*voter)).collect();
+            working.iter().copied().filter(|voter| self.lacks_waiting_entry(*voter)).lean_collect();
         if stall.stage == Stage::Commit && self.can_elect(&beyond_the_fault) {
             return self.most_up_to_date(&beyond_the_fault);
         }

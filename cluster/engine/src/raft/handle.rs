@@ -27,6 +27,7 @@ use super::restored_log::RestoredLogCheck;
 use super::stall::StallWatch;
 use super::state_machine::StateMachine;
 use super::types::{Applied, Metrics, MetricsReceiver, Payload, TypeConfig, Vote};
+use crate::base::runtime::Boxed;
 use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
 use crate::error::ReadError;
@@ -152,8 +153,10 @@ impl RaftHandle {
 
     /// Confirms with a majority that this node still leads, and returns the read index: what a linearizable read
     /// must have applied. It is at least an entry of the leader's own term.
-    pub(crate) async fn read_index(&self) -> Result<Position, ReadError> {
-        self.log.around(self.confirmations.read_index()).await.ok_or(ReadError::NoLeader)
+    pub(crate) fn read_index(&self) -> Boxed<'_, Result<Position, ReadError>> {
+        runtime::boxed(async move {
+            self.log.around(self.confirmations.read_index()).await.ok_or(ReadError::NoLeader)
+        })
     }
 
     /// The address in the Raft membership, for a node that is no longer a member of the cluster.
@@ -188,9 +191,11 @@ impl RaftHandle {
         self.restored_log.outdated_in()
     }
 
-    pub async fn hand_over_to(&self, node: NodeId) -> Result<(), RaftError> {
-        self.times.note_hand_over(self.vote().leader_id.term);
-        self.log.around(self.raft.trigger().transfer_leader(node)).await.map_err(failed)
+    pub fn hand_over_to(&self, node: NodeId) -> Boxed<'_, Result<(), RaftError>> {
+        runtime::boxed(async move {
+            self.times.note_hand_over(self.vote().leader_id.term);
+            self.log.around(self.raft.trigger().transfer_leader(node)).await.map_err(failed)
+        })
     }
 
     /// Starts an election now, because the leader's process is known to be gone.

@@ -16,6 +16,7 @@ use super::types::{Entry, LogId, TypeConfig, Vote, log_id, position};
 use super::{codec, deferred_payloads, wire};
 use crate::base::counters::Counters;
 use crate::base::executor::Executor;
+use crate::base::runtime::Boxed;
 use crate::base::simulation::{self, Mutation};
 use crate::base::{handover, runtime};
 
@@ -91,17 +92,19 @@ async fn written(
 
 /// Makes this node vote only in later terms: it may have voted in terms up to `term`, and lost the record of that.
 /// Raft must not be running.
-pub async fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> io::Result<()> {
-    if saved_vote(log)?.is_some_and(|vote| vote.leader_id.term >= term) {
-        return Ok(());
-    }
-    let vote = codec::encode_vote(Vote::new(term, node))?;
-    written(|done| log.save_vote(vote, done)).await
+pub fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> Boxed<'_, io::Result<()>> {
+    runtime::boxed(async move {
+        if saved_vote(log)?.is_some_and(|vote| vote.leader_id.term >= term) {
+            return Ok(());
+        }
+        let vote = codec::encode_vote(Vote::new(term, node))?;
+        written(|done| log.save_vote(vote, done)).await
+    })
 }
 
 /// Waits for [`RaftLog::sync_every_entry`].
-pub async fn sync_every_entry(log: &RaftLog) -> io::Result<()> {
-    written(|done| log.sync_every_entry(done)).await
+pub fn sync_every_entry(log: &RaftLog) -> Boxed<'_, io::Result<()>> {
+    runtime::boxed(async move { written(|done| log.sync_every_entry(done)).await })
 }
 
 pub(super) fn saved_vote(log: &RaftLog) -> io::Result<Option<Vote>> {

@@ -8,6 +8,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use litemap::LiteMap;
 use openraft::EntryPayload;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Batch, Effect, LogIndex, Position, Store};
@@ -76,7 +77,7 @@ impl StoredVoters {
 /// The voters of a membership, with the addresses they were admitted with: two sets in a joint configuration.
 pub(super) fn voter_sets(membership: &openraft::Membership<NodeId, Peer>) -> Vec<BTreeMap<NodeId, String>> {
     let address = |id: &NodeId| membership.get_node(id).map(|peer| peer.address.clone()).unwrap_or_default();
-    let set = |ids: &BTreeSet<NodeId>| ids.iter().map(|id| (*id, address(id))).collect();
+    let set = |ids: &BTreeSet<NodeId>| ids.iter().map(|id| (*id, address(id))).lean_collect();
     membership.get_joint_config().iter().map(set).collect()
 }
 
@@ -84,7 +85,7 @@ pub(super) fn voter_sets(membership: &openraft::Membership<NodeId, Peer>) -> Vec
 pub fn voters_of(view: &tabularaft_store::View) -> BTreeMap<NodeId, String> {
     let state = applied_state(view)
         .inspect_err(|error| logging::error!(%error, "the stored membership cannot be read"));
-    state.iter().flat_map(|(_, stored)| voter_sets(stored.membership())).flatten().collect()
+    state.iter().flat_map(|(_, stored)| voter_sets(stored.membership())).flatten().lean_collect()
 }
 
 /// The entries of `range` that the log has, up to about `bytes_max`. Each comes with its batch, if it carries one.

@@ -36,7 +36,7 @@ impl RaftSession {
         executor: &Executor,
         lane: Lane,
         faults: PeerFaults,
-        raft: impl Fn() -> Option<RaftHandle> + Send + 'static,
+        raft: Box<dyn Fn() -> Option<RaftHandle> + Send>,
     ) -> Self {
         let (messages, waiting) = mpsc::channel(WAITING_MAX);
         executor.spawn(handover::chained(serve(lane, raft, waiting, faults.clone())));

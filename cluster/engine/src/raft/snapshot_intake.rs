@@ -10,7 +10,8 @@ use super::role_watch::vote_after;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
 use super::state_machine::SnapshotData;
 use super::types::{Vote, log_id};
-use crate::base::logging;
+use crate::base::runtime::Boxed;
+use crate::base::{logging, runtime};
 use crate::rpc::client::Peers;
 use crate::transfer::{OpenedCopy, copies_on_disk};
 use crate::transport::fault_log::Report;
@@ -18,29 +19,31 @@ use crate::transport::fault_log::Report;
 impl RaftHandle {
     /// Copies the offered snapshot, and hands it to Raft. The snapshot of a deposed leader is useless, so the copy
     /// is aborted as soon as this node knows of a newer vote.
-    pub(crate) async fn take_snapshot(
-        &self,
-        store: &Arc<Store>,
-        peers: &Arc<Peers>,
+    pub(crate) fn take_snapshot<'a>(
+        &'a self,
+        store: &'a Arc<Store>,
+        peers: &'a Arc<Peers>,
         offer: SnapshotOffer,
-    ) -> SnapshotAnswer {
-        let (term, source) = (Vote::from(offer.vote).leader_id.term, offer.address.clone());
-        let taken = tokio::select! {
-            // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
-            biased;
-            Ok(newer) = vote_after(&self.raft, term) => return SnapshotAnswer::Answered(newer.into()),
-            taken = self.try_take_snapshot(store, peers, offer) => taken,
-        };
-        match taken {
-            Ok(vote) => SnapshotAnswer::Answered(vote.into()),
-            Err(why) => {
-                if let Some(Report { times, .. }) = peers.faults.note(&source, "snapshot not taken") {
-                    let peer = peers.name_at(&source);
-                    logging::warn!(peer, address = source, times, why, "a snapshot was not taken");
+    ) -> Boxed<'a, SnapshotAnswer> {
+        runtime::boxed(async move {
+            let (term, source) = (Vote::from(offer.vote).leader_id.term, offer.address.clone());
+            let taken = tokio::select! {
+                // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
+                biased;
+                Ok(newer) = vote_after(&self.raft, term) => return SnapshotAnswer::Answered(newer.into()),
+                taken = self.try_take_snapshot(store, peers, offer) => taken,
+            };
+            match taken {
+                Ok(vote) => SnapshotAnswer::Answered(vote.into()),
+                Err(why) => {
+                    if let Some(Report { times, .. }) = peers.faults.note(&source, "snapshot not taken") {
+                        let peer = peers.name_at(&source);
+                        logging::warn!(peer, address = source, times, why, "a snapshot was not taken");
+                    }
+                    SnapshotAnswer::Failed(why)
                 }
-                SnapshotAnswer::Failed(why)
             }
-        }
+        })
     }
 
     async fn try_take_snapshot(

@@ -29,31 +29,34 @@ use tabularaft_store::Position;
 use super::handle::{RaftError, RaftHandle};
 use super::role_watch::RoleWatch;
 use super::types::{TypeConfig, Vote, log_id};
+use crate::base::runtime::Boxed;
 use crate::base::{logging, runtime, simulation};
 use crate::config::node::NodeConfig;
 
 /// Runs until openraft stops. A leader without other nodes sends no heartbeats.
-pub async fn run(raft: RaftHandle, config: NodeConfig) {
-    let (timeout, look_every) = (runtime::ms(config.election_ms), runtime::ms(config.heartbeat_ms));
-    let mut role = RoleWatch::new(&raft.raft);
-    loop {
-        let led_term = role.look(|role| {
-            let has_others = role.membership_config.membership().nodes().count() > 1;
-            (role.state.is_leader() && has_others).then_some(role.vote.leader_id.term)
-        });
-        let continues = match led_term {
-            Some(term) => tokio::select! {
-                // Both arms may be dropped. Asking the voters must not delay a heartbeat.
-                biased;
-                led = lead(&raft, term, timeout, look_every) => led.is_ok(),
-                never = raft.give_way_when_stalled(&config) => match never {},
-            },
-            None => role.changed().await.is_ok(),
-        };
-        if !continues {
-            return;
+pub fn run(raft: RaftHandle, config: NodeConfig) -> Boxed<'static, ()> {
+    runtime::boxed(async move {
+        let (timeout, look_every) = (runtime::ms(config.election_ms), runtime::ms(config.heartbeat_ms));
+        let mut role = RoleWatch::new(&raft.raft);
+        loop {
+            let led_term = role.look(|role| {
+                let has_others = role.membership_config.membership().nodes().count() > 1;
+                (role.state.is_leader() && has_others).then_some(role.vote.leader_id.term)
+            });
+            let continues = match led_term {
+                Some(term) => tokio::select! {
+                    // Both arms may be dropped. Asking the voters must not delay a heartbeat.
+                    biased;
+                    led = lead(&raft, term, timeout, look_every) => led.is_ok(),
+                    never = raft.give_way_when_stalled(&config) => match never {},
+                },
+                None => role.changed().await.is_ok(),
+            };
+            if !continues {
+                return;
+            }
         }
-    }
+    })
 }
 
 /// Returns once this node no longer leads other nodes in the term, or openraft has stopped.

@@ -9,7 +9,7 @@ use tabularaft_schema::NodeId;
 
 use super::handle::{RaftError, RaftHandle, failed};
 use super::types::{Metrics, Peer, TypeConfig};
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::config::node::NodeConfig;
 
 /// How long a majority may take to agree to a membership change.
@@ -21,70 +21,85 @@ const METRICS_MS: u64 = 1_000;
 
 impl RaftHandle {
     /// Initializes a cluster of one node; done exactly once per cluster.
-    pub async fn bootstrap(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
-        self.log.around(self.raft.initialize(BTreeMap::from([(node, peer)]))).await.map_err(failed)
+    pub fn bootstrap(&self, node: NodeId, peer: Peer) -> Boxed<'_, Result<(), RaftError>> {
+        runtime::boxed(async move {
+            self.log.around(self.raft.initialize(BTreeMap::from([(node, peer)]))).await.map_err(failed)
+        })
     }
 
     /// Adds the node as a learner: it receives the log and has no vote.
-    pub async fn add_learner(&self, node: NodeId, peer: Peer) -> Result<(), RaftError> {
-        if self.membership().has(node) {
-            return Ok(());
-        }
-        self.change(ChangeMembers::AddNodes(BTreeMap::from([(node, peer)]))).await
+    pub fn add_learner(&self, node: NodeId, peer: Peer) -> Boxed<'_, Result<(), RaftError>> {
+        runtime::boxed(async move {
+            if self.membership().has(node) {
+                return Ok(());
+            }
+            self.change(ChangeMembers::AddNodes(BTreeMap::from([(node, peer)]))).await
+        })
     }
 
     /// Waits until a node has acknowledged the newest entry that this leader has now.
-    pub async fn wait_for_log_on(&self, node: NodeId, within_ms: u64) -> Result<(), RaftError> {
-        // The metrics may lag behind the reply that confirmed the new node.
-        let is_in = move |metrics: &Metrics| metrics.membership_config.membership().get_node(&node).is_some();
-        let _ = self
-            .log
-            .around(self.raft.wait(Some(runtime::ms(METRICS_MS))).metrics(is_in, "the node that was added"))
-            .await;
-        let newest = self.metrics.borrow_watched().last_log_index;
-        self.pacing.hurry(node, newest.unwrap_or(0));
-        let acknowledged = move |metrics: &Metrics| {
-            let replicated = metrics.replication.as_ref();
-            replicated.and_then(|replicated| replicated.get(&node).copied().flatten()).map(|at| at.index)
-        };
-        let is_over = move |metrics: &Metrics| {
-            !metrics.state.is_leader() || !is_in(metrics) || acknowledged(metrics) >= newest
-        };
-        let waited = self
-            .log
-            .around(self.raft.wait(Some(runtime::ms(within_ms))).metrics(is_over, "the newest entry"))
-            .await;
-        match waited {
-            Ok(metrics) if !metrics.state.is_leader() => Err(RaftError::NotLeader),
-            Ok(metrics) if acknowledged(&metrics) >= newest => Ok(()),
-            Ok(_) => Err(RaftError::Failed("it was taken out of the Raft group meanwhile".to_owned())),
-            Err(_) => Err(RaftError::Failed(format!(
-                "it has not acknowledged the newest log entry within {within_ms} ms"
-            ))),
-        }
+    pub fn wait_for_log_on(&self, node: NodeId, within_ms: u64) -> Boxed<'_, Result<(), RaftError>> {
+        runtime::boxed(async move {
+            // The metrics may lag behind the reply that confirmed the new node.
+            let is_in =
+                move |metrics: &Metrics| metrics.membership_config.membership().get_node(&node).is_some();
+            let _ = self
+                .log
+                .around(
+                    self.raft.wait(Some(runtime::ms(METRICS_MS))).metrics(is_in, "the node that was added"),
+                )
+                .await;
+            let newest = self.metrics.borrow_watched().last_log_index;
+            self.pacing.hurry(node, newest.unwrap_or(0));
+            let acknowledged = move |metrics: &Metrics| {
+                let replicated = metrics.replication.as_ref();
+                replicated.and_then(|replicated| replicated.get(&node).copied().flatten()).map(|at| at.index)
+            };
+            let is_over = move |metrics: &Metrics| {
+                !metrics.state.is_leader() || !is_in(metrics) || acknowledged(metrics) >= newest
+            };
+            let waited = self
+                .log
+                .around(self.raft.wait(Some(runtime::ms(within_ms))).metrics(is_over, "the newest entry"))
+                .await;
+            match waited {
+                Ok(metrics) if !metrics.state.is_leader() => Err(RaftError::NotLeader),
+                Ok(metrics) if acknowledged(&metrics) >= newest => Ok(()),
+                Ok(_) => Err(RaftError::Failed("it was taken out of the Raft group meanwhile".to_owned())),
+                Err(_) => Err(RaftError::Failed(format!(
+                    "it has not acknowledged the newest log entry within {within_ms} ms"
+                ))),
+            }
+        })
     }
 
-    pub async fn has_newest_log(&self, node: NodeId, config: &NodeConfig) -> bool {
-        self.wait_for_log_on(node, config.patience_ms(NEWEST_ENTRY_MS)).await.is_ok()
+    pub fn has_newest_log<'a>(&'a self, node: NodeId, config: &'a NodeConfig) -> Boxed<'a, bool> {
+        runtime::boxed(async move {
+            self.wait_for_log_on(node, config.patience_ms(NEWEST_ENTRY_MS)).await.is_ok()
+        })
     }
 
     /// Makes these the voters, with at most one joint-consensus change. Removed voters remain as learners. This
     /// also completes or reverts a change that stopped in the joint configuration, which needs a majority of the
     /// old voters and one of the new ones.
-    pub async fn set_voters(&self, voters: BTreeSet<NodeId>) -> Result<(), RaftError> {
-        let membership = self.membership();
-        if membership.voters == voters && !membership.is_changing {
-            return Ok(());
-        }
-        self.change(ChangeMembers::ReplaceAllVoters(voters)).await
+    pub fn set_voters(&self, voters: BTreeSet<NodeId>) -> Boxed<'_, Result<(), RaftError>> {
+        runtime::boxed(async move {
+            let membership = self.membership();
+            if membership.voters == voters && !membership.is_changing {
+                return Ok(());
+            }
+            self.change(ChangeMembers::ReplaceAllVoters(voters)).await
+        })
     }
 
     /// Removes a learner, which then receives no more entries.
-    pub async fn drop_learner(&self, node: NodeId) -> Result<(), RaftError> {
-        if !self.membership().learners.contains(&node) {
-            return Ok(());
-        }
-        self.change(ChangeMembers::RemoveNodes(BTreeSet::from([node]))).await
+    pub fn drop_learner(&self, node: NodeId) -> Boxed<'_, Result<(), RaftError>> {
+        runtime::boxed(async move {
+            if !self.membership().learners.contains(&node) {
+                return Ok(());
+            }
+            self.change(ChangeMembers::RemoveNodes(BTreeSet::from([node]))).await
+        })
     }
 
     /// openraft may never answer a leader that has been deposed.

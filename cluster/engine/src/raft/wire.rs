@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use openraft::impls::leader_id_std::LeaderId;
 use serde::{Deserialize, Serialize};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_store::Position;
 
 use super::types::{self, EntryPayload, Payload, Peer, log_id, position};
@@ -62,7 +63,7 @@ struct MembershipFields {
 
 impl From<Membership> for MembershipFields {
     fn from(Membership(membership): Membership) -> Self {
-        let nodes = membership.nodes().map(|(id, peer)| (*id, peer.clone())).collect();
+        let nodes = membership.nodes().map(|(id, peer)| (*id, peer.clone())).lean_collect();
         Self { voters: membership.get_joint_config().clone(), nodes }
     }
 }

@@ -13,7 +13,7 @@ use super::reconcile::{Next, Reconcile};
 use crate::base::logging;
 
 #[derive(Default)]
-pub struct CommitIndex {
+pub(crate) struct CommitIndex {
     written: Option<Position>,
 }
 

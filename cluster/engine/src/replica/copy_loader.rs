@@ -32,7 +32,7 @@ const POLL_MS: u64 = 50;
 const ASK_AGAIN_MS_MAX: u64 = 1_000;
 
 #[derive(Default)]
-pub struct CopyLoader {
+pub(crate) struct CopyLoader {
     /// Since when this node, as the leader, has found no live copy of a table, and what it had applied then.
     lost_since: LiteMap<TableId, (Instant, LogIndex)>,
     /// A copy of this index or later will do, because the table has not changed from there to its floor. So a member

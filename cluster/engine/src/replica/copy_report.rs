@@ -7,7 +7,8 @@ use tabularaft_store::{IndexState, IndexView, LogIndex, TableView};
 use super::Replica;
 use super::progress::ObstacleCause;
 use crate::base::progress::Progress;
-use crate::base::{memory_limit, simulation, system};
+use crate::base::runtime::Boxed;
+use crate::base::{memory_limit, runtime, simulation, system};
 use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, DescribedTable, ReportedState};
 
@@ -75,11 +76,17 @@ impl CopyReport {
     }
 
     /// The error says why the member gives no report.
-    pub async fn ask(replica: &Replica, member: &KnownMember, table: TableId) -> Result<Self, String> {
-        match call(replica, member, &Call::CopyReport { table }).await? {
-            Answer::Json(json) => serde_json::from_str(&json).map_err(|error| error.to_string()),
-            _ => Self::of_older_release(replica, member, table).await,
-        }
+    pub fn ask<'a>(
+        replica: &'a Replica,
+        member: &'a KnownMember,
+        table: TableId,
+    ) -> Boxed<'a, Result<Self, String>> {
+        runtime::boxed(async move {
+            match call(replica, member, &Call::CopyReport { table }).await? {
+                Answer::Json(json) => serde_json::from_str(&json).map_err(|error| error.to_string()),
+                _ => Self::of_older_release(replica, member, table).await,
+            }
+        })
     }
 
     async fn of_older_release(

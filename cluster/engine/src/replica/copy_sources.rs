@@ -7,6 +7,7 @@ use super::Replica;
 use super::awaited_holder::AwaitedHolder;
 use super::progress::{Obstacle, ObstacleCause};
 use crate::base::concurrent::join_all;
+use crate::base::runtime::{self, Boxed};
 use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, Description};
 
@@ -20,13 +21,16 @@ pub struct Source {
 }
 
 impl Source {
-    pub async fn ask(replica: &Replica, member: KnownMember) -> Self {
-        let within_ms = replica.config.patience_ms(ANSWER_MS);
-        let description = match replica.peers.call_within(&member.address, &Call::Describe, within_ms).await {
-            Ok(Answer::Describe(description)) if description.name == member.name => Some(description),
-            _ => None,
-        };
-        Self { member, description }
+    pub fn ask(replica: &Replica, member: KnownMember) -> Boxed<'_, Self> {
+        runtime::boxed(async move {
+            let within_ms = replica.config.patience_ms(ANSWER_MS);
+            let description =
+                match replica.peers.call_within(&member.address, &Call::Describe, within_ms).await {
+                    Ok(Answer::Describe(description)) if description.name == member.name => Some(description),
+                    _ => None,
+                };
+            Self { member, description }
+        })
     }
 
     /// Asks all other members at once.

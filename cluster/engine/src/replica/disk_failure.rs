@@ -4,7 +4,7 @@ use std::sync::Weak;
 use std::time::Duration;
 
 use super::Replica;
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::base::simulation::{self, Mutation};
 use crate::config::node::NodeConfig;
 use crate::error::WriteError;
@@ -82,13 +82,15 @@ pub fn working_space_bytes(config: &NodeConfig) -> u64 {
 }
 
 /// Waits until log or store have failed; `None`: the replica ends before.
-pub async fn failed(replica: &Weak<Replica>) -> Option<DiskFailure> {
-    let mut storage = replica.upgrade()?.storage.clone();
-    loop {
-        storage.borrow_and_update();
-        if let Some(disk_failure) = replica.upgrade()?.disk_failure() {
-            return Some(disk_failure);
+pub fn failed(replica: &Weak<Replica>) -> Boxed<'_, Option<DiskFailure>> {
+    runtime::boxed(async move {
+        let mut storage = replica.upgrade()?.storage.clone();
+        loop {
+            storage.borrow_and_update();
+            if let Some(disk_failure) = replica.upgrade()?.disk_failure() {
+                return Some(disk_failure);
+            }
+            storage.changed().await.ok()?;
         }
-        storage.changed().await.ok()?;
-    }
+    })
 }

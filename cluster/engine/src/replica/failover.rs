@@ -15,6 +15,7 @@ use futures::stream::FuturesUnordered;
 use tabularaft_schema::NodeId;
 
 use super::Replica;
+use crate::base::runtime::Boxed;
 use crate::base::{logging, runtime};
 use crate::raft::{Leadership, RaftHandle};
 use crate::rpc::message::{Answer, Call};
@@ -33,30 +34,32 @@ const CANDIDACY_MS: u64 = 150;
 /// After this many candidacies no majority can be expected, and the election timeout takes over.
 const CANDIDACIES_MAX: usize = 8;
 
-pub async fn run(replica: Weak<Replica>) {
-    let parts = replica.upgrade().and_then(|now| Some((now.leadership.clone(), now.raft()?.clone())));
-    let Some((mut leadership, raft)) = parts else { return };
-    loop {
-        let leader = leadership.borrow_and_update().leader();
-        let watched = async {
-            match &leader {
-                Some((id, address)) => gone(&replica, *id, address).await,
-                None => std::future::pending().await,
-            }
-        };
-        tokio::select! {
-            // Both arms are cancel-safe: a watch change, and connections that are only watched.
-            biased;
-            changed = leadership.changed() => if changed.is_err() { return },
-            () = watched => {
-                if let Some((id, _)) = leader {
-                    elect(&replica, &raft, id).await;
+pub fn run(replica: Weak<Replica>) -> Boxed<'static, ()> {
+    runtime::boxed(async move {
+        let parts = replica.upgrade().and_then(|now| Some((now.leadership.clone(), now.raft()?.clone())));
+        let Some((mut leadership, raft)) = parts else { return };
+        loop {
+            let leader = leadership.borrow_and_update().leader();
+            let watched = async {
+                match &leader {
+                    Some((id, address)) => gone(&replica, *id, address).await,
+                    None => std::future::pending().await,
                 }
-                // Success shows as a change of leadership; otherwise the leader is checked again after this pause.
-                runtime::sleep(runtime::ms(100)).await;
+            };
+            tokio::select! {
+                // Both arms are cancel-safe: a watch change, and connections that are only watched.
+                biased;
+                changed = leadership.changed() => if changed.is_err() { return },
+                () = watched => {
+                    if let Some((id, _)) = leader {
+                        elect(&replica, &raft, id).await;
+                    }
+                    // Success shows as a change of leadership; otherwise the leader is checked again after this pause.
+                    runtime::sleep(runtime::ms(100)).await;
+                }
             }
         }
-    }
+    })
 }
 
 /// Resolves once the leader's process is known to be gone.
@@ -154,11 +157,13 @@ async fn would_elect(replica: &Replica, voter: NodeId, leader: NodeId) -> bool {
 
 /// Whether the process of this member is known to be gone, and no election to replace it is under way. Answers
 /// within `REDIAL`.
-pub async fn is_gone(replica: &Arc<Replica>, node: NodeId) -> bool {
-    let Some(address) = replica.peers.address_of(node) else { return false };
-    let weak = Arc::downgrade(replica);
-    let is_gone = runtime::within(REDIAL, gone(&weak, node, &address)).await.is_some();
-    is_gone && !replica.raft().is_some_and(|raft| raft.times.is_electing())
+pub fn is_gone(replica: &Arc<Replica>, node: NodeId) -> Boxed<'_, bool> {
+    runtime::boxed(async move {
+        let Some(address) = replica.peers.address_of(node) else { return false };
+        let weak = Arc::downgrade(replica);
+        let is_gone = runtime::within(REDIAL, gone(&weak, node, &address)).await.is_some();
+        is_gone && !replica.raft().is_some_and(|raft| raft.times.is_electing())
+    })
 }
 
 /// Whether no other node has replaced the leader that is gone.

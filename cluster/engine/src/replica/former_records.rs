@@ -8,7 +8,7 @@ use tabularaft_store::{Incarnation, StoreError, SystemState, TableView};
 use super::Replica;
 use super::owner_cleanup::has_ended;
 use super::sliced_scan::SlicedScan;
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 
 /// How long a caller waits for the cleanup.
 const CLEANUP_PATIENCE: Duration = Duration::from_secs(3);
@@ -21,16 +21,18 @@ struct Orphan {
 
 impl Replica {
     /// Waits for the cleanup of the owned tables among these; an empty list means all tables. It never fails.
-    pub async fn await_owner_cleanup(&self, tables: &[&str], deadline: Instant) {
-        let give_up_at = runtime::after(CLEANUP_PATIENCE);
-        for table in self.tables_to_clean(tables) {
-            let cleaned = runtime::until(give_up_at.min(deadline), self.until_cleaned(table)).await;
-            if cleaned.is_none() && deadline < give_up_at {
-                // A later caller may have more time.
-                return;
+    pub fn await_owner_cleanup<'a>(&'a self, tables: &'a [&'a str], deadline: Instant) -> Boxed<'a, ()> {
+        runtime::boxed(async move {
+            let give_up_at = runtime::after(CLEANUP_PATIENCE);
+            for table in self.tables_to_clean(tables) {
+                let cleaned = runtime::until(give_up_at.min(deadline), self.until_cleaned(table)).await;
+                if cleaned.is_none() && deadline < give_up_at {
+                    // A later caller may have more time.
+                    return;
+                }
+                self.awaited_cleanups.lock().insert(table);
             }
-            self.awaited_cleanups.lock().insert(table);
-        }
+        })
     }
 
     fn tables_to_clean(&self, names: &[&str]) -> Vec<TableId> {

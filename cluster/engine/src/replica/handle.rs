@@ -1,7 +1,7 @@
-//! The replica: its parts, how they start and stop, and how a write enters them.
+//! The replica: its parts, how they start, and how a write enters them.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -15,8 +15,9 @@ use tokio::sync::{mpsc, watch};
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
 use crate::base::handover::chained;
+use crate::base::runtime;
+use crate::base::runtime::Boxed;
 use crate::base::runtimes::Tasks;
-use crate::base::{logging, runtime};
 use crate::config::node::NodeConfig;
 use crate::error::{StartError, WriteError};
 use crate::raft::{
@@ -44,10 +45,6 @@ const WORK_WAITING_MAX: usize = 1_024;
 const COPIES_MAX: usize = 8;
 /// How long a majority may take to confirm its leader.
 const PROOF_TIMEOUT: Duration = Duration::from_millis(700);
-/// How long a stopping leader waits until another leads.
-const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long stopping waits for tasks to end.
-const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The store and the log of one incarnation.
 pub struct Opened {
@@ -199,13 +196,15 @@ impl Replica {
     }
 
     /// Applies what is known to be committed, for a node that starts without Raft.
-    pub async fn replay(&self) -> Result<(), StartError> {
-        let (store, log) = (Arc::clone(&self.store), self.log.clone());
-        let replayed = runtime::blocking(move || crate::raft::replay(&store, &log)).await;
-        let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
-        let remembered = replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
-        let _ = self.crash_state.remembered.set(remembered);
-        Ok(())
+    pub fn replay(&self) -> Boxed<'_, Result<(), StartError>> {
+        runtime::boxed(async move {
+            let (store, log) = (Arc::clone(&self.store), self.log.clone());
+            let replayed = runtime::blocking(move || crate::raft::replay(&store, &log)).await;
+            let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
+            let remembered = replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
+            let _ = self.crash_state.remembered.set(remembered);
+            Ok(())
+        })
     }
 
     /// The voters, as far as this node knows them.
@@ -217,54 +216,56 @@ impl Replica {
     }
 
     /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
-    pub async fn start_raft(&self, campaigns: bool) -> Result<bool, StartError> {
-        let Some(mut idle) = self.idle.lock().take() else { return Ok(false) };
-        idle.applied.send_all(&self.store);
-        let activity = Arc::default();
-        let parts = RaftParts {
-            node: self.node(),
-            config: self.config.clone(),
-            store: Arc::clone(&self.store),
-            log: self.log.clone(),
-            peers: Arc::clone(&self.peers),
-            offering: Offering { sources: Arc::clone(&self.sources), address: self.advertise.clone() },
-            applied: idle.applied,
-            leadership: idle.leadership,
-            contradicted_by: idle.contradicted_by,
-            complete_until: self.complete_until(),
-            campaigns,
-            decisions: Decisions::new(Arc::clone(&activity), &self.work),
-        };
-        let (raft, watching) =
-            crate::raft::start(parts).await.map_err(|error| StartError::Raft(error.to_string()))?;
-        if campaigns {
-            raft.lead_if_alone().await.map_err(|error| StartError::Raft(error.to_string()))?;
-        }
-        let (read_index, answering) =
-            ReadIndex::new(raft.clone(), self.leader(), self.applied.clone(), self.config.election_ms);
-        let (unconfirmed, confirming) = Unconfirmed::channel(raft.clone());
-        let sequencer = Sequencer {
-            raft: raft.clone(),
-            store: Arc::clone(&self.store),
-            leadership: self.leadership.clone(),
-            work: idle.work,
-            rules: Rules {
-                record_bytes_max: u64::from(self.config.record_bytes_max),
-                effects_bytes_max: EFFECTS_BYTES_MAX,
-                is_local: false,
-            },
-            voter_space: Arc::clone(&self.voter_space),
-            member_disks: Arc::clone(&self.member_disks),
-            unconfirmed,
-            activity,
-            runtimes: self.peers.runtimes().clone(),
-        };
-        let _ = self.raft.set((raft, read_index));
-        self.tasks.spawn("raft", watching);
-        self.tasks.spawn("read index", answering);
-        self.tasks.spawn("confirmations", chained(confirming));
-        self.tasks.spawn("sequencer", chained(sequencer.run()));
-        Ok(true)
+    pub fn start_raft(&self, campaigns: bool) -> Boxed<'_, Result<bool, StartError>> {
+        runtime::boxed(async move {
+            let Some(mut idle) = self.idle.lock().take() else { return Ok(false) };
+            idle.applied.send_all(&self.store);
+            let activity = Arc::default();
+            let parts = RaftParts {
+                node: self.node(),
+                config: self.config.clone(),
+                store: Arc::clone(&self.store),
+                log: self.log.clone(),
+                peers: Arc::clone(&self.peers),
+                offering: Offering { sources: Arc::clone(&self.sources), address: self.advertise.clone() },
+                applied: idle.applied,
+                leadership: idle.leadership,
+                contradicted_by: idle.contradicted_by,
+                complete_until: self.complete_until(),
+                campaigns,
+                decisions: Decisions::new(Arc::clone(&activity), &self.work),
+            };
+            let (raft, watching) =
+                crate::raft::start(parts).await.map_err(|error| StartError::Raft(error.to_string()))?;
+            if campaigns {
+                raft.lead_if_alone().await.map_err(|error| StartError::Raft(error.to_string()))?;
+            }
+            let (read_index, answering) =
+                ReadIndex::new(raft.clone(), self.leader(), self.applied.clone(), self.config.election_ms);
+            let (unconfirmed, confirming) = Unconfirmed::channel(raft.clone());
+            let sequencer = Sequencer {
+                raft: raft.clone(),
+                store: Arc::clone(&self.store),
+                leadership: self.leadership.clone(),
+                work: idle.work,
+                rules: Rules {
+                    record_bytes_max: u64::from(self.config.record_bytes_max),
+                    effects_bytes_max: EFFECTS_BYTES_MAX,
+                    is_local: false,
+                },
+                voter_space: Arc::clone(&self.voter_space),
+                member_disks: Arc::clone(&self.member_disks),
+                unconfirmed,
+                activity,
+                runtimes: self.peers.runtimes().clone(),
+            };
+            let _ = self.raft.set((raft, read_index));
+            self.tasks.spawn("raft", watching);
+            self.tasks.spawn("read index", answering);
+            self.tasks.spawn("confirmations", chained(confirming));
+            self.tasks.spawn("sequencer", chained(sequencer.run()));
+            Ok(true)
+        })
     }
 
     pub fn node(&self) -> NodeId {
@@ -325,9 +326,14 @@ impl Replica {
     }
 
     /// Asks a majority whether this node still leads.
-    pub async fn proves_leadership(&self) -> bool {
-        let Some(raft) = self.raft().filter(|_| self.is_leading()) else { return false };
-        matches!(runtime::within(self.config.patience(PROOF_TIMEOUT), raft.read_index()).await, Some(Ok(_)))
+    pub fn proves_leadership(&self) -> Boxed<'_, bool> {
+        runtime::boxed(async move {
+            let Some(raft) = self.raft().filter(|_| self.is_leading()) else { return false };
+            matches!(
+                runtime::within(self.config.patience(PROOF_TIMEOUT), raft.read_index()).await,
+                Some(Ok(_))
+            )
+        })
     }
 
     pub fn table_id(&self, name: &TableName) -> Result<TableId, WriteError> {
@@ -386,56 +392,5 @@ impl Replica {
             return Err(WriteError::NotMember { reason: reason.to_owned() });
         }
         self.proposer.submit(request, is_droppable, deadline).await.map_err(|error| self.explain(error))
-    }
-
-    /// Stops in an order that loses nothing: first Raft, so that nothing more is accepted or applied, then the
-    /// tasks that wait for it, then the store, which writes its last checkpoint, and finally the log, which that
-    /// checkpoint refers to. Returns whether everything acknowledged is on disk.
-    pub async fn stop(&self) -> bool {
-        self.pause().await;
-        let (store, log) = (Arc::clone(&self.store), self.log.clone());
-        runtime::blocking(move || super::closing::close(&store, &log)).await.unwrap_or(false)
-    }
-
-    /// Asks this voter to take over, and waits a moment until another node leads.
-    pub async fn hand_over_to(&self, raft: &RaftHandle, next: NodeId) {
-        if let Err(error) = raft.hand_over_to(next).await {
-            logging::debug!(%error, "leadership was not handed over");
-            return;
-        }
-        let mut leadership = self.leadership.clone();
-        let handed_over = leadership.wait_for(|leadership| leadership.leader().is_some());
-        let _ = runtime::within(self.config.patience(HAND_OVER_TIMEOUT), handed_over).await;
-    }
-
-    /// Raft has stopped, but entries that it has committed may still be being applied. Another replica may be
-    /// about to take over the store, or its files about to be moved: this replica must apply nothing after that.
-    async fn wait_for_last_apply(&self) {
-        let mut applied = self.applied.clone();
-        let ended = applied.wait_for(|_| false);
-        if runtime::within(STOP_TIMEOUT, ended).await.is_none() {
-            logging::warn!("entries are still being applied after Raft has stopped");
-        }
-    }
-
-    pub(super) async fn stop_raft(&self) {
-        if let Some(raft) = self.raft() {
-            // A leader hands over to the voter with the most up-to-date log, so that no node has to detect its absence.
-            if let Some(next) = raft.most_up_to_date(&raft.membership().voters).filter(|_| self.is_leading())
-            {
-                self.hand_over_to(raft, next).await;
-            }
-            raft.stop().await;
-            self.wait_for_last_apply().await;
-        }
-    }
-
-    /// Stops everything but the store and the log, which another replica may take over.
-    pub async fn pause(&self) {
-        self.is_pausing.store(true, Ordering::Release);
-        self.stop_raft().await;
-        if runtime::within(STOP_TIMEOUT, self.tasks.end()).await.is_none() {
-            logging::warn!("tasks of the replica did not end in time");
-        }
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 
 /// A leader that has not checked for this long was paused itself, so the grace period of the other members starts
@@ -47,7 +48,7 @@ impl Liveness {
             let last = at.map_or(since, |at| at.max(since));
             now.duration_since(last) >= grace
         };
-        heard.iter().filter(|(_, at)| unreachable(at)).map(|(node, _)| *node).collect()
+        heard.iter().filter(|(_, at)| unreachable(at)).map(|(node, _)| *node).lean_collect()
     }
 }
 

@@ -11,14 +11,14 @@ use super::log_retention::LogRetention;
 use super::reconcile::{Next, Reconcile};
 use crate::base::logging;
 
-pub struct LogPurge {
+pub(crate) struct LogPurge {
     retention: LogRetention,
     /// The end of the log when the replica started, or `None` if the log was empty.
     started_with: Option<Position>,
 }
 
 impl LogPurge {
-    pub fn new(replica: &Weak<Replica>) -> Self {
+    pub(crate) fn new(replica: &Weak<Replica>) -> Self {
         let started_with = replica.upgrade().and_then(|replica| replica.log.bounds().last);
         Self { retention: LogRetention::default(), started_with }
     }

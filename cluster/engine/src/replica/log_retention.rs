@@ -9,6 +9,7 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 
 use super::Replica;
@@ -82,7 +83,7 @@ impl LogRetention {
             let seen_at = before.get(&node).copied().unwrap_or_else(runtime::now);
             async move { Some((node, last_seen(replica, node, seen_at).await?)) }
         });
-        self.joiners = join_all(asked).await.into_iter().flatten().collect();
+        self.joiners = join_all(asked).await.into_iter().flatten().lean_collect();
 
         self.joiners.keys().filter_map(|node| needs.get(node).copied()).min()
     }

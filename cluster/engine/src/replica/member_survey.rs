@@ -6,6 +6,7 @@ use tabularaft_store::{CopyState, LogIndex};
 use super::Replica;
 use super::copy_sources::Source;
 use crate::base::concurrent::join_all;
+use crate::base::runtime::{self, Boxed};
 use crate::copy_safety::{CopyContent, MemberCopy};
 use crate::rpc::client::KnownMember;
 
@@ -16,10 +17,12 @@ const ANSWER_MS: u64 = 1_000;
 pub struct MemberSurvey(pub Vec<Source>);
 
 impl MemberSurvey {
-    pub async fn of_all(replica: &Replica) -> Self {
-        let members = replica.peers.members();
-        let (sources, ()) = futures::join!(Source::ask_all(replica), learn_disks(replica, &members));
-        Self(sources)
+    pub fn of_all(replica: &Replica) -> Boxed<'_, Self> {
+        runtime::boxed(async move {
+            let members = replica.peers.members();
+            let (sources, ()) = futures::join!(Source::ask_all(replica), learn_disks(replica, &members));
+            Self(sources)
+        })
     }
 
     /// One entry for each member, this node included.
@@ -63,12 +66,14 @@ impl MemberSurvey {
 }
 
 /// Asks these members whether they have a disk, unless they have answered before.
-pub async fn learn_disks(replica: &Replica, members: &[KnownMember]) {
-    let mut questions = Vec::new();
-    for member in members.iter().filter(|member| replica.member_disks.has_disk(member.id).is_none()) {
-        questions.push(learn_disk(replica, member));
-    }
-    join_all(questions).await;
+pub fn learn_disks<'a>(replica: &'a Replica, members: &'a [KnownMember]) -> Boxed<'a, ()> {
+    runtime::boxed(async move {
+        let mut questions = Vec::new();
+        for member in members.iter().filter(|member| replica.member_disks.has_disk(member.id).is_none()) {
+            questions.push(learn_disk(replica, member));
+        }
+        join_all(questions).await;
+    })
 }
 
 async fn learn_disk(replica: &Replica, member: &KnownMember) {

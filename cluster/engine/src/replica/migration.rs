@@ -35,7 +35,7 @@ struct Batch {
     next: Option<Vec<u8>>,
 }
 
-pub struct Migrations;
+pub(crate) struct Migrations;
 
 impl Reconcile for Migrations {
     const PAUSE_MS: u64 = 200;

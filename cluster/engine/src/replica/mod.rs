@@ -20,12 +20,13 @@
 //!   copy up (`copy_loader.rs`, `membership/changes/last_copy.rs`; decision 0006).
 
 pub mod awaited_holder;
+pub mod background;
 mod checked_writes;
 mod closing;
 mod cluster_time;
-pub mod commit_index;
+pub(crate) mod commit_index;
 mod copy_catch_up;
-pub mod copy_loader;
+pub(crate) mod copy_loader;
 pub mod copy_report;
 mod copy_run;
 pub mod copy_sources;
@@ -38,25 +39,25 @@ mod handle;
 pub mod held_views;
 pub mod informants;
 pub mod liveness;
-pub mod log_purge;
+pub(crate) mod log_purge;
 mod log_retention;
 pub mod member_survey;
 pub mod migration;
 pub(crate) mod own_member;
-pub mod owner_cleanup;
-pub mod postponed_loads;
+pub(crate) mod owner_cleanup;
+pub(crate) mod postponed_loads;
 pub(crate) mod progress;
 pub mod read_index;
 pub mod readable;
 pub mod reconcile;
-pub mod record_ends;
+pub(crate) mod record_ends;
 mod rejections;
 mod restart_notes;
 mod sliced_scan;
 pub mod supervisor;
 mod task_writes;
-pub mod ttl;
-pub mod view_ages;
+pub(crate) mod ttl;
+pub(crate) mod view_ages;
 pub mod waiting;
 
 pub use handle::{Opened, Replica};

@@ -8,6 +8,7 @@ use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, LogIndex, Member, MemberChange, MemberStatus, View};
 
 use super::task_writes::TASK_WRITE_TIMEOUT;
+use crate::base::runtime::Boxed;
 use crate::base::{logging, runtime};
 use crate::error::{MembershipError, WriteError};
 use crate::replica::Replica;
@@ -24,8 +25,10 @@ impl Replica {
     }
 
     /// Waits until this node has applied the entry that announces this incarnation.
-    pub async fn announced(&self, within: Duration) {
-        self.wait_until(within, |view| self.own_member(view).is_some()).await;
+    pub fn announced(&self, within: Duration) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            self.wait_until(within, |view| self.own_member(view).is_some()).await;
+        })
     }
 
     /// This incarnation in the log, once it is announced.
@@ -49,16 +52,20 @@ impl Replica {
     }
 
     /// Applies all that is committed now, and returns its index. `None` without a quorum.
-    pub async fn catch_up(&self) -> Option<LogIndex> {
-        self.catch_up_within(runtime::ms(self.config.election_ms.max(CATCH_UP_MS_MIN))).await
+    pub fn catch_up(&self) -> Boxed<'_, Option<LogIndex>> {
+        runtime::boxed(async move {
+            self.catch_up_within(runtime::ms(self.config.election_ms.max(CATCH_UP_MS_MIN))).await
+        })
     }
 
-    pub async fn catch_up_within(&self, limit: Duration) -> Option<LogIndex> {
-        self.read_index()?.wait(runtime::after(limit)).await.ok()
+    pub fn catch_up_within(&self, limit: Duration) -> Boxed<'_, Option<LogIndex>> {
+        runtime::boxed(async move { self.read_index()?.wait(runtime::after(limit)).await.ok() })
     }
 
-    pub async fn set_own_status(&self, status: MemberStatus) -> Result<(), MembershipError> {
-        self.change_members(vec![MemberChange::Status { of: self.incarnation, status }]).await
+    pub fn set_own_status(&self, status: MemberStatus) -> Boxed<'_, Result<(), MembershipError>> {
+        runtime::boxed(async move {
+            self.change_members(vec![MemberChange::Status { of: self.incarnation, status }]).await
+        })
     }
 
     /// Writes the changes in one entry, and waits until it is applied here.

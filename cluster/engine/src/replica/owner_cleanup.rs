@@ -33,7 +33,7 @@ type Starts = Vec<(NodeId, u64)>;
 
 /// While this node leads: deletes the records of ended incarnations, and those of members that stay down.
 #[derive(Default)]
-pub struct OwnerCleanup {
+pub(crate) struct OwnerCleanup {
     liveness: Liveness,
     unheard: FaultLog,
     /// Each member's incarnation, and when this leader first saw that incarnation.

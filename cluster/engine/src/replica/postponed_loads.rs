@@ -14,7 +14,7 @@ use crate::base::{logging, runtime};
 const GRACE: Duration = Duration::from_secs(30);
 
 #[derive(Default)]
-pub enum PostponedLoads {
+pub(crate) enum PostponedLoads {
     #[default]
     CatchingUp,
     DueAt(Instant),

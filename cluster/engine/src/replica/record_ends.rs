@@ -35,7 +35,7 @@ const STRAGGLERS_MS: u64 = 150;
 const CLOCKS_EVERY_MS: u64 = 5_000;
 
 #[derive(Default)]
-pub struct RecordEnds {
+pub(crate) struct RecordEnds {
     /// The last time that a majority had reached, and when that was read.
     agreed: Option<(u64, Instant)>,
 }

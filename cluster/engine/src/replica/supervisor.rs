@@ -5,21 +5,24 @@ use std::sync::Weak;
 use std::sync::atomic::Ordering;
 
 use super::Replica;
+use crate::base::runtime::{self, Boxed};
 use crate::base::simulation::{self, Mutation};
 
 /// The tasks whose panic ends the engine.
 const VITAL: [&str; 6] = ["raft", "raft clock", "sequencer", "confirmations", "proposer", "read index"];
 
-pub async fn run(replica: Weak<Replica>) {
-    let Some(task) = ended(&replica).await else { return };
-    let Some(replica) = replica.upgrade() else { return };
-    // A failed disk has its own recovery, which keeps the ram tables.
-    let is_expected = replica.is_pausing.load(Ordering::Acquire) || replica.disk_failure().is_some();
-    if is_expected || simulation::has(Mutation::DeadEngineUnnoticed) {
-        return;
-    }
-    replica.peers.runtimes().report_failure(task);
-    replica.stop_raft().await;
+pub fn run(replica: Weak<Replica>) -> Boxed<'static, ()> {
+    runtime::boxed(async move {
+        let Some(task) = ended(&replica).await else { return };
+        let Some(replica) = replica.upgrade() else { return };
+        // A failed disk has its own recovery, which keeps the ram tables.
+        let is_expected = replica.is_pausing.load(Ordering::Acquire) || replica.disk_failure().is_some();
+        if is_expected || simulation::has(Mutation::DeadEngineUnnoticed) {
+            return;
+        }
+        replica.peers.runtimes().report_failure(task);
+        replica.stop_raft().await;
+    })
 }
 
 /// Waits for the end of a vital task, and returns its name.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::handle::Replica;
 use crate::base::bulk_window::BulkWindow;
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::base::simulation::{self, Mutation};
 use crate::error::WriteError;
 use crate::raft::Leadership;
@@ -21,23 +21,28 @@ impl Replica {
     ///
     /// A request that was sent stays in the leader's queue after its timeout, and a change of members, tables or the clock takes
     /// a sync of its own. On slow disks the repetitions of a few tasks would fill that queue faster than the leader empties it.
-    pub async fn write_for_task(&self, mut request: Request) -> Result<Committed, WriteError> {
-        let send_by = runtime::after(self.config.patience(TASK_WRITE_TIMEOUT));
-        if is_local(&self.store.read(), &request) {
-            return self.write(request, send_by).await;
-        }
+    pub fn write_for_task(&self, mut request: Request) -> Boxed<'_, Result<Committed, WriteError>> {
+        runtime::boxed(async move {
+            let send_by = runtime::after(self.config.patience(TASK_WRITE_TIMEOUT));
+            if is_local(&self.store.read(), &request) {
+                return self.write(request, send_by).await;
+            }
 
-        let submitted = self.submit(&mut request, true, send_by).await?;
-        submitted.outcome_after_deadline(BACKLOG_TIMEOUT).await.map_err(|error| self.explain(error))
+            let submitted = self.submit(&mut request, true, send_by).await?;
+            submitted.outcome_after_deadline(BACKLOG_TIMEOUT).await.map_err(|error| self.explain(error))
+        })
     }
 
     /// As [`Replica::write_for_task`], for what this node has decided because it leads. Writes are forwarded, and the
     /// reason may not hold under the next leader: that one may have given a vote to the member that this one removes.
-    pub async fn write_as_leader(&self, request: Request) -> Result<Committed, WriteError> {
-        let leadership = self.leadership.borrow().clone();
-        let writing = self.write_for_task(self.in_this_term(request)?);
-        let outcome = while_unchanged(&self.leadership, &leadership, writing).await;
-        outcome.unwrap_or_else(|| Err(WriteError::Unknown { why: "this node no longer leads".to_owned() }))
+    pub fn write_as_leader(&self, request: Request) -> Boxed<'_, Result<Committed, WriteError>> {
+        runtime::boxed(async move {
+            let leadership = self.leadership.borrow().clone();
+            let writing = self.write_for_task(self.in_this_term(request)?);
+            let outcome = while_unchanged(&self.leadership, &leadership, writing).await;
+            outcome
+                .unwrap_or_else(|| Err(WriteError::Unknown { why: "this node no longer leads".to_owned() }))
+        })
     }
 
     /// Makes a request fail under any later leader.

@@ -50,7 +50,7 @@ fn step_ms(ttl_ms: u64) -> u64 {
 
 /// What a node knows about the time, and about what it has deleted while it leads.
 #[derive(Default)]
-pub struct Expiry {
+pub(crate) struct Expiry {
     time: Option<ClusterTime>,
     began_unix_ms: Option<u64>,
     /// The last pass over each table.

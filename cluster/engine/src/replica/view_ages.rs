@@ -12,7 +12,7 @@ use crate::transfer::view_leases::IDLE;
 /// Dates the views, and releases those at barriers whose digests no node has asked for: the asking node has died, or
 /// the barrier was applied again after a restart.
 #[derive(Default)]
-pub struct ViewAges {
+pub(crate) struct ViewAges {
     barriers: BTreeMap<u64, Instant>,
 }
 

@@ -10,6 +10,7 @@ use tabularaft_store::{Incarnation, MemberStatus, Store, SystemState, View};
 use tokio::sync::watch;
 
 use crate::base::counters::Counters;
+use crate::base::runtime::Boxed;
 use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
@@ -199,14 +200,16 @@ impl Peers {
     }
 
     /// As [`Peers::connect`], but tries again until `deadline` as long as that may help.
-    pub async fn connect_until(
-        &self,
-        address: &str,
+    pub fn connect_until<'a>(
+        &'a self,
+        address: &'a str,
         lane: Lane,
         wants: Option<NodeId>,
         deadline: Instant,
-    ) -> Result<Connection, ConnectError> {
-        self.learn_outcome(address, wants, self.pool.get_until(address, lane, wants, deadline).await)
+    ) -> Boxed<'a, Result<Connection, ConnectError>> {
+        runtime::boxed(async move {
+            self.learn_outcome(address, wants, self.pool.get_until(address, lane, wants, deadline).await)
+        })
     }
 
     fn learn_outcome(
@@ -229,13 +232,20 @@ impl Peers {
         Ok(connection)
     }
 
-    pub async fn call(&self, address: &str, call: &Call) -> Result<Answer, PeerError> {
-        let connection = self.connect(address, Lane::Calls, None).await?;
-        decode(&connection.call_unless_idle(call.encode()?, call.order(), CALL_IDLE_TIMEOUT).await?)
+    pub fn call<'a>(&'a self, address: &'a str, call: &'a Call) -> Boxed<'a, Result<Answer, PeerError>> {
+        runtime::boxed(async move {
+            let connection = self.connect(address, Lane::Calls, None).await?;
+            decode(&connection.call_unless_idle(call.encode()?, call.order(), CALL_IDLE_TIMEOUT).await?)
+        })
     }
 
-    pub async fn call_within(&self, address: &str, call: &Call, ms: u64) -> Result<Answer, PeerError> {
-        self.call_until(address, call, runtime::now() + runtime::ms(ms)).await
+    pub fn call_within<'a>(
+        &'a self,
+        address: &'a str,
+        call: &'a Call,
+        ms: u64,
+    ) -> Boxed<'a, Result<Answer, PeerError>> {
+        runtime::boxed(async move { self.call_until(address, call, runtime::now() + runtime::ms(ms)).await })
     }
 
     pub(crate) async fn call_until(
@@ -254,15 +264,19 @@ impl Peers {
     }
 
     /// What the node at this address reports about itself within `ms`, whichever node that is.
-    pub async fn presence_at(&self, address: &str, ms: u64) -> Option<Presence> {
-        match self.call_within(address, &Call::Presence, ms).await {
-            Ok(Answer::Presence(presence)) => Some(presence),
-            _ => None,
-        }
+    pub fn presence_at<'a>(&'a self, address: &'a str, ms: u64) -> Boxed<'a, Option<Presence>> {
+        runtime::boxed(async move {
+            match self.call_within(address, &Call::Presence, ms).await {
+                Ok(Answer::Presence(presence)) => Some(presence),
+                _ => None,
+            }
+        })
     }
 
-    pub async fn close(&self) {
-        self.pool.close_all().await;
+    pub fn close(&self) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            self.pool.close_all().await;
+        })
     }
 }
 

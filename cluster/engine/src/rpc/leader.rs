@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::error::{MembershipError, WITHOUT_QUORUM};
 use crate::raft::Leadership;
 use crate::rpc::client::Peers;
@@ -84,50 +84,52 @@ impl LeaderClient {
 
     /// Asks until a leader has answered, and follows changes of leadership: also from a leader that dies or hangs
     /// to the next one. While this node knows no leader, it asks `members`.
-    pub async fn call(
-        &self,
-        call: &Call,
-        members: &[String],
+    pub fn call<'a>(
+        &'a self,
+        call: &'a Call,
+        members: &'a [String],
         timeout: Duration,
-    ) -> Result<Answer, LeaderError> {
-        let deadline = runtime::after(timeout);
-        let mut next = None;
-        // The address that was last asked in vain. A node that the cluster has removed does not learn of a new
-        // leader, but a member knows it.
-        let mut in_vain: Option<String> = None;
-        let mut members = members.iter().cycle();
-        let mut last = "no leader is known".to_owned();
-        while runtime::now() < deadline {
-            let known = || self.address().filter(|known| in_vain.as_ref() != Some(known));
-            let address = next.take().or_else(known).or_else(|| members.next().cloned());
-            in_vain = None;
-            if let Some(address) = address {
-                let Some(answer) = self.call_at(&address, call, deadline).await else { continue };
-                match answer {
-                    Ok(Answer::NotLeader { leader: Some((_, leader)) }) => {
-                        last = format!("{address} is no longer the leader");
-                        next = Some(leader);
-                    }
-                    Ok(Answer::NotLeader { leader: None }) => {
-                        last = format!("{address} knows no leader");
-                        in_vain = Some(address);
-                    }
-                    Ok(Answer::Failed(why)) => return Err(LeaderError::Refused(why)),
-                    Ok(Answer::Unknown(why)) => return Err(LeaderError::Unknown(why)),
-                    Ok(answer) => return Ok(answer),
-                    Err(error) if error.removed_at().is_some() => return Err(LeaderError::Removed),
-                    Err(error) => {
-                        last = match error {
-                            PeerError::TimedOut(_) => format!("{address} has not answered"),
-                            other => format!("{address}: {other}"),
-                        };
-                        in_vain = Some(address);
+    ) -> Boxed<'a, Result<Answer, LeaderError>> {
+        runtime::boxed(async move {
+            let deadline = runtime::after(timeout);
+            let mut next = None;
+            // The address that was last asked in vain. A node that the cluster has removed does not learn of a new
+            // leader, but a member knows it.
+            let mut in_vain: Option<String> = None;
+            let mut members = members.iter().cycle();
+            let mut last = "no leader is known".to_owned();
+            while runtime::now() < deadline {
+                let known = || self.address().filter(|known| in_vain.as_ref() != Some(known));
+                let address = next.take().or_else(known).or_else(|| members.next().cloned());
+                in_vain = None;
+                if let Some(address) = address {
+                    let Some(answer) = self.call_at(&address, call, deadline).await else { continue };
+                    match answer {
+                        Ok(Answer::NotLeader { leader: Some((_, leader)) }) => {
+                            last = format!("{address} is no longer the leader");
+                            next = Some(leader);
+                        }
+                        Ok(Answer::NotLeader { leader: None }) => {
+                            last = format!("{address} knows no leader");
+                            in_vain = Some(address);
+                        }
+                        Ok(Answer::Failed(why)) => return Err(LeaderError::Refused(why)),
+                        Ok(Answer::Unknown(why)) => return Err(LeaderError::Unknown(why)),
+                        Ok(answer) => return Ok(answer),
+                        Err(error) if error.removed_at().is_some() => return Err(LeaderError::Removed),
+                        Err(error) => {
+                            last = match error {
+                                PeerError::TimedOut(_) => format!("{address} has not answered"),
+                                other => format!("{address}: {other}"),
+                            };
+                            in_vain = Some(address);
+                        }
                     }
                 }
+                runtime::sleep(PAUSE).await;
             }
-            runtime::sleep(PAUSE).await;
-        }
-        Err(LeaderError::NoAnswer { timeout, last })
+            Err(LeaderError::NoAnswer { timeout, last })
+        })
     }
 
     /// `None`: a node other than the one at this address has become the leader meanwhile.

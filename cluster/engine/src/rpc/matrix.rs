@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::NodeId;
 use tabularaft_store::Incarnation;
 
@@ -98,7 +98,7 @@ impl Matrix {
                 .iter()
                 .filter(is_new)
                 .map(|(node, report)| (*node, report.clone()))
-                .collect(),
+                .lean_collect(),
         }
     }
 

@@ -367,7 +367,9 @@ pub trait Plain: serde::Serialize + serde::de::DeserializeOwned {}
 impl Plain for Answer {}
 
 pub(crate) fn encode<T: Plain>(message: &T) -> Result<Bytes, PeerError> {
-    postcard::to_stdvec(message).map(Bytes::from).map_err(|error| PeerError::Message(error.to_string()))
+    postcard::to_io(message, Vec::new())
+        .map(Bytes::from)
+        .map_err(|error| PeerError::Message(error.to_string()))
 }
 
 pub fn decode<T: Plain>(bytes: &[u8]) -> Result<T, PeerError> {

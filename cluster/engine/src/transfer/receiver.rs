@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::stream::{self, BoxStream, StreamExt as _};
 use parking_lot::Mutex;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{
     LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest, UncheckedTable, View,
@@ -21,7 +22,7 @@ use super::view_leases::IDLE;
 use crate::base::concurrent::join_all;
 use crate::base::progress::{OnProgress, Progress};
 use crate::base::released_texts::Cause;
-use crate::base::runtime;
+use crate::base::runtime::{self, Boxed};
 use crate::base::simulation::{self, Mutation};
 use crate::base::task::OwnedTask;
 use crate::rpc::client::Peers;
@@ -76,13 +77,15 @@ pub struct OpenedCopy {
 impl OpenedCopy {
     /// Asks the node at `address` to hold a view of at least this index. If that node is not a voter, it must have
     /// an entry of `term`, in which the receiver knows a leader, or of a later one.
-    pub async fn open(
+    pub fn open(
         peers: Arc<Peers>,
         address: &str,
         at_least: LogIndex,
         term: u64,
-    ) -> Result<Self, CopyError> {
-        Self::open_by(peers, address, BulkCall::Open { group: GROUP, at_least, term }).await
+    ) -> Boxed<'_, Result<Self, CopyError>> {
+        runtime::boxed(async move {
+            Self::open_by(peers, address, BulkCall::Open { group: GROUP, at_least, term }).await
+        })
     }
 
     /// As [`open`](Self::open), so that the source keeps no former records of other tables.
@@ -259,35 +262,37 @@ impl OpenedCopy {
     /// Copies every table that this node is to hold. Tables that the source has not loaded are loaded later.
     /// It fails if one of those is among `on_disk`: the copy that it would replace may be the last one. It also
     /// fails, before it copies anything, if the tables do not fit on the volume.
-    pub async fn fetch_store(
-        &self,
-        store: &Arc<Store>,
-        on_disk: &BTreeSet<TableId>,
-        on_progress: &(dyn Fn(&TableName, Progress) + Send + Sync),
-    ) -> Result<Staging, CopyError> {
-        let (opened, meta) = (Arc::clone(store), self.meta.clone());
-        let mut staging = blocking(move || opened.begin_install(&meta)).await?;
-        for held in staging.tables() {
-            if held.mode.is_on_disk() && on_disk.contains(&held.id) && self.offers(held.id).is_none() {
-                return Err(CopyError::WouldLoseCopy {
-                    address: self.address.clone(),
-                    table: held.def.name.clone(),
-                });
+    pub fn fetch_store<'a>(
+        &'a self,
+        store: &'a Arc<Store>,
+        on_disk: &'a BTreeSet<TableId>,
+        on_progress: &'a (dyn Fn(&TableName, Progress) + Send + Sync),
+    ) -> Boxed<'a, Result<Staging, CopyError>> {
+        runtime::boxed(async move {
+            let (opened, meta) = (Arc::clone(store), self.meta.clone());
+            let mut staging = blocking(move || opened.begin_install(&meta)).await?;
+            for held in staging.tables() {
+                if held.mode.is_on_disk() && on_disk.contains(&held.id) && self.offers(held.id).is_none() {
+                    return Err(CopyError::WouldLoseCopy {
+                        address: self.address.clone(),
+                        table: held.def.name.clone(),
+                    });
+                }
             }
-        }
-        self.check_room(store, &staging)?;
-        let tables = staging.tables();
-        let builders = tables.iter().map(|held| staging.builder(held.id)).collect::<Result<_, _>>()?;
-        let on_progress = |id, progress| {
-            if let Some(held) = tables.iter().find(|held| held.id == id) {
-                on_progress(&held.def.name, progress);
+            self.check_room(store, &staging)?;
+            let tables = staging.tables();
+            let builders = tables.iter().map(|held| staging.builder(held.id)).collect::<Result<_, _>>()?;
+            let on_progress = |id, progress| {
+                if let Some(held) = tables.iter().find(|held| held.id == id) {
+                    on_progress(&held.def.name, progress);
+                }
+            };
+            let mut fetched = self.fetch_all(builders, &on_progress);
+            while let Some(loaded) = fetched.next().await {
+                staging.add(loaded?)?;
             }
-        };
-        let mut fetched = self.fetch_all(builders, &on_progress);
-        while let Some(loaded) = fetched.next().await {
-            staging.add(loaded?)?;
-        }
-        Ok(staging)
+            Ok(staging)
+        })
     }
 
     /// The node keeps the copies that it has until all new ones are complete.
@@ -347,17 +352,22 @@ impl OpenedCopy {
     }
 
     /// Asks the source to release the view. If the request is lost, the source releases it after a timeout.
-    pub async fn close(self) {
-        let call = BulkCall::Close { token: self.token };
-        let timeout = Duration::from_secs(1);
-        let closing = once(&self.peers, &self.address, &call, timeout);
-        let _ = runtime::within(timeout, closing).await;
+    pub fn close(self) -> Boxed<'static, ()> {
+        runtime::boxed(async move {
+            let call = BulkCall::Close { token: self.token };
+            let timeout = Duration::from_secs(1);
+            let closing = once(&self.peers, &self.address, &call, timeout);
+            let _ = runtime::within(timeout, closing).await;
+        })
     }
 }
 
 /// The tables whose records this node has on its disk.
 pub fn copies_on_disk(view: &View) -> BTreeSet<TableId> {
-    view.tables().filter(|copy| copy.is_ready() && copy.mode().is_on_disk()).map(|copy| copy.id()).collect()
+    view.tables()
+        .filter(|copy| copy.is_ready() && copy.mode().is_on_disk())
+        .map(|copy| copy.id())
+        .lean_collect()
 }
 
 /// Any use of a view renews it, and asking for a seed is the cheapest use that older releases know.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableName};
 use tabularaft_store::{Store, SystemState, View};
 use tokio::sync::OwnedMutexGuard;
@@ -34,7 +35,7 @@ pub(super) fn placement(raft: &RaftHandle, disks: &MemberDisks, view: &View, req
     }
     let voters = raft.membership().voters;
     let members = view.system().members.keys().copied();
-    let only_disks = members.filter(|member| disks.may_be_only_disk(*member, &voters)).collect();
+    let only_disks = members.filter(|member| disks.may_be_only_disk(*member, &voters)).lean_collect();
     Placement { voters, only_disks }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use tabularaft_schema::{Layout, TableId};
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, Incarnation, SystemState, TableView};
@@ -42,7 +43,7 @@ pub(super) struct PendingEffects<'a> {
     /// The growth of tables with a limit.
     pub(super) growth: BTreeMap<TableId, Growth>,
     /// The first step that took a table beyond its limit. Later deletions of the request may make up for it.
-    excesses: BTreeMap<TableId, Rejection>,
+    excesses: LiteMap<TableId, Rejection>,
     pub(super) effects: Vec<Effect>,
     /// What the effects take in an entry, at most.
     bytes: usize,
@@ -75,7 +76,7 @@ impl<'a> PendingEffects<'a> {
             owner,
             request,
             growth: BTreeMap::new(),
-            excesses: BTreeMap::new(),
+            excesses: LiteMap::new(),
             effects: Vec::new(),
             bytes: 0,
             emptied: Vec::new(),

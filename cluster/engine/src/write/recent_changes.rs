@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Bound, RangeBounds};
 
 use bytes::Bytes;
+use litemap::LiteMap;
 use tabularaft_schema::TableId;
 use tabularaft_store::Effect;
 
@@ -36,7 +37,7 @@ pub(crate) struct RecentChanges {
     by_key: BTreeMap<ChangedKey, u64>,
     sorted: usize,
     /// When tables were last emptied, or lost more records than are tracked one by one.
-    cleared: BTreeMap<TableId, u64>,
+    cleared: LiteMap<TableId, u64>,
     key_bytes: usize,
     changes_max: usize,
     looked_through_max: usize,
@@ -65,7 +66,7 @@ impl RecentChanges {
             order: VecDeque::new(),
             by_key: BTreeMap::new(),
             sorted: 0,
-            cleared: BTreeMap::new(),
+            cleared: LiteMap::new(),
             key_bytes: 0,
             changes_max,
             looked_through_max,

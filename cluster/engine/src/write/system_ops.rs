@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{KeyFor, Record, Schema, SchemaChange};
 use tabularaft_store::TableView;
 
@@ -106,7 +107,7 @@ fn change_lock(
     let asking = if let LockChange::Acquire { ticket, .. } = &change { Some(ticket) } else { None };
     let tickets = before.iter().flat_map(|lock| lock.waiters.iter().chain([&lock.holder])).chain(asking);
     let mut sessions = HashMap::new();
-    for id in tickets.map(|ticket| ticket.session).collect::<BTreeSet<_>>() {
+    for id in tickets.map(|ticket| ticket.session).lean_collect::<BTreeSet<_>>() {
         sessions.extend(get::<SessionRecord>(pending, id)?.map(|(session, _)| (id, session)));
     }
     let grant = lock_queue::NextGrant { name, token: pending.next_version, at_unix_ms };

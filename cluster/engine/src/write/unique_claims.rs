@@ -1,6 +1,6 @@
 //! Values of unique indexes that entries in flight claim.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{HashMap, VecDeque};
 
 use bytes::Bytes;
 use tabularaft_schema::TableId;
@@ -11,7 +11,7 @@ pub(super) type UniqueValue = (TableId, usize, Bytes);
 /// Claimed values, and the records that claim them. None is missing, but some may be outdated: check the record.
 #[derive(Debug, Default)]
 pub(super) struct UniqueClaims {
-    keys: BTreeMap<UniqueValue, Vec<(u64, Bytes)>>,
+    keys: HashMap<UniqueValue, Vec<(u64, Bytes)>>,
     /// Invariant: holds exactly the claims of `keys`, by entry.
     entries: VecDeque<(u64, UniqueValue)>,
 }

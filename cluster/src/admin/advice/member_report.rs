@@ -10,6 +10,7 @@ use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::message::{Answer, Call, Description};
 use tabularaft_engine::transport::Refusal;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 
 /// How long a member may take to describe itself.
@@ -84,5 +85,5 @@ pub(in crate::admin) async fn describe_all(replica: &Arc<Replica>) -> Descriptio
         let answer = replica.peers.call_within(&member.address, &Call::Describe, DESCRIBE_MS).await;
         (member.id, MemberReport::by(&member, answer))
     });
-    join_all(asked).await.into_iter().collect()
+    join_all(asked).await.into_iter().lean_collect()
 }

@@ -11,6 +11,7 @@ use tabularaft_engine::replica::member_survey::MemberSurvey;
 use tabularaft_engine::replica::{Replica, waiting};
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Description, Presence};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
 use tabularaft_store::{Member, MemberStatus, Position, View};
 
@@ -56,7 +57,7 @@ impl<'a> RollCall<'a> {
 
         let questions: Vec<_> =
             replica.peers.members().into_iter().map(|member| call.ask_further(node, member)).collect();
-        call.further_answers = join_all(questions).await.into_iter().flatten().collect();
+        call.further_answers = join_all(questions).await.into_iter().flatten().lean_collect();
         call
     }
 
@@ -288,7 +289,7 @@ impl<'a> RollCall<'a> {
         match self.description(facts.node) {
             Some(description) => {
                 let loaded: BTreeSet<_> =
-                    description.tables.iter().filter(|held| !held.loading).map(|held| held.id).collect();
+                    description.tables.iter().filter(|held| !held.loading).map(|held| held.id).lean_collect();
                 details.missing_tables = self.table_names(|table| !loaded.contains(&table.id));
             }
             None if facts.has_disk == Some(false) => {}

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::text::joined;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeName, TableName};
 
 use super::member_report::MemberReport;
@@ -195,7 +196,7 @@ fn waiting_tables<'a>(reports: &'a [Reported], leader: Option<&NodeName>) -> BTr
         member.waiting.iter().filter(move |table| is_quoted && !table.lacks_room)
     });
 
-    shown.map(|table| &table.why).collect()
+    shown.map(|table| &table.why).lean_collect()
 }
 
 #[cfg(test)]

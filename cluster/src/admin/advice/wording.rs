@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use tabularaft_engine::base::text::joined;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, TableId, TableName};
 
 use super::member_report::MemberReport;
@@ -227,7 +228,7 @@ impl RollCall<'_> {
             Step::Restore { tables, .. } => saved.retain(|id, _| tables.contains(id)),
             _ => saved.clear(),
         }
-        saved.into_iter().filter_map(|(id, name)| Some((name, self.table_name(id)?))).collect()
+        saved.into_iter().filter_map(|(id, name)| Some((name, self.table_name(id)?))).lean_collect()
     }
 
     /// What a backup at this member can have.
@@ -235,7 +236,7 @@ impl RollCall<'_> {
         let mut saved: BTreeMap<_, _> = match (self.backup_source(node), self.member(node)) {
             (Some(description), _) => {
                 let loaded = description.tables.iter().filter(|held| !held.loading);
-                loaded.filter_map(|held| Some((held.id, TableName::new(&held.name).ok()?))).collect()
+                loaded.filter_map(|held| Some((held.id, TableName::new(&held.name).ok()?))).lean_collect()
             }
             (None, member) => {
                 let held = self
@@ -243,7 +244,7 @@ impl RollCall<'_> {
                     .schema()
                     .tables()
                     .filter(|table| member.is_some_and(|it| table.mode_on(&it.name).is_some()));
-                held.map(|table| (table.id, table.def.name.clone())).collect()
+                held.map(|table| (table.id, table.def.name.clone())).lean_collect()
             }
         };
         saved.retain(|_, name| name.check_not_reserved().is_ok());

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName};
 use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{BackupHeader, BackupTable};
@@ -33,14 +33,14 @@ impl Destination {
         options: &RestoreOptions,
     ) -> Result<Self, AdminError> {
         let names: BTreeSet<&TableName> =
-            saved.iter().map(|table| &table.def.name).chain(options.into.values()).collect();
+            saved.iter().map(|table| &table.def.name).chain(options.into.values()).lean_collect();
         let request = AdminRequest::Restore(RestoreRequest::Survey(names.iter().copied().cloned().collect()));
         // First, since the node catches up before it answers the survey.
         let survey = client.ask_for_json::<Survey>(&request).await?;
         let is_origin = survey.as_ref().is_some_and(|survey| {
             survey.cluster_id == header.cluster_id || survey.former_ids.contains(&header.cluster_id)
         });
-        let ids: BTreeSet<TableId> = saved.iter().filter(|_| is_origin).map(|table| table.id).collect();
+        let ids: BTreeSet<TableId> = saved.iter().filter(|_| is_origin).map(|table| table.id).lean_collect();
 
         let mut tables = BTreeMap::new();
         for summary in client.tables().await? {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use tabularaft_engine::copy_safety::{CopyCommand, CopyContent, CopyRisk, MemberCopy};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
 
 use crate::admin::{ClusterStatus, CopyState, CopyStatus, NodeRole, NodeStatus, StatusDetails};
@@ -116,7 +117,7 @@ impl CopyReview {
         let Some(member) = self.node(member) else { return Vec::new() };
         let copies = self.status.nodes.iter().flat_map(|node| &node.tables);
         let tables: BTreeSet<_> =
-            copies.map(|copy| &copy.table).filter(|it| it.check_not_reserved().is_ok()).collect();
+            copies.map(|copy| &copy.table).filter(|it| it.check_not_reserved().is_ok()).lean_collect();
 
         tables
             .into_iter()

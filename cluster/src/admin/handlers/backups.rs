@@ -13,6 +13,7 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transfer::stride::Stride;
 use tabularaft_engine::write::{Guard, Op, Request};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::{
     BackupError, BackupHeader, BackupPart, BackupSource, RESTORING_PREFIX, StoreError, View,
@@ -233,7 +234,7 @@ fn swap_ops(replica: &Replica, swap: &TableSwap) -> Result<Vec<Op>, AdminError> 
     // changed since the hidden table has got them.
     if let Some(live) = view.schema().table(takes.as_str()) {
         let defaults = hidden.copies.keys().map(|node| (node.clone(), Some(hidden.def.copy)));
-        ops.extend(copy_ops(&found, defaults.chain(live.copies.clone()).collect()));
+        ops.extend(copy_ops(&found, defaults.chain(live.copies.clone()).lean_collect()));
     }
 
     let change = match there {

@@ -10,6 +10,7 @@ use tabularaft_engine::error::ReadError;
 use tabularaft_engine::replica::readable::decoded;
 use tabularaft_engine::system::read;
 use tabularaft_engine::system::records::ComponentRecord;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{FieldType, Key, Record};
 use tabularaft_store::View;
 
@@ -68,7 +69,7 @@ pub(crate) async fn needs(node: &Arc<NodeShared>, filter: NameFilter) -> Result<
 fn part_of(mut report: NeedsReport, filter: &NameFilter) -> NeedsListing {
     let matches = |name: &&String| name.starts_with(&filter.prefix) && Some(*name) > filter.after.as_ref();
     let mut matching = report.components.iter().map(|component| &component.name).filter(matches);
-    let names: BTreeSet<String> = matching.by_ref().take(filter.limit as usize).cloned().collect();
+    let names: BTreeSet<String> = matching.by_ref().take(filter.limit as usize).cloned().lean_collect();
     let more_after = names.last().filter(|last| matching.any(|name| name != *last)).cloned();
     let missing = diagnoses(&report, LISTING_DIAGNOSES_MAX, |name| names.contains(name));
     report.components.retain(|component| names.contains(&component.name));

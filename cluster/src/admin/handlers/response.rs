@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use tabularaft_engine::base::budget::Share;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::{JoinError, MembershipError, ReadError, TableError, WriteError};
@@ -134,6 +135,14 @@ where
     let reporter = node.admin.operations.begin(phase);
     let id = reporter.id();
     let work = work(Arc::clone(node), reporter.clone());
-    node.executor().spawn(async move { reporter.finish(work.await) });
+    spawn_operation(node, reporter, Box::pin(work));
     Ok(AdminReply::Started(id))
+}
+
+fn spawn_operation(
+    node: &NodeShared,
+    reporter: Reporter,
+    work: BoxFuture<'static, Result<Outcome, AdminError>>,
+) {
+    node.executor().spawn(async move { reporter.finish(work.await) });
 }

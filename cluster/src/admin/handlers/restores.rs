@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use tabularaft_engine::base::concurrent::join_all;
-use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_engine::raft::voters_of;
 use tabularaft_engine::replica::Replica;
@@ -108,59 +108,65 @@ fn as_json(document: &impl serde::Serialize) -> AdminResult {
     serde_json::to_string(document).map(AdminReply::Json).map_err(AdminError::internal)
 }
 
-pub(super) async fn survey(node: &NodeShared, tables: Vec<TableName>) -> Result<Survey, AdminError> {
-    // A dry run also works without a leader. A restore that has planned with an old definition is refused at the swap.
-    let _ = catch_up(node).await;
-    let replica = replica(node)?;
-    let mut programs = vec![(own_program(node, &replica, &tables), vec![node.name.clone()])];
-    let mut silent = Vec::new();
+pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Result<Survey, AdminError>> {
+    runtime::boxed(async move {
+        // A dry run also works without a leader. A restore that has planned with an old definition is refused at the swap.
+        let _ = catch_up(node).await;
+        let replica = replica(node)?;
+        let mut programs = vec![(own_program(node, &replica, &tables), vec![node.name.clone()])];
+        let mut silent = Vec::new();
 
-    let request = AdminRequest::Restore(RestoreRequest::Program(tables.clone()));
-    let mut others = replica.peers.members();
-    others.retain(|member| member.id != replica.node());
-    let patience_ms = replica.config.patience_ms(SURVEY_MS);
-    let answers =
-        join_all(others.iter().map(|member| ask_member(&replica, member, &request, patience_ms))).await;
+        let request = AdminRequest::Restore(RestoreRequest::Program(tables.clone()));
+        let mut others = replica.peers.members();
+        others.retain(|member| member.id != replica.node());
+        let patience_ms = replica.config.patience_ms(SURVEY_MS);
+        let answers =
+            join_all(others.iter().map(|member| ask_member(&replica, member, &request, patience_ms))).await;
 
-    let view = replica.store.view();
-    let system = view.system();
-    for (member, answer) in others.into_iter().zip(answers) {
-        let is_down = system.members.get(&member.id).is_none_or(|known| known.status == MemberStatus::Down);
-        let program = match answer {
-            Ok(Ok(AdminReply::Json(json))) => serde_json::from_str::<Program>(&json).ok(),
-            Err(PeerError::Connect(error)) if error.says_process_is_gone() => continue,
-            Err(_) if is_down => continue,
-            _ => None,
-        };
-        let Some(program) = program else {
-            silent.push(member.name);
-            continue;
-        };
-        match programs.iter_mut().find(|(known, _)| *known == program) {
-            Some((_, members)) => members.push(member.name),
-            None => programs.push((program, vec![member.name])),
+        let view = replica.store.view();
+        let system = view.system();
+        for (member, answer) in others.into_iter().zip(answers) {
+            let is_down =
+                system.members.get(&member.id).is_none_or(|known| known.status == MemberStatus::Down);
+            let program = match answer {
+                Ok(Ok(AdminReply::Json(json))) => serde_json::from_str::<Program>(&json).ok(),
+                Err(PeerError::Connect(error)) if error.says_process_is_gone() => continue,
+                Err(_) if is_down => continue,
+                _ => None,
+            };
+            let Some(program) = program else {
+                silent.push(member.name);
+                continue;
+            };
+            match programs.iter_mut().find(|(known, _)| *known == program) {
+                Some((_, members)) => members.push(member.name),
+                None => programs.push((program, vec![member.name])),
+            }
         }
-    }
 
-    // The first member with a record type migrates the table, and needs a copy for that.
-    for (_, members) in &mut programs {
-        members.lean_sort_by_key(|member| count_unlisted(system, member, &tables));
-    }
-    programs.lean_sort_by_key(|(_, members)| {
-        members.first().map(|member| count_unlisted(system, member, &tables))
-    });
+        // The first member with a record type migrates the table, and needs a copy for that.
+        for (_, members) in &mut programs {
+            members.lean_sort_by_key(|member| count_unlisted(system, member, &tables));
+        }
+        programs.lean_sort_by_key(|(_, members)| {
+            members.first().map(|member| count_unlisted(system, member, &tables))
+        });
 
-    let cluster_id = system.cluster.as_ref().map_or(0, |cluster| cluster.id);
-    let former_ids = system.recoveries.iter().map(|recovery| recovery.former_id).collect();
-    Ok(Survey {
-        cluster_id,
-        former_ids,
-        epoch: system.epoch(),
-        feature_level: system.feature_level(),
-        programs,
-        silent,
-        facts: facts_in(&view, &tables),
-        voters: voters_of(&view).keys().filter_map(|id| Some(system.members.get(id)?.name.clone())).collect(),
+        let cluster_id = system.cluster.as_ref().map_or(0, |cluster| cluster.id);
+        let former_ids = system.recoveries.iter().map(|recovery| recovery.former_id).collect();
+        Ok(Survey {
+            cluster_id,
+            former_ids,
+            epoch: system.epoch(),
+            feature_level: system.feature_level(),
+            programs,
+            silent,
+            facts: facts_in(&view, &tables),
+            voters: voters_of(&view)
+                .keys()
+                .filter_map(|id| Some(system.members.get(id)?.name.clone()))
+                .collect(),
+        })
     })
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::text::duration_text;
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
 
@@ -220,7 +220,7 @@ fn recoveries(system: &SystemState) -> Vec<RecoveryStatus> {
 /// The names of removed nodes that have not rejoined under a new id.
 fn removed_names(system: &SystemState) -> Vec<NodeName> {
     let gone = system.removed.values().map(|removed| &removed.name);
-    let gone: BTreeSet<&NodeName> = gone.filter(|name| system.member_named(name).is_none()).collect();
+    let gone: BTreeSet<&NodeName> = gone.filter(|name| system.member_named(name).is_none()).lean_collect();
     gone.into_iter().cloned().collect()
 }
 

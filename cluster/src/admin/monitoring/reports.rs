@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::rpc::message::{Answer, Call};
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::NodeName;
 
 use super::health::{self, Health};
@@ -81,5 +81,5 @@ async fn ask_others<T: DeserializeOwned + Send>(
             _ => (member.name, None),
         }
     });
-    join_all(asked).await.into_iter().collect()
+    join_all(asked).await.into_iter().lean_collect()
 }

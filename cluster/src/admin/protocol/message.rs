@@ -137,7 +137,7 @@ impl AdminRequest {
 impl AdminReply {
     /// The bytes of an answer, be it a reply or an error.
     pub fn encode(answer: &Result<Self, AdminError>) -> Bytes {
-        let bytes = postcard::to_extend(answer, vec![ADMIN_VERSION]);
+        let bytes = postcard::to_io(answer, vec![ADMIN_VERSION]);
         Bytes::from(bytes.expect("only I/O and unsized sequences fail, and there are none"))
     }
 

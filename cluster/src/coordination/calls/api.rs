@@ -10,6 +10,7 @@ use serde::de::DeserializeOwned;
 use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_engine::error::ReadError;
 use tabularaft_engine::transport::{Secret, SharedSecret, TransportConfig};
+use tabularaft_schema::__private::LeanCollect;
 
 use super::book::AddressBook;
 use super::connections::{PeerInfo, ServiceConnections};
@@ -114,8 +115,8 @@ impl Node {
                 .providers(service)?
                 .iter()
                 .map(|provider| (provider.node.to_string(), provider.into()))
-                .collect(),
-            Recipients::Nodes(nodes) => nodes.iter().copied().map(at).collect(),
+                .lean_collect(),
+            Recipients::Nodes(nodes) => nodes.iter().copied().map(at).lean_collect(),
             Recipients::Roles(roles) => {
                 let has_role = |member: &&MemberInfo| roles.iter().any(|role| member.roles.contains(*role));
                 self.membership()?
@@ -123,7 +124,7 @@ impl Node {
                     .iter()
                     .filter(has_role)
                     .map(|member| at(member.name.as_str()))
-                    .collect()
+                    .lean_collect()
             }
         })
     }

@@ -18,6 +18,7 @@ use tabularaft_engine::system::read;
 use tabularaft_engine::system::read::SystemRow;
 use tabularaft_engine::system::records::{LockRecord, SessionRecord};
 use tabularaft_engine::write::{Op, Request};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_store::View;
 
 use crate::node::shared::NodeShared;
@@ -46,7 +47,7 @@ impl FirstSeen {
             (row, at)
         };
         let sessions: Vec<_> = rows.into_iter().map(since).collect();
-        self.0 = sessions.iter().map(|(row, at)| (row.version, *at)).collect();
+        self.0 = sessions.iter().map(|(row, at)| (row.version, *at)).lean_collect();
         sessions
     }
 }
@@ -123,7 +124,7 @@ impl Reconcile for LockSweep {
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let expired = self.seen.sessions(replica).into_iter().filter(|(row, _)| row.record.expired);
         let mut expired: BTreeMap<u64, Instant> =
-            expired.map(|(row, since)| (row.record.id, since)).collect();
+            expired.map(|(row, since)| (row.record.id, since)).lean_collect();
         let (view, now) = (replica.store.view(), runtime::now());
         match &self.delayed {
             _ if expired.is_empty() || !replica.is_leading() => return Next::OnChange,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::{ReadError, WriteError};
 use tabularaft_engine::system::op::SystemOp;
 use tabularaft_engine::write::{Op, Request};
@@ -34,11 +34,13 @@ pub(crate) async fn announced(node: &NodeShared) {
     node.coordination.watchers.wait_for([], || own().map(drop)).await;
 }
 
-pub(crate) async fn create_system_table(node: &NodeShared, def: TableDef) -> Result<(), WriteError> {
-    if store_view(node).is_ok_and(|view| view.schema().table(def.name.as_str()).is_some()) {
-        return Ok(());
-    }
-    node.write_op(Op::Schema(SchemaChange::from(def))).await.map(drop)
+pub(crate) fn create_system_table(node: &NodeShared, def: TableDef) -> Boxed<'_, Result<(), WriteError>> {
+    runtime::boxed(async move {
+        if store_view(node).is_ok_and(|view| view.schema().table(def.name.as_str()).is_some()) {
+            return Ok(());
+        }
+        node.write_op(Op::Schema(SchemaChange::from(def))).await.map(drop)
+    })
 }
 
 /// Writes without a deadline, so that the outcome is known unless the replica stops. Returns whether the operation

@@ -13,6 +13,7 @@ use tabularaft_engine::error::WriteError;
 use tabularaft_engine::system::op::SystemOp;
 use tabularaft_engine::system::read;
 use tabularaft_engine::write::Rejection;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_store::RowRef;
 
 use super::owned::{DirtyRecord, RecordId};
@@ -50,7 +51,7 @@ pub(super) async fn run(node: Arc<NodeShared>) {
 
 async fn write_batch(node: &NodeShared, mut batch: Vec<DirtyRecord>) {
     let tables: LiteMap<_, _> =
-        batch.iter().filter_map(|record| Some((record.id.0, record.value.as_ref()?.1))).collect();
+        batch.iter().filter_map(|record| Some((record.id.0, record.value.as_ref()?.1))).lean_collect();
     announced(node).await;
     for (_, table_def) in tables {
         // The writes fail too then.

@@ -11,6 +11,7 @@ use tabularaft_engine::system::op::SystemOp;
 use tabularaft_engine::system::read;
 use tabularaft_engine::system::records::{PinRecord, SingletonRecord};
 use tabularaft_engine::write::{Op, Rejection};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeName, Record};
 use tokio::sync::watch;
 
@@ -160,7 +161,7 @@ impl Node {
     pub fn singletons(&self) -> Result<Vec<SingletonInfo>, ReadError> {
         let view = store_view(&self.inner)?;
         let names: BTreeSet<String> =
-            read::all::<SingletonRecord>(&view)?.into_iter().map(|row| row.record.name).collect();
+            read::all::<SingletonRecord>(&view)?.into_iter().map(|row| row.record.name).lean_collect();
         names.iter().map(|name| SingletonInfo::of(&view, name)).collect()
     }
 

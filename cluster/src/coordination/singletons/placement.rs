@@ -8,7 +8,7 @@ use tabularaft_engine::error::ReadError;
 use tabularaft_engine::system::read;
 use tabularaft_engine::system::read::SystemRow;
 use tabularaft_engine::system::records::{PinRecord, SessionRecord, SingletonRecord, singleton_lock};
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::NodeName;
 use tabularaft_store::{Member, MemberStatus, View};
 
@@ -103,7 +103,8 @@ impl SingletonInfo {
             .members
             .values()
             .filter(|member| candidates.iter().any(|row| has_role(member, &row.record)));
-        let is_upgrading = peers.map(|member| &member.labels.app_version).collect::<BTreeSet<_>>().len() > 1;
+        let is_upgrading =
+            peers.map(|member| &member.labels.app_version).lean_collect::<BTreeSet<_>>().len() > 1;
         let ring: Ring = versions.keys().cloned().collect();
         let mut eligible: Vec<NodeName> = ring.nodes(name, usize::MAX).into_iter().cloned().collect();
         eligible.lean_sort_by_key(|node| {

@@ -10,6 +10,7 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Answer, Call, DigestOf};
 use tabularaft_engine::write::{Op, Request};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeName, TableId};
 use tabularaft_store::{LogIndex, StoreError, TableDigest, TableView, View};
 
@@ -64,7 +65,7 @@ pub(crate) async fn collect(
             answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
         };
         let tables = match answer {
-            Answer::Digests(tables) => Some(tables.into_iter().collect()),
+            Answer::Digests(tables) => Some(tables.into_iter().lean_collect()),
             other => {
                 tracing::warn!(node = %name, ?other, "a member gave no digests");
                 None

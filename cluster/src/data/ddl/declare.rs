@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_engine::write::{Op, Rejection};
-use tabularaft_schema::__private::Declaration;
+use tabularaft_schema::__private::{Declaration, LeanCollect};
 use tabularaft_schema::{IndexDef, IndexFunction, IndexOn, Table};
 use tabularaft_store::View;
 use tabularaft_store::feature_level::LAYOUTS;
@@ -26,11 +26,16 @@ pub(super) fn view_of(node: &NodeShared) -> Result<Arc<View>, WriteError> {
 }
 
 /// Waits until this node has applied all that is committed.
-pub(crate) async fn catch_up(node: &NodeShared) -> Result<(), WriteError> {
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
-    let read_index = replica.read_index().ok_or(WriteError::NoLeader)?;
-    read_index.wait(runtime::after(node.config.write_timeout())).await.map_err(|_| WriteError::NoLeader)?;
-    Ok(())
+pub(crate) fn catch_up(node: &NodeShared) -> Boxed<'_, Result<(), WriteError>> {
+    runtime::boxed(async move {
+        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let read_index = replica.read_index().ok_or(WriteError::NoLeader)?;
+        read_index
+            .wait(runtime::after(node.config.write_timeout()))
+            .await
+            .map_err(|_| WriteError::NoLeader)?;
+        Ok(())
+    })
 }
 
 /// Whether the same declaration would fail again.
@@ -119,7 +124,7 @@ async fn declare(node: &Arc<NodeShared>, wanted: &Wanted<'_>, own: &Declaration)
     let expanded = next.layout(after);
     let versions = [&present, &own.layout];
     let lists: BTreeSet<String> =
-        versions.into_iter().flat_map(|version| expanded.lists_without_key(version)).collect();
+        versions.into_iter().flat_map(|version| expanded.lists_without_key(version)).lean_collect();
     for list in lists {
         tracing::warn!(
             table = %name, list,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
@@ -39,7 +40,10 @@ impl Ring {
 impl FromIterator<NodeName> for Ring {
     fn from_iter<I: IntoIterator<Item = NodeName>>(names: I) -> Self {
         Self {
-            seeds: names.into_iter().map(|name| (name.clone(), xxh3_64(name.as_str().as_bytes()))).collect(),
+            seeds: names
+                .into_iter()
+                .map(|name| (name.clone(), xxh3_64(name.as_str().as_bytes())))
+                .lean_collect(),
         }
     }
 }

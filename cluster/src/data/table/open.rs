@@ -99,7 +99,7 @@ fn create<'a>(
     node: &'a Arc<NodeShared>,
     table: &'a TableName,
     own: &'static Declaration,
-) -> impl Future<Output = Result<(), TableError>> + 'a {
+) -> runtime::Boxed<'a, Result<(), TableError>> {
     runtime::boxed(async move {
         let store_view = node.replica().map(|replica| replica.store.view());
         let is_new = store_view.is_some_and(|view| view.schema().table(table.as_str()).is_none());

@@ -6,6 +6,7 @@ use std::ops::{Bound, RangeBounds};
 use bytes::Bytes;
 use tabularaft_engine::write::hot::marks;
 use tabularaft_engine::write::{Guard, RecordKey, Space, bound_bytes};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::TableId;
 
 /// The records and ranges that were read, each once.
@@ -118,7 +119,7 @@ impl Reads {
             return self.records.extend(visited);
         }
 
-        for table in visited.into_keys().map(|(table, _)| table).collect::<BTreeSet<_>>() {
+        for table in visited.into_keys().map(|(table, _)| table).lean_collect::<BTreeSet<_>>() {
             let (low, high) = (Bound::Unbounded, Bound::Unbounded);
             self.range(Range { table, space: Space::Primary, low, high, reverse: false });
         }

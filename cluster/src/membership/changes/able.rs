@@ -8,6 +8,7 @@ use tabularaft_engine::raft::RaftHandle;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::copy_sources::Source;
 use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{Member, View};
 
@@ -94,7 +95,7 @@ async fn is_complete(replica: &Replica, raft: &RaftHandle, member: KnownMember) 
     if !raft.has_newest_log(member.id, &replica.config).await {
         return false;
     }
-    let held: BTreeSet<TableId> = Source::ask(replica, member).await.loaded().collect();
+    let held: BTreeSet<TableId> = Source::ask(replica, member).await.loaded().lean_collect();
     let has_all = replica.store.view().schema().tables().all(|table| held.contains(&table.id));
     has_all || simulation::has(Mutation::VoteWithoutTables)
 }
@@ -115,7 +116,7 @@ pub(super) fn candidates(
     let view = replica.store.view();
     let members = &view.system().members;
     let group = raft.membership();
-    let zones: BTreeSet<_> = members.values().filter_map(Member::zone).collect();
+    let zones: BTreeSet<_> = members.values().filter_map(Member::zone).lean_collect();
 
     let candidates = members.iter().filter(|(node, _)| group.has(**node)).map(|(&node, member)| {
         let leads = node == replica.node();

@@ -17,6 +17,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::replica::{Replica, informants};
 use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_schema::__private::LeanCollect;
 
 use crate::node::shared::NodeShared;
 
@@ -64,7 +65,7 @@ pub(crate) fn is_connected(replica: &Replica) -> bool {
 async fn ask(replica: &Replica, hints: &[String]) -> bool {
     let known = replica.peers.addresses();
     let mut reported = informants::addresses(replica);
-    let mut to_ask: BTreeSet<String> = reported.iter().map(|known| known.address.clone()).collect();
+    let mut to_ask: BTreeSet<String> = reported.iter().map(|known| known.address.clone()).lean_collect();
     to_ask.extend(hints.iter().filter(|hint| known.iter().all(|known| known.address != **hint)).cloned());
     to_ask.remove(&replica.advertise);
 

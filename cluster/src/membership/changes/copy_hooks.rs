@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft_engine::error::JoinError;
 use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, SchemaChange, TableName};
 use tabularaft_store::feature_level;
 
@@ -59,7 +60,7 @@ impl WantedCopies {
         };
 
         let names: BTreeSet<_> =
-            theirs.tables.iter().filter_map(|table| TableName::new(&table.name).ok()).collect();
+            theirs.tables.iter().filter_map(|table| TableName::new(&table.name).ok()).lean_collect();
         let (at_admission, later) = declared.into_iter().partition(|(name, _)| names.contains(name));
         let mut wanted = Self { at_admission, later, hold_only: None };
 

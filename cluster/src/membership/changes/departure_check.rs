@@ -14,6 +14,7 @@ use tabularaft_engine::raft::RaftError;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::member_survey::{MemberSurvey, learn_disks};
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeId, Table};
 
 use super::able::Able;
@@ -27,7 +28,7 @@ pub(super) fn check_votes(
     able: &Able,
 ) -> Result<(), RaftError> {
     let answering = able.agreeing(true);
-    let old = candidates.iter().filter(|it| it.votes).map(|it| it.node).collect();
+    let old = candidates.iter().filter(|it| it.votes).map(|it| it.node).lean_collect();
     // A change that is impossible anyway is refused for that reason, which has another remedy.
     if steps(&old, new, &answering).is_err() {
         return Ok(());

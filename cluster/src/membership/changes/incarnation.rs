@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::StartError;
 use tabularaft_engine::raft::Peer;
 use tabularaft_engine::replica::{Opened, Replica};
@@ -142,38 +143,41 @@ pub(crate) async fn bootstrap(node: &Arc<NodeShared>, left_at: Option<u8>) -> Re
 }
 
 /// As [`bootstrap`], without any table.
-pub(crate) async fn found(node: &Arc<NodeShared>, left_at: Option<u8>) -> Result<(), StartError> {
-    node.membership.formation.has_left_since_start.fetch_or(left_at.is_some(), Ordering::Relaxed);
-    let level = left_at.unwrap_or(node.transport.feature_level);
-    let cluster_id = node.storage.begin_founding(FIRST_NODE, node.advertise(), left_at.is_some(), level)?;
-    let replica = start_replica(node, None).await?;
-    let failed =
-        |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));
-    let Some(raft) = replica.raft() else { return Err(failed(&"raft did not start")) };
-    if replica.last_position().is_none() {
-        let peer = Peer { name: node.name.clone(), address: node.advertise() };
-        raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
-    }
-    let level = node.storage.feature_level();
-    let raise = MemberChange::RaiseLevel { level, understood_by: Vec::new() };
-    let founding = [
-        MemberChange::Bootstrap {
-            cluster_id,
-            cluster_name: node.config.cluster_name.clone(),
-            formed_at_unix_ms: crate::membership::recover::epoch::clock_unix_ms(),
-        },
-        MemberChange::Admit {
-            node: FIRST_NODE,
-            name: node.name.clone(),
-            address: node.advertise(),
-            may_vote: true,
-        },
-    ];
-    // The level comes first: at level 4, the entry `Bootstrap` lets the versions begin at its time.
-    for change in (level > feature_level::FIRST).then_some(raise).into_iter().chain(founding) {
-        node.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
-    }
-    node.storage.end_founding()
+pub(crate) fn found(node: &Arc<NodeShared>, left_at: Option<u8>) -> Boxed<'_, Result<(), StartError>> {
+    runtime::boxed(async move {
+        node.membership.formation.has_left_since_start.fetch_or(left_at.is_some(), Ordering::Relaxed);
+        let level = left_at.unwrap_or(node.transport.feature_level);
+        let cluster_id =
+            node.storage.begin_founding(FIRST_NODE, node.advertise(), left_at.is_some(), level)?;
+        let replica = start_replica(node, None).await?;
+        let failed =
+            |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));
+        let Some(raft) = replica.raft() else { return Err(failed(&"raft did not start")) };
+        if replica.last_position().is_none() {
+            let peer = Peer { name: node.name.clone(), address: node.advertise() };
+            raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
+        }
+        let level = node.storage.feature_level();
+        let raise = MemberChange::RaiseLevel { level, understood_by: Vec::new() };
+        let founding = [
+            MemberChange::Bootstrap {
+                cluster_id,
+                cluster_name: node.config.cluster_name.clone(),
+                formed_at_unix_ms: crate::membership::recover::epoch::clock_unix_ms(),
+            },
+            MemberChange::Admit {
+                node: FIRST_NODE,
+                name: node.name.clone(),
+                address: node.advertise(),
+                may_vote: true,
+            },
+        ];
+        // The level comes first: at level 4, the entry `Bootstrap` lets the versions begin at its time.
+        for change in (level > feature_level::FIRST).then_some(raise).into_iter().chain(founding) {
+            node.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
+        }
+        node.storage.end_founding()
+    })
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use tabularaft_engine::base::text::hex;
 use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::Mismatch;
 use tabularaft_engine::transport::{SharedSecret, TransportConfig};
-use tabularaft_schema::__private::unless_it_panics;
+use tabularaft_schema::__private::{LeanCollect, unless_it_panics};
 use tabularaft_store::feature_level;
 
 const CHECKS_MAX: usize = 256;
@@ -117,12 +117,12 @@ impl JoinChecks {
     }
 
     pub(crate) fn values(&self) -> BTreeMap<String, String> {
-        self.0.iter().map(|(key, check)| (key.clone(), check.sent())).collect()
+        self.0.iter().map(|(key, check)| (key.clone(), check.sent())).lean_collect()
     }
 
     /// The keys for which this node does not accept the other node's value.
     pub(crate) fn rejected(&self, theirs: &BTreeMap<String, String>) -> BTreeSet<String> {
-        self.0.values().filter(|check| !check.accepts(theirs)).map(|check| check.key.clone()).collect()
+        self.0.values().filter(|check| !check.accepts(theirs)).map(|check| check.key.clone()).lean_collect()
     }
 
     /// The settings of another member that this node would reject at a join.
@@ -149,7 +149,7 @@ impl JoinChecks {
 fn built_in(config: &NodeConfig, understood_level: u8) -> Vec<JoinCheck> {
     let optional = |key, value: &Option<String>| JoinCheck::equal(key, value.as_deref().unwrap_or("not set"));
     let modules: BTreeSet<&str> =
-        tabularaft_schema::registered_modules().into_iter().map(|module| module.name()).collect();
+        tabularaft_schema::registered_modules().into_iter().map(|module| module.name()).lean_collect();
     vec![
         JoinCheck::equal("record_bytes_max", config.record_bytes_max),
         JoinCheck::equal("voters_max", config.voters_max),

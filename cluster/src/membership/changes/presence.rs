@@ -1,6 +1,6 @@
 //! Checks from a member whether another node answers, and whether a joiner is at its advertised address.
 
-use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::join_check::NotReached;
 use tabularaft_engine::rpc::message::{self, Answer, Call, Presence};
@@ -73,11 +73,17 @@ pub(super) async fn is_alive_after_retries(replica: &Replica, node: NodeId, addr
 }
 
 /// What the node with this id reports about itself, if it answers at this address.
-pub(crate) async fn presence_of(replica: &Replica, node: NodeId, address: &str) -> Option<Presence> {
-    match asked_for_presence(replica, node, address).await? {
-        Answer::Presence(presence) => Some(presence).filter(|presence| presence.node == node),
-        _ => None,
-    }
+pub(crate) fn presence_of<'a>(
+    replica: &'a Replica,
+    node: NodeId,
+    address: &'a str,
+) -> Boxed<'a, Option<Presence>> {
+    runtime::boxed(async move {
+        match asked_for_presence(replica, node, address).await? {
+            Answer::Presence(presence) => Some(presence).filter(|presence| presence.node == node),
+            _ => None,
+        }
+    })
 }
 
 async fn asked_for_presence(replica: &Replica, node: NodeId, address: &str) -> Option<Answer> {

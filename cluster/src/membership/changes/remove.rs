@@ -14,7 +14,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::raft::{RaftError, RaftHandle};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
@@ -35,56 +35,59 @@ const NOTIFY_MS: u64 = 1_000;
 pub(crate) const TENURE_MIN: Duration = Duration::from_secs(2);
 
 /// Removes a member, dead or alive, and fences its id.
-pub(crate) async fn remove(
+pub(crate) fn remove(
     replica: &Replica,
     node: NodeId,
     options: RemoveOptions,
     reason: RemovalReason,
-) -> Result<Answer, RaftError> {
-    let raft = leading(replica)?;
-    let view = replica.store.view();
-    let member = view.system().members.get(&node).cloned();
-    // The caller may have asked an earlier leader, which removed the node and died before it answered.
-    let was_member = view.system().removal(node).is_some();
-    drop(view);
-    if let Some(member) = member.as_ref().filter(|_| !options.live) {
-        // The log has the address of its start; it may have moved since.
-        let address = replica.peers.address_of(node).unwrap_or_else(|| member.address.clone());
-        if node == replica.node() || is_alive_after_retries(replica, node, &address).await {
-            return Ok(Answer::Failed(format!(
-                "{0} is running: `store-admin cluster leave` at {0} removes it gracefully; to remove it \
+) -> Boxed<'_, Result<Answer, RaftError>> {
+    runtime::boxed(async move {
+        let raft = leading(replica)?;
+        let view = replica.store.view();
+        let member = view.system().members.get(&node).cloned();
+        // The caller may have asked an earlier leader, which removed the node and died before it answered.
+        let was_member = view.system().removal(node).is_some();
+        drop(view);
+        if let Some(member) = member.as_ref().filter(|_| !options.live) {
+            // The log has the address of its start; it may have moved since.
+            let address = replica.peers.address_of(node).unwrap_or_else(|| member.address.clone());
+            if node == replica.node() || is_alive_after_retries(replica, node, &address).await {
+                return Ok(Answer::Failed(format!(
+                    "{0} is running: `store-admin cluster leave` at {0} removes it gracefully; to remove it \
                  anyway, use --live",
-                member.name
-            )));
+                    member.name
+                )));
+            }
         }
-    }
-    if member.is_none() && !was_member {
-        return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
-    }
-    if node == replica.node() {
-        let departure = if options.force { Departure::Forced } else { Departure::Requested };
-        return transfer_leadership(replica, raft, departure).await;
-    }
-    let _one_at_a_time = replica.membership.lock().await;
-    if !replica.is_leading() {
-        return Err(RaftError::NotLeader);
-    }
-    // Under the lock: a member may have left while this request waited for it.
-    if reason == RemovalReason::Autoclean && is_needed_for_minimum(replica, node) {
-        let why = "fewer than autoclean_voters_min members that may vote would be left";
-        return Ok(Answer::Failed(why.to_owned()));
-    }
-    let name = member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
-    let stays = |error: RaftError| error.context(format!("{name} stays a member"));
-    if reason != RemovalReason::JoinFailed {
-        departure_check::check_copies(replica, node, options.force).await.map_err(stays)?;
-    }
-    fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
-    // The node is no member any more, whatever happens now. `MemberChanges` repeats the last step.
-    if let Err(error) = dismiss(replica, raft, node, member.map(|member| member.address)).await {
-        tracing::debug!(%error, node, "a removed node stays in the Raft group for now");
-    }
-    Ok(Answer::Done)
+        if member.is_none() && !was_member {
+            return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
+        }
+        if node == replica.node() {
+            let departure = if options.force { Departure::Forced } else { Departure::Requested };
+            return transfer_leadership(replica, raft, departure).await;
+        }
+        let _one_at_a_time = replica.membership.lock().await;
+        if !replica.is_leading() {
+            return Err(RaftError::NotLeader);
+        }
+        // Under the lock: a member may have left while this request waited for it.
+        if reason == RemovalReason::Autoclean && is_needed_for_minimum(replica, node) {
+            let why = "fewer than autoclean_voters_min members that may vote would be left";
+            return Ok(Answer::Failed(why.to_owned()));
+        }
+        let name =
+            member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
+        let stays = |error: RaftError| error.context(format!("{name} stays a member"));
+        if reason != RemovalReason::JoinFailed {
+            departure_check::check_copies(replica, node, options.force).await.map_err(stays)?;
+        }
+        fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
+        // The node is no member any more, whatever happens now. `MemberChanges` repeats the last step.
+        if let Err(error) = dismiss(replica, raft, node, member.map(|member| member.address)).await {
+            tracing::debug!(%error, node, "a removed node stays in the Raft group for now");
+        }
+        Ok(Answer::Done)
+    })
 }
 
 fn is_needed_for_minimum(replica: &Replica, node: NodeId) -> bool {

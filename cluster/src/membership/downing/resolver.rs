@@ -9,6 +9,7 @@ use tabularaft_discovery::Lease;
 use tabularaft_engine::base::{runtime, simulation};
 use tabularaft_engine::config::downing::OnDown;
 use tabularaft_engine::replica::{Replica, failover};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, Member, MemberStatus};
 
@@ -230,7 +231,7 @@ pub(crate) fn possible_winners(node: &NodeShared, replica: &Replica) -> BTreeSet
         .iter()
         .filter(|(_, member)| !wins && member.status.is_active())
         .map(|(id, _)| *id)
-        .collect()
+        .lean_collect()
 }
 
 enum Step {

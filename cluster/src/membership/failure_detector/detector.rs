@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
 use tabularaft_engine::config::failure_detector::{DetectorMethod, FailureDetectorConfig};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 
 const SAMPLES_MAX: usize = 1_000;
@@ -90,7 +91,7 @@ impl Detector {
 
     /// Whether each subject answers, as far as that is known.
     pub(super) fn links(&self) -> BTreeMap<NodeId, bool> {
-        self.subjects.iter().filter_map(|(node, subject)| Some((*node, subject.answers?))).collect()
+        self.subjects.iter().filter_map(|(node, subject)| Some((*node, subject.answers?))).lean_collect()
     }
 
     fn pause(&self) -> Duration {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::rpc::matrix::Matrix;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Member, SystemState};
 use tokio::sync::broadcast;
@@ -99,8 +100,8 @@ impl ReachabilityHub {
         let named = reports.filter_map(|(observer, report)| {
             let links = report.links.iter().filter(|(subject, _)| *subject != observer);
             let links = links.filter_map(|(subject, answers)| Some((name(subject)?, *answers)));
-            Some((name(observer)?, links.collect()))
+            Some((name(observer)?, links.lean_collect()))
         });
-        state.observers = named.collect();
+        state.observers = named.lean_collect();
     }
 }

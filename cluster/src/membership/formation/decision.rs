@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft_discovery::Form;
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
 
 /// What the probe of one address found, or why it found no node of ours.
@@ -54,7 +55,7 @@ impl Round {
             }
             _ => None,
         });
-        let members: BTreeSet<_> = members.collect();
+        let members: BTreeSet<_> = members.lean_collect();
         let oldest = members.first().map(|(cluster, ..)| *cluster);
         members
             .into_iter()

@@ -11,6 +11,7 @@ use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
 use tabularaft_engine::transport::{PeerIdentity, check_address};
+use tabularaft_schema::__private::LeanCollect;
 
 use super::decision::{Contact, Known, Round, ordinal};
 use super::state::KNOWN_MAX;
@@ -36,10 +37,10 @@ pub(crate) fn answer(node: &NodeShared, theirs: &NodeProbe) -> Answer {
 
 /// Probes the listed addresses, and those of all known nodes.
 pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
-    let unique: BTreeSet<&String> = listed.iter().collect();
+    let unique: BTreeSet<&String> = listed.iter().lean_collect();
     let first = runtime::random_u64() as usize % unique.len().max(1);
     let mut addresses: BTreeSet<String> =
-        unique.iter().cycle().skip(first).take(LISTED_MAX).map(|address| shortened(address)).collect();
+        unique.iter().cycle().skip(first).take(LISTED_MAX).map(|address| shortened(address)).lean_collect();
     addresses.extend(node.hint.clone());
     addresses.extend(node.membership.formation.known.lock().nodes.values().cloned());
     node.membership.formation.status.send_modify(|status| status.probes += addresses.len() as u64);
@@ -47,14 +48,14 @@ pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
     let (own, peers) = (describe(node), node.peers_without_id(None));
     let probes: Vec<_> = addresses.iter().map(|address| contact(&peers, &own, address)).collect();
     let contacts = join_all(probes).await;
-    let round = Round { own, listed, contacts: addresses.into_iter().zip(contacts).collect() };
+    let round = Round { own, listed, contacts: addresses.into_iter().zip(contacts).lean_collect() };
     node.membership.formation.known.lock().is_first_seed = round.is_first_seed();
     for (_, theirs) in round.others() {
         note(node, theirs);
     }
     let shown =
         round.contacts.iter().map(|(address, contact)| (address.clone(), summary(&round.own, contact)));
-    node.membership.formation.status.send_modify(|status| status.contacts = shown.collect());
+    node.membership.formation.status.send_modify(|status| status.contacts = shown.lean_collect());
     round
 }
 
@@ -96,7 +97,7 @@ fn describe(node: &NodeShared) -> NodeProbe {
     let state = state(node);
     let peers = match (&state, node.replica()) {
         (ProbedState::Member { .. }, Some(replica)) => {
-            replica.peers.members().into_iter().map(|member| (member.name, member.address)).collect()
+            replica.peers.members().into_iter().map(|member| (member.name, member.address)).lean_collect()
         }
         _ => node.membership.formation.known.lock().nodes.clone(),
     };

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Position, SystemState};
 
@@ -65,7 +66,7 @@ impl Plan {
             return Err(RecoverError::NotKept { node: known.node.clone() });
         }
         let is_kept = |id: &NodeId| system.members.get(id).is_some_and(|member| keep.contains(&member.name));
-        let kept: BTreeSet<_> = known.voters.iter().copied().filter(is_kept).collect();
+        let kept: BTreeSet<_> = known.voters.iter().copied().filter(is_kept).lean_collect();
         let own = system.member_named(known.node).map_or(0, |(id, _)| id);
         if recovering::is_needless(own, known.after_crash, &kept, known.voters) {
             return Err(RecoverError::HasMajority { kept: kept.len(), voters: known.voters.len() });

@@ -15,6 +15,7 @@ use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 use tabularaft_engine::rpc::message::Answer;
 use tabularaft_engine::write::{Op, Request};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, Position, RemovalReason};
 
@@ -104,7 +105,7 @@ impl Autopilot {
             return;
         };
         if is_eligible {
-            let answering = self.answers_since.keys().copied().collect();
+            let answering = self.answers_since.keys().copied().lean_collect();
             self.succession.consider(replica, &answering, stable).await;
         } else {
             leadership::hand_over(replica, |_, _| true).await;
@@ -116,13 +117,13 @@ impl Autopilot {
         let is_recent = |at: Instant| now.saturating_duration_since(at) < runtime::ms(config.election_ms);
         let answering = raft.last_contacts().into_iter().filter(|(_, at)| at.is_some_and(is_recent));
         self.answers_since =
-            answering.map(|(node, _)| (node, *self.answers_since.get(&node).unwrap_or(&now))).collect();
+            answering.map(|(node, _)| (node, *self.answers_since.get(&node).unwrap_or(&now))).lean_collect();
         let needed = runtime::ms(config.membership.stabilization_ms);
         self.answers_since
             .iter()
             .filter(|(_, since)| now - **since >= needed)
             .map(|(node, _)| *node)
-            .collect()
+            .lean_collect()
     }
 }
 

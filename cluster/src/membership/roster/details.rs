@@ -7,6 +7,7 @@ use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::progress::Progress;
+use tabularaft_engine::base::runtime::Boxed;
 use tabularaft_engine::base::{runtime, simulation, system};
 use tabularaft_engine::raft::RaftHandle;
 use tabularaft_engine::replica::Replica;
@@ -14,6 +15,7 @@ use tabularaft_engine::replica::waiting::{self, Waiting};
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Answer, Call, Description};
 use tabularaft_engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Position, View, feature_level};
 
@@ -105,7 +107,7 @@ pub(crate) async fn programs(replica: &Replica, reports: &[Reported]) -> LiteMap
     let asked = reports.iter().map(|reported| async move {
         Some((reported.details.name.clone(), reported.program(replica).await?))
     });
-    join_all(asked).await.into_iter().flatten().collect()
+    join_all(asked).await.into_iter().flatten().lean_collect()
 }
 
 impl Reported {
@@ -284,7 +286,7 @@ pub(crate) fn last_backup_unix_ms(node: &NodeShared) -> Option<u64> {
 
 /// The tables that this node is copying, for a join or for a new copy.
 pub(crate) fn copying(node: &NodeShared, replica: Option<&Replica>) -> BTreeMap<TableName, Progress> {
-    let mut copying: BTreeMap<_, _> = node.lifecycle.copying.lock().iter().cloned().collect();
+    let mut copying: BTreeMap<_, _> = node.lifecycle.copying.lock().iter().cloned().lean_collect();
     if let Some(replica) = replica {
         let view = replica.store.view();
         let loading = view.tables().filter(|copy| !copy.is_ready());
@@ -321,43 +323,49 @@ pub(crate) async fn of_all(node: &NodeShared, replica: &Replica, within_ms: u64)
     join_all(replica.peers.members().into_iter().map(ask)).await
 }
 
-pub(crate) async fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -> Reported {
-    let unknown = NodeDetails::unknown(member.name);
-    match replica.peers.call_within(&member.address, &Call::Details, within_ms).await {
-        // Another node may run at the member's address.
-        Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => {
-            let reported = serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown));
-            // Releases up to 0.1.2 may leave out whether they have a disk.
-            if reported.cluster_level.is_some() {
-                replica.member_disks.note(member.id, !reported.is_diskless);
+pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -> Boxed<'_, Reported> {
+    runtime::boxed(async move {
+        let unknown = NodeDetails::unknown(member.name);
+        match replica.peers.call_within(&member.address, &Call::Details, within_ms).await {
+            // Another node may run at the member's address.
+            Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => {
+                let reported = serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown));
+                // Releases up to 0.1.2 may leave out whether they have a disk.
+                if reported.cluster_level.is_some() {
+                    replica.member_disks.note(member.id, !reported.is_diskless);
+                }
+                Reported { of: Some(of), ..reported }
             }
-            Reported { of: Some(of), ..reported }
-        }
-        // A member that joins has no incarnation yet, and neither has a member that cannot open its data. A member whose
-        // rejoin has failed runs under its former id.
-        Ok(Answer::Details { json, .. }) => {
-            let theirs =
-                serde_json::from_str(&json).ok().filter(|it: &Reported| it.details.name == unknown.name);
-            let Some(Reported { details, is_damaged, standing, .. }) = theirs else {
-                return Reported::only(unknown);
-            };
-            let problem = details.problem.filter(|_| details.copying.is_empty());
+            // A member that joins has no incarnation yet, and neither has a member that cannot open its data. A member whose
+            // rejoin has failed runs under its former id.
+            Ok(Answer::Details { json, .. }) => {
+                let theirs =
+                    serde_json::from_str(&json).ok().filter(|it: &Reported| it.details.name == unknown.name);
+                let Some(Reported { details, is_damaged, standing, .. }) = theirs else {
+                    return Reported::only(unknown);
+                };
+                let problem = details.problem.filter(|_| details.copying.is_empty());
 
-            Reported {
-                is_damaged,
-                standing,
-                ..Reported::only(NodeDetails {
-                    problem,
-                    last_error: details.last_error,
-                    copying: details.copying,
+                Reported {
+                    is_damaged,
+                    standing,
+                    ..Reported::only(NodeDetails {
+                        problem,
+                        last_error: details.last_error,
+                        copying: details.copying,
+                        ..unknown
+                    })
+                }
+            }
+            Ok(Answer::Failed(_)) => {
+                let (version, level) = (FIRST_RELEASE.to_owned(), feature_level::FIRST.into());
+                Reported::only(NodeDetails {
+                    version: Some(version),
+                    feature_level_max: Some(level),
                     ..unknown
                 })
             }
+            _ => Reported::only(unknown),
         }
-        Ok(Answer::Failed(_)) => {
-            let (version, level) = (FIRST_RELEASE.to_owned(), feature_level::FIRST.into());
-            Reported::only(NodeDetails { version: Some(version), feature_level_max: Some(level), ..unknown })
-        }
-        _ => Reported::only(unknown),
-    }
+    })
 }

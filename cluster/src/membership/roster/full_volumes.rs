@@ -11,7 +11,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::write::VoterSpace;
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::NodeId;
 
 use super::details::{self, Reported};
@@ -68,7 +68,7 @@ async fn ask_voters(replica: &Replica) -> VoterSpace {
     let within_ms = replica.config.patience_ms(ASK_MS);
     let reports = join_all(others.map(|member| details::of_other(replica, member, within_ms))).await;
     let reports: LiteMap<NodeId, Reported> =
-        reports.into_iter().filter_map(|report| Some((report.of?.node, report))).collect();
+        reports.into_iter().filter_map(|report| Some((report.of?.node, report))).lean_collect();
 
     let has_space = |node| match node == own {
         true => !replica.is_nearly_full(),

@@ -12,7 +12,7 @@ use tabularaft_engine::config::membership::MembershipConfig;
 use tabularaft_engine::error::MembershipError;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::{Answer, Call};
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::NodeId;
 use tabularaft_store::Member;
 
@@ -129,5 +129,5 @@ async fn abilities(replica: &Replica, voters: &[NodeId]) -> LiteMap<NodeId, Abil
             Some((node, (reported.is_fit_to_lead(), functions.score())))
         })
     });
-    join_all(asked).await.into_iter().flatten().flatten().collect()
+    join_all(asked).await.into_iter().flatten().flatten().lean_collect()
 }

@@ -8,10 +8,12 @@ use std::collections::BTreeSet;
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::raft::voters_of;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::ReportedState;
 use tabularaft_engine::write::functions;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{IndexOn, NodeName, Schema, TableName};
 use tabularaft_store::{IndexState, View};
 
@@ -40,7 +42,7 @@ impl Functions {
             functions::registered().filter(|function| has_table_of_record(schema, function.table()));
         let mut own = Self {
             schema_version: schema.version(),
-            updates: Some(updates.map(|function| function.name().to_owned()).collect()),
+            updates: Some(updates.map(|function| function.name().to_owned()).lean_collect()),
             ..Self::default()
         };
 
@@ -60,25 +62,27 @@ impl Functions {
     }
 
     /// Every release answers which indexes of a table it cannot build.
-    pub(super) async fn of_older_release(replica: &Replica, name: &NodeName) -> Option<Self> {
-        let member = replica.peers.members().into_iter().find(|member| member.name == *name)?;
-        let schema = std::sync::Arc::clone(replica.store.view().schema());
-        let mut found = Self { schema_version: schema.version(), ..Self::default() };
+    pub(super) fn of_older_release<'a>(replica: &'a Replica, name: &'a NodeName) -> Boxed<'a, Option<Self>> {
+        runtime::boxed(async move {
+            let member = replica.peers.members().into_iter().find(|member| member.name == *name)?;
+            let schema = std::sync::Arc::clone(replica.store.view().schema());
+            let mut found = Self { schema_version: schema.version(), ..Self::default() };
 
-        for table in schema.tables().filter(|table| !table.def.options.local_content) {
-            let indexes = &table.def.indexes;
-            if !indexes.iter().any(|index| matches!(index.on, IndexOn::Function(_))) {
-                continue;
-            }
-            let reports = report::ask(replica, &member.address, table.id).await;
-            for index in indexes {
-                let state = &reports.iter().find(|report| report.name == index.name)?.state;
-                if matches!(state, ReportedState::Unavailable { .. }) {
-                    found.unavailable_indexes.insert((table.def.name.clone(), index.name.clone()));
+            for table in schema.tables().filter(|table| !table.def.options.local_content) {
+                let indexes = &table.def.indexes;
+                if !indexes.iter().any(|index| matches!(index.on, IndexOn::Function(_))) {
+                    continue;
+                }
+                let reports = report::ask(replica, &member.address, table.id).await;
+                for index in indexes {
+                    let state = &reports.iter().find(|report| report.name == index.name)?.state;
+                    if matches!(state, ReportedState::Unavailable { .. }) {
+                        found.unavailable_indexes.insert((table.def.name.clone(), index.name.clone()));
+                    }
                 }
             }
-        }
-        Some(found)
+            Some(found)
+        })
     }
 
     pub(super) fn is_of_older_release(&self) -> bool {
@@ -136,7 +140,7 @@ pub(crate) fn warning(replica: &Replica, programs: &LiteMap<NodeName, Functions>
     let leader = replica.store.view().system().members.get(&leader)?.name.clone();
 
     let needed_updates =
-        programs.values().flat_map(|program| program.updates.iter().flatten()).cloned().collect();
+        programs.values().flat_map(|program| program.updates.iter().flatten()).cloned().lean_collect();
     let mut lacked = programs.get(&leader)?.lacked(&needed_updates);
     if lacked.is_empty() {
         return None;

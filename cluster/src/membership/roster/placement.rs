@@ -10,6 +10,7 @@ use tabularaft_engine::raft::voters_of;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::write::{Op, Request};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, Table, TableName};
 use tabularaft_store::View;
 
@@ -40,14 +41,15 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
     let known =
         view.system().members.iter().filter(|(node, _)| replica.member_disks.has_disk(**node) == Some(false));
     let reported = reports.iter().filter(|it| it.is_diskless).map(|it| &it.details.name);
-    let diskless: BTreeSet<&NodeName> = known.map(|(_, member)| &member.name).chain(reported).collect();
+    let diskless: BTreeSet<&NodeName> = known.map(|(_, member)| &member.name).chain(reported).lean_collect();
     // A cluster without disks promises nothing about them. But the warning outlasts the silence of all disks.
     let has_silent_disk = reports.iter().flat_map(|it| &it.standing).any(|standing| standing.knows_of_disk);
     if !has_silent_disk && reports.iter().all(|it| it.is_diskless || it.details.version.is_none()) {
         return BTreeMap::new();
     }
     let voters = voters_of(view);
-    let answering: BTreeSet<NodeId> = reports.iter().filter_map(|report| Some(report.of?.node)).collect();
+    let answering: BTreeSet<NodeId> =
+        reports.iter().filter_map(|report| Some(report.of?.node)).lean_collect();
     let missing_voters = voters.keys().filter(|voter| !answering.contains(voter)).count();
     let can_copy_to = |node: &NodeId| {
         voters.contains_key(node) && answering.contains(node) && 2 * missing_voters < voters.len()
@@ -88,7 +90,7 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
     };
     let replicated =
         view.schema().tables().filter(|table| !table.def.options.local_content && !table.def.is_system());
-    replicated.filter_map(warning).collect()
+    replicated.filter_map(warning).lean_collect()
 }
 
 /// A task of the leader. It gives a voter the tables that it lacks, since releases up to 0.1.1 promote such nodes, and
@@ -111,7 +113,7 @@ impl Reconcile for Placement {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let view = replica.store.view();
-        let present = (view.schema().version(), voters_of(&view).into_keys().collect());
+        let present = (view.schema().version(), voters_of(&view).into_keys().lean_collect());
         drop(view);
         let Some(node) = self.node.upgrade().filter(|_| present != self.checked) else {
             return Next::OnChange;

@@ -12,6 +12,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::raft::voters_of;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 use tabularaft_store::View;
 
@@ -83,7 +84,7 @@ impl Succession {
             let reported = details::of_other(replica, member, replica.config.patience_ms(ANSWER_MS)).await;
             reported.is_fit_to_lead().then_some(node)
         });
-        let ready: BTreeSet<NodeId> = join_all(asked).await.into_iter().flatten().collect();
+        let ready: BTreeSet<NodeId> = join_all(asked).await.into_iter().flatten().lean_collect();
         let Some(motive) = ready.first().and_then(|node| motives.get(node)) else { return };
 
         tracing::info!(?motive, "another voter suits better as the leader");
@@ -131,7 +132,7 @@ impl Succession {
             let other = Merits { functions, rank: leadership::rank(config, member) };
             Some((*node, motive(own, builds_unique_index, other)?))
         });
-        motives.collect()
+        motives.lean_collect()
     }
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use tabularaft_engine::copy_safety::{CopyCommand, CopyRisk};
 use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeId, TableId};
 
 use super::cluster_facts::{Attendance, ClusterFacts, MemberFacts, MemberFault};
@@ -189,7 +190,7 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     let in_memory = newest_copies_in_memory(facts);
     let without_files =
         facts.running().filter(|it| it.fault == Some(MemberFault::MissingFiles)).map(|it| it.node);
-    let saved: BTreeSet<_> = in_memory.keys().copied().chain(without_files).collect();
+    let saved: BTreeSet<_> = in_memory.keys().copied().chain(without_files).lean_collect();
 
     let mut steps: Vec<_> = saved.into_iter().map(Step::BackUp).collect();
     steps.extend(backups_behind_cuts(facts));
@@ -334,7 +335,7 @@ fn takes_vote_of_last_disk(facts: &ClusterFacts, going: NodeId) -> bool {
     candidates.iter_mut().for_each(|candidate| candidate.may_vote &= candidate.node != going);
 
     let wanted = voting::wanted(&candidates, facts.voters_max);
-    let running = facts.running().map(|member| member.node).collect();
+    let running = facts.running().map(|member| member.node).lean_collect();
     let disks = voting::last_disks_going(&candidates, &wanted, &running);
     facts.votes(going) && disks.into_iter().any(|node| may_have_disk_copy(facts, node))
 }
@@ -356,8 +357,10 @@ fn newest_copies_in_memory(facts: &ClusterFacts) -> BackupSources {
 fn backups_behind_cuts(facts: &ClusterFacts) -> Vec<Step> {
     let lacking = facts.restorable_tables().filter(|(_, table)| !table.is_loaded_at(facts.asked));
     let copies = lacking.flat_map(|(_, table)| &table.copies);
-    let holders: BTreeSet<_> =
-        copies.filter(|copy| copy.mode.is_some() && !copy.may_be_on_disk()).map(|copy| copy.node).collect();
+    let holders: BTreeSet<_> = copies
+        .filter(|copy| copy.mode.is_some() && !copy.may_be_on_disk())
+        .map(|copy| copy.node)
+        .lean_collect();
 
     let cut_off = facts.members.iter().filter(|member| member.attendance == Attendance::Unreachable);
     cut_off.filter(|member| holders.contains(&member.node)).map(|it| Step::BackUpIfRunning(it.node)).collect()

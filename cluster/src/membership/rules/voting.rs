@@ -16,9 +16,9 @@
 //! learner waits until the learner is stable, and a voter counts as absent only after `replace_voter_after_ms`.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::NodeId;
 
 /// What the leader knows of a member when it decides who votes.
@@ -124,7 +124,7 @@ impl VoterChoice {
     fn best_swap(&self, chosen: &[Candidate], phase: Phase) -> Option<Vec<Candidate>> {
         let mut best: Option<(Rank, Vec<Candidate>)> = None;
         // Of learners that are alike only the first is tried, because a cluster may have hundreds.
-        let mut tried = BTreeSet::new();
+        let mut tried = HashSet::new();
 
         for coming in self.pool.iter().filter(|it| !chosen.contains(it)) {
             if !coming.votes && !tried.insert((coming.has_disk, coming.zone, coming.is_stable)) {
@@ -177,7 +177,7 @@ impl Phase {
 }
 
 fn ids<'a>(candidates: impl IntoIterator<Item = &'a Candidate>) -> BTreeSet<NodeId> {
-    candidates.into_iter().map(|candidate| candidate.node).collect()
+    candidates.into_iter().map(|candidate| candidate.node).lean_collect()
 }
 
 /// Whether these are two nodes, of which just one has a disk.

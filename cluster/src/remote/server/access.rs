@@ -9,6 +9,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::write::{Guard, Op, Rejection, Request};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{Schema, TableId, TableName};
 use tabularaft_store::View;
 
@@ -241,7 +242,7 @@ impl Sender<'_> {
 fn roles_by_table(tables: impl Iterator<Item = TableId>, request: &Request) -> BTreeMap<TableId, TokenRole> {
     // The rejection for a guard tells of the guard's record.
     let read = tables.chain(request.guards.iter().filter_map(table_of_guard));
-    let mut roles: BTreeMap<_, _> = read.map(|table| (table, TokenRole::Read)).collect();
+    let mut roles: BTreeMap<_, _> = read.map(|table| (table, TokenRole::Read)).lean_collect();
     for op in &request.ops {
         let Some(table) = op.table() else { continue };
         let needed = if matches!(op, Op::Clear { .. }) { TokenRole::Admin } else { TokenRole::Write };

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_engine::write::{Guard, Op, Rejection, Request, Space, Update, not_applicable};
-use tabularaft_schema::__private::Fit;
+use tabularaft_schema::__private::{Fit, LeanCollect};
 use tabularaft_schema::{Layout, Schema, TableDef, TableId};
 
 use crate::remote::failure::Failure;
@@ -89,7 +89,7 @@ fn check_record_versions(
     tables: &BTreeMap<TableId, WrittenTable<'_>>,
     request: &Request,
 ) -> Result<(), Failure> {
-    let mut claimed: BTreeMap<TableId, u32> = tables.keys().map(|id| (*id, 1)).collect();
+    let mut claimed: BTreeMap<TableId, u32> = tables.keys().map(|id| (*id, 1)).lean_collect();
     // The first claim for a table counts.
     claimed.extend(request.record_versions.iter().rev().copied());
     if claimed

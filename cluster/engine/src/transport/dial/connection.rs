@@ -13,6 +13,7 @@ use tracing::Instrument;
 
 use super::pending::{self, Calls, PendingCall};
 use crate::base::handover::chained;
+use crate::base::runtime::Boxed;
 use crate::base::task::OwnedTask;
 use crate::base::{logging, runtime};
 use crate::transport::error::NotSentWhy;
@@ -65,26 +66,32 @@ impl Connection {
     /// # Cancel safety
     ///
     /// Dropping the future cancels the attempt.
-    pub async fn open(addr: &str, hello: Hello, config: &TransportConfig) -> Result<Self, ConnectError> {
-        let (targets, secret) = (resolve(addr, config).await?, config.secret.get());
-        let mut secrets = secret.iter().flat_map(|secret| secret.each()).collect::<Vec<_>>().into_iter();
-        let timed_out = |stage, after| ConnectError::TimedOut { addr: addr.to_owned(), stage, after };
-        loop {
-            let stream = runtime::within(config.connect_timeout, connect(addr, &targets, &hello, config))
-                .await
-                .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
-            let dialing = steps::dial(addr, stream, &hello, secrets.next(), config);
-            match runtime::within(config.handshake_timeout, dialing).await {
-                Some(Ok((halves, accepted))) => {
-                    return Ok(Self::start_tasks(addr, halves, &hello, accepted, config));
+    pub fn open<'a>(
+        addr: &'a str,
+        hello: Hello,
+        config: &'a TransportConfig,
+    ) -> Boxed<'a, Result<Self, ConnectError>> {
+        runtime::boxed(async move {
+            let (targets, secret) = (resolve(addr, config).await?, config.secret.get());
+            let mut secrets = secret.iter().flat_map(|secret| secret.each()).collect::<Vec<_>>().into_iter();
+            let timed_out = |stage, after| ConnectError::TimedOut { addr: addr.to_owned(), stage, after };
+            loop {
+                let stream = runtime::within(config.connect_timeout, connect(addr, &targets, &hello, config))
+                    .await
+                    .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
+                let dialing = steps::dial(addr, stream, &hello, secrets.next(), config);
+                match runtime::within(config.handshake_timeout, dialing).await {
+                    Some(Ok((halves, accepted))) => {
+                        return Ok(Self::start_tasks(addr, halves, &hello, accepted, config));
+                    }
+                    // During a rotation the peer may have only the former secret.
+                    Some(Err(ConnectError::Refused { refusal: Refusal::WrongSecret, .. }))
+                        if secrets.len() > 0 => {}
+                    Some(Err(error)) => return Err(error),
+                    None => return Err(timed_out("handshake", config.handshake_timeout)),
                 }
-                // During a rotation the peer may have only the former secret.
-                Some(Err(ConnectError::Refused { refusal: Refusal::WrongSecret, .. }))
-                    if secrets.len() > 0 => {}
-                Some(Err(error)) => return Err(error),
-                None => return Err(timed_out("handshake", config.handshake_timeout)),
             }
-        }
+        })
     }
 
     fn start_tasks(

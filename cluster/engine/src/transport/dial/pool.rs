@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tracing::Instrument;
 
 use crate::base::concurrent::join_all;
+use crate::base::runtime::Boxed;
 use crate::base::task::OwnedTask;
 use crate::base::{logging, runtime};
 use crate::transport::{ConnectError, Connection, Hello, Lane, TransportConfig};
@@ -153,15 +154,17 @@ impl Pool {
     /// # Cancel safety
     ///
     /// Dropping the future closes the connections at once, without sending what is queued.
-    pub async fn close_all(&self) {
-        let slots = std::mem::take(&mut self.shared.slots.lock().by_key);
-        let closing = slots.into_iter().filter_map(|(_, slot)| match slot.state {
-            State::Connected(connection) => Some(connection),
-            State::Dialing { .. } | State::Failed { .. } => None,
-        });
-        let closed = join_all(closing.map(|connection| async move { connection.close().await }));
-        // The writers have a deadline of their own, but the application may block their runtime.
-        runtime::within(2 * self.shared.config.close_timeout, closed).await;
+    pub fn close_all(&self) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            let slots = std::mem::take(&mut self.shared.slots.lock().by_key);
+            let closing = slots.into_iter().filter_map(|(_, slot)| match slot.state {
+                State::Connected(connection) => Some(connection),
+                State::Dialing { .. } | State::Failed { .. } => None,
+            });
+            let closed = join_all(closing.map(|connection| async move { connection.close().await }));
+            // The writers have a deadline of their own, but the application may block their runtime.
+            runtime::within(2 * self.shared.config.close_timeout, closed).await;
+        })
     }
 
     /// Looks at the slot of the address and lane, and starts to dial if there is no connection or attempt.

@@ -12,6 +12,7 @@ use tracing::Instrument;
 use super::newcomers::{Displaced, Newcomers, Slot};
 use super::served;
 use crate::base::backoff::Backoff;
+use crate::base::runtime::Boxed;
 use crate::base::task::OwnedTask;
 use crate::base::{logging, runtime};
 use crate::transport::error::HandshakeError;
@@ -64,28 +65,31 @@ impl Listener {
     /// # Cancel safety
     ///
     /// Dropping the future releases the address.
-    pub async fn bind(
+    pub fn bind(
         addr: &str,
         config: TransportConfig,
         admission: Arc<dyn Admission>,
         service: Arc<dyn SessionFactory>,
-    ) -> Result<Self, TransportError> {
-        let socket = socket::listen(addr, &config).await?;
-        let addr =
-            socket.local_addr().map_err(|error| TransportError::Bind { listen: addr.to_owned(), error })?;
-        let orders = watch::Sender::new(Orders::default());
-        let newcomers = Newcomers::new(
-            config.seats.clients_max as usize,
-            config.max_handshakes,
-            Arc::clone(&config.known_addresses),
-        );
-        let shared =
-            Arc::new(Shared { newcomers, config, admission, service, rejected: FaultLog::default() });
-        let runtimes = shared.config.runtimes.clone();
-        let accepting =
-            accept_all(socket, shared, orders.subscribe()).instrument(logging::info_span!("listener", %addr));
-        let accepting = runtimes.own.spawn_owned(runtimes.lasting("listener", accepting.boxed()));
-        Ok(Self { addr, orders, accepting })
+    ) -> Boxed<'_, Result<Self, TransportError>> {
+        runtime::boxed(async move {
+            let socket = socket::listen(addr, &config).await?;
+            let addr = socket
+                .local_addr()
+                .map_err(|error| TransportError::Bind { listen: addr.to_owned(), error })?;
+            let orders = watch::Sender::new(Orders::default());
+            let newcomers = Newcomers::new(
+                config.seats.clients_max as usize,
+                config.max_handshakes,
+                Arc::clone(&config.known_addresses),
+            );
+            let shared =
+                Arc::new(Shared { newcomers, config, admission, service, rejected: FaultLog::default() });
+            let runtimes = shared.config.runtimes.clone();
+            let accepting = accept_all(socket, shared, orders.subscribe())
+                .instrument(logging::info_span!("listener", %addr));
+            let accepting = runtimes.own.spawn_owned(runtimes.lasting("listener", accepting.boxed()));
+            Ok(Self { addr, orders, accepting })
+        })
     }
 
     /// The address that is listened on, with the port that the system chose.
@@ -110,9 +114,11 @@ impl Listener {
     /// # Cancel safety
     ///
     /// Dropping the future closes what is left at once.
-    pub async fn shutdown(self) {
-        self.orders.send_modify(|orders| orders.stop = true);
-        let _ = self.accepting.await;
+    pub fn shutdown(self) -> Boxed<'static, ()> {
+        runtime::boxed(async move {
+            self.orders.send_modify(|orders| orders.stop = true);
+            let _ = self.accepting.await;
+        })
     }
 }
 

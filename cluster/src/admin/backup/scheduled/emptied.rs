@@ -3,7 +3,7 @@
 //! The numbers of records cannot tell a loss from a queue that has drained. So the numbers only keep a backup, and only a
 //! loss that the cluster knows of is a warning in the status.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fmt;
 
 use super::retention::HistoryEntry;
@@ -92,7 +92,7 @@ impl<'h> EmptiedTable<'h> {
 
     /// The first entry of each table and of each part.
     pub(super) fn once_each(emptied: impl IntoIterator<Item = Self>) -> Vec<Self> {
-        let mut seen = BTreeSet::new();
+        let mut seen = HashSet::new();
         emptied.into_iter().filter(|it| seen.insert((it.table, it.shard))).collect()
     }
 

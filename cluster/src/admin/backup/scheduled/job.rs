@@ -14,6 +14,7 @@ use tabularaft_engine::system::op::SystemOp;
 use tabularaft_engine::system::read;
 use tabularaft_engine::system::table_facts::RestartedTable;
 use tabularaft_engine::write::{Guard, Op, Request};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::Record as _;
 use tabularaft_store::{BackupHeader, BackupSource};
 
@@ -309,7 +310,7 @@ impl Job {
 
 fn restarts(node: &NodeShared) -> BTreeMap<String, u64> {
     let rows = store_view(node).ok().and_then(|view| read::all::<RestartedTable>(&view).ok());
-    rows.into_iter().flatten().map(|row| (row.record.name, row.record.log_index)).collect()
+    rows.into_iter().flatten().map(|row| (row.record.name, row.record.log_index)).lean_collect()
 }
 
 /// What names and ranks a backup of all shards.

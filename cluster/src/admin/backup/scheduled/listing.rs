@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 
 use super::stored::{Scope, StoredBackup, stem_of};
 
@@ -25,7 +25,7 @@ impl Listing {
             .iter()
             .filter_map(|(name, bytes)| Some((name.as_str(), StoredBackup::named(name, *bytes)?)))
             .filter(|(_, backup)| backup.scope() == scope)
-            .collect();
+            .lean_collect();
         if scope == Scope::Shards {
             listing.unfinished = add_shard_files(files, &mut unmarked);
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use litemap::LiteMap;
 use tabularaft_engine::base::text::joined;
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_schema::__private::{LeanCollect, LeanSort};
 
 use super::contents::{BackupContents, RetentionSettings};
 use super::emptied::{EmptiedTable, Fall};
@@ -44,10 +44,11 @@ impl<'h> Retention<'h> {
         let present = history.iter().enumerate().rev().filter(|(_, entry)| entry.is_present);
         let newest_first: Vec<_> = present.map(|(place, entry)| (place, &entry.backup)).collect();
         let keep = settings.keep as usize;
-        let recent: BTreeSet<_> = newest_first.iter().take(keep).map(|(place, _)| *place).collect();
+        let recent: BTreeSet<_> = newest_first.iter().take(keep).map(|(place, _)| *place).lean_collect();
         // A cluster of ram tables is empty after a restart, and keeps its id.
         let with_records = newest_first.iter().filter(|(_, backup)| backup.records > 0);
-        let recent_with_records: BTreeSet<_> = with_records.take(keep).map(|(place, _)| *place).collect();
+        let recent_with_records: BTreeSet<_> =
+            with_records.take(keep).map(|(place, _)| *place).lean_collect();
 
         let mut kept = Self::default();
         kept.add(&recent | &recent_with_records, KEEP);
@@ -82,7 +83,8 @@ impl<'h> Retention<'h> {
     pub(super) fn warning(&self, history: &[HistoryEntry], location: &str) -> Option<String> {
         let mut open = self.losses.iter().filter_map(|it| Some((it.table, it.warning(history, location)?)));
         let (first, warning) = open.next()?;
-        let others: BTreeSet<&str> = open.map(|(table, _)| table).filter(|table| *table != first).collect();
+        let others: BTreeSet<&str> =
+            open.map(|(table, _)| table).filter(|table| *table != first).lean_collect();
         if others.is_empty() {
             return Some(warning);
         }

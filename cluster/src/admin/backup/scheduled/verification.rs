@@ -1,6 +1,7 @@
 //! Reads a stored backup: its header alone, or all of it.
 
 use futures::TryStreamExt as _;
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_store::{BackupDecoder, BackupError, BackupHeader, BackupItem, BackupTable};
 
 use super::contents::{BackupContents, TableContents};
@@ -119,7 +120,8 @@ impl Verifier {
         self.decoder.finish()?;
         let restorable =
             self.tables.iter().filter(|(table, _)| table.has_records && !table.def.options.owned);
-        let tables = restorable.map(|(table, contents)| (table.def.name.to_string(), *contents)).collect();
+        let tables =
+            restorable.map(|(table, contents)| (table.def.name.to_string(), *contents)).lean_collect();
         Ok(VerifiedBackup {
             header: self.header,
             contents: BackupContents { tables, ..BackupContents::default() },
