@@ -3,7 +3,16 @@
 use std::process::Command;
 
 /// The script runs again only when these change, so a new commit alone rebuilds nothing.
-const SOURCES: [&str; 5] = ["src", "../http/src", "../../cluster/src", "../../store/src", "../../schema/src"];
+const SOURCES: [&str; 8] = [
+    "src",
+    "../http/src",
+    "../../cluster/src",
+    "../../cluster/discovery/src",
+    "../../cluster/engine/src",
+    "../../cluster/shards/src",
+    "../../store/src",
+    "../../schema/src",
+];
 
 fn main() {
     println!("cargo::rerun-if-env-changed=TABULARAFT_COMMIT");

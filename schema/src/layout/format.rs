@@ -69,11 +69,15 @@ impl Layout {
     }
 
     fn of_text(text: &str) -> serde_json::Result<Self> {
-        Self::of_json(serde_json::from_str(text)?)
+        Self::of_form(serde_json::from_str(text)?)
     }
 
     fn of_json(json: serde_json::Value) -> serde_json::Result<Self> {
-        let Form { version, oldest, record, fields, details, history } = serde_json::from_value(json)?;
+        Self::of_form(serde_json::from_value(json)?)
+    }
+
+    fn of_form(form: Form) -> serde_json::Result<Self> {
+        let Form { version, oldest, record, fields, details, history } = form;
         if details.as_ref().is_some_and(|details| without_details(details) != fields) {
             return Err(serde::de::Error::custom(
                 "`details` and `fields` differ; change both, or remove `details`",

@@ -1,6 +1,6 @@
 //! The leased trees of a store, and the guard that ends leases before they fill the volume.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use tabularaft_schema::TableId;
@@ -16,14 +16,14 @@ pub(crate) struct LeaseList {
     /// The trees that were leased before the last freeze, the oldest first.
     recording: Vec<Weak<LeasedTree>>,
     /// The trees that were leased since, by their generations.
-    newest: HashMap<u64, Weak<LeasedTree>>,
+    newest: BTreeMap<u64, Weak<LeasedTree>>,
     /// With less free space, the leases together keep less than an eighth of it.
     pub(crate) guard_below_bytes: u64,
 }
 
 impl Default for LeaseList {
     fn default() -> Self {
-        Self { recording: Vec::new(), newest: HashMap::new(), guard_below_bytes: NEARLY_FULL_BYTES }
+        Self { recording: Vec::new(), newest: BTreeMap::new(), guard_below_bytes: NEARLY_FULL_BYTES }
     }
 }
 

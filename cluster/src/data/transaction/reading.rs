@@ -9,7 +9,6 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 use tabularaft_engine::error::ReadError;
 use tabularaft_engine::write::Space;
-use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::TableKind;
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{
@@ -273,7 +272,7 @@ impl<'t> Reading<'t> {
         let is_by_content = !own.is_empty() && self.is_bag_with_former_records();
         Visits {
             copy: self.copy,
-            replaced: is_by_content.then(|| own.iter().map(|(key, _)| key.clone()).lean_collect()),
+            replaced: is_by_content.then(|| own.iter().map(|(key, _)| key.clone()).collect()),
             stored: self.copy.in_key_order(span.bounds.as_bytes(), span.reverse, None).peekable(),
             own: own.into_iter().peekable(),
             state: self.state,

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use tabularaft_engine::error::ReadError;
 use tabularaft_engine::write::Space;
-use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::IndexValues;
 use tabularaft_store::{IndexEntry, IndexView, key_of_storage_key};
 
@@ -61,7 +60,7 @@ impl Reading<'_> {
     /// Visits the entries of the view, merged in order with the transaction's own changes.
     fn visit_both(&self, index: &IndexView, span: &Span, own: Vec<OwnEntry>, visit: Visit<'_>) -> Reached {
         let (changes, wiped) = self.own(&Span::ALL);
-        let touched: BTreeSet<Bytes> = changes.into_iter().map(|(key, _)| key).lean_collect();
+        let touched: BTreeSet<Bytes> = changes.into_iter().map(|(key, _)| key).collect();
         let is_own = |storage_key: &[u8]| {
             self.is_touched(&touched, storage_key)
                 || wiped.contains(key_of_storage_key(self.copy.def(), storage_key))

@@ -1,8 +1,7 @@
 //! All former versions of a table's records, read as its present one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
-
-use litemap::LiteMap;
 
 use super::way::{Stage, Step, check_registered, migrations, way};
 use crate::catalog::table::Table;
@@ -36,7 +35,7 @@ pub struct Upgrade {
     table: TableName,
     present: u32,
     /// The steps from each former version, or the error for the one that is missing.
-    ways: LiteMap<u32, Result<Vec<Step>, MigrationError>>,
+    ways: BTreeMap<u32, Result<Vec<Step>, MigrationError>>,
 }
 
 impl Upgrade {

@@ -1,4 +1,4 @@
-//! How fast it is. Run with `cargo test --release -p tabularaft transport::tests::throughput -- --ignored --nocapture`.
+//! How fast it is. Run with `cargo test --release -p tabularaft-engine transport::tests::throughput -- --ignored --nocapture`.
 
 use super::*;
 
