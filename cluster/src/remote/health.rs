@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 use litemap::LiteMap;
 use tabularaft_engine::base::backoff::Backoff;
 use tabularaft_engine::error::RemoteError;
-use tabularaft_schema::__private::LeanSort;
 
 use super::carrier::{ATTEMPT, silent};
 use super::distances::VoterDistances;
@@ -102,7 +101,7 @@ impl NodeHealth {
         }
 
         addresses.retain(|address| self.answers(address));
-        addresses.lean_sort_by_key(|address| !self.is_fit(address));
+        addresses.sort_by_key(|address| !self.is_fit(address));
         addresses
     }
 

@@ -36,7 +36,7 @@ impl Executor {
         self.with(|runtime| runtime.spawn(task))
     }
 
-    /// As [`spawn`](Self::spawn), for the task of a single request. This saves two allocations, but compiles tokio's
+    /// As [`spawn`](Self::spawn), for the paths of requests. This saves two allocations, but compiles tokio's
     /// code again for each caller.
     pub fn spawn_unboxed(&self, task: impl Future<Output = ()> + Send + 'static) {
         self.with(|runtime| runtime.spawn(task));

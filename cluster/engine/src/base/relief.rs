@@ -32,14 +32,14 @@ impl Relief {
             return;
         }
         let relief = Arc::clone(self);
-        runtime::blocking(move || {
+        runtime::blocking_unboxed(move || {
             std::thread::park_timeout(LONG_STEP);
             // First, so that a step which begins after this relief orders the next relief.
             relief.is_ordered.store(false, Ordering::Release);
             relief.write_thread.iter().for_each(|thread| thread.relieve());
             // Only one idle thread of tokio waits for sockets and timers. If that one is in the step, no other takes over
             // until it gets a task.
-            relief.own.spawn(async {});
+            relief.own.spawn_unboxed(async {});
         });
     }
 }

@@ -156,10 +156,17 @@ pub fn random_fraction() -> f64 {
 /// Starts blocking work on a thread of its own. It continues when the handle is dropped. The thread is one of the current
 /// runtime, if there is one, which waits for it at its end.
 pub fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
-    Task::new(start_blocking(Box::new(move || Box::new(work()))))
+    Task::new(blocking_boxed(Box::new(move || Box::new(work()))))
 }
 
-fn start_blocking(work: Box<dyn FnOnce() -> AnyOutput + Send>) -> JoinHandle<AnyOutput> {
+fn blocking_boxed(work: Box<dyn FnOnce() -> AnyOutput + Send>) -> JoinHandle<AnyOutput> {
+    blocking_unboxed(work)
+}
+
+/// As [`blocking`], for the write path. This saves an allocation, but compiles tokio's code again for each caller.
+pub(super) fn blocking_unboxed<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> JoinHandle<T> {
     if simulation::is_running() {
         // A thread would run at its own pace.
         return tokio::spawn(async move { work() });

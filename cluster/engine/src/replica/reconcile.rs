@@ -3,7 +3,7 @@
 
 use std::future::Future;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -40,33 +40,10 @@ pub enum Next {
 }
 
 /// Runs the task until the replica or its Raft ends.
-pub fn run<T: Reconcile>(task: T, replica: Weak<Replica>) -> BoxFuture<'static, ()> {
-    run_boxed(Box::new(task), runtime::ms(T::PAUSE_MS), replica)
-}
-
-/// [`Reconcile`] as an object, so that all tasks share one compiled loop.
-trait BoxedReconcile: Send {
-    fn reconcile<'a>(&'a mut self, replica: &'a Arc<Replica>) -> BoxFuture<'a, Next>;
-    fn pause<'a>(&'a mut self, replica: &'a Weak<Replica>) -> BoxFuture<'a, ()>;
-}
-
-impl<T: Reconcile> BoxedReconcile for T {
-    fn reconcile<'a>(&'a mut self, replica: &'a Arc<Replica>) -> BoxFuture<'a, Next> {
-        Box::pin(Reconcile::reconcile(self, replica))
-    }
-
-    fn pause<'a>(&'a mut self, replica: &'a Weak<Replica>) -> BoxFuture<'a, ()> {
-        Box::pin(Reconcile::pause(self, replica))
-    }
-}
-
-fn run_boxed(
-    mut task: Box<dyn BoxedReconcile>,
-    pause: Duration,
-    replica: Weak<Replica>,
-) -> BoxFuture<'static, ()> {
+pub fn run<T: Reconcile>(mut task: T, replica: Weak<Replica>) -> BoxFuture<'static, ()> {
     async move {
         let Some(mut changes) = replica.upgrade().map(|replica| Changes::of(&replica)) else { return };
+        let pause = runtime::ms(T::PAUSE_MS);
         loop {
             // A change after this is not missed: it triggers the next run.
             changes.note_seen();

@@ -11,7 +11,6 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::Answer;
-use tabularaft_schema::__private::LeanSort;
 
 use super::access::Sender;
 use super::tables::{Origin, open, seen};
@@ -212,7 +211,7 @@ pub(crate) fn voters(node: &NodeShared, replica: &Replica) -> Vec<String> {
     let system = Arc::clone(replica.store.read().system());
     let leader = replica.hearing().leader(replica.node());
     let mut voters: Vec<_> = replica.electorate().sets.into_iter().flat_map(|set| set.into_keys()).collect();
-    voters.lean_sort_by_key(|id| (Some(*id) != leader, *id));
+    voters.sort_by_key(|id| (Some(*id) != leader, *id));
     voters.dedup();
     let serves = |id: &u64| {
         system.members.get(id).is_some_and(|member| !member.draining)

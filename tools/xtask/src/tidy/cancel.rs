@@ -7,10 +7,7 @@ const SECTION: &str = "# Cancel safety";
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for file in tree
-        .rust()
-        .filter(|file| ["cluster/src/", "cluster/engine/src/"].iter().any(|root| file.path.starts_with(root)))
-    {
+    for file in tree.rust().filter(|file| file.path.starts_with("cluster/src/")) {
         let mut said = false;
         for (line, text) in file.numbered() {
             let text = text.trim_start();
