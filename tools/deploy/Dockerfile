@@ -1,11 +1,16 @@
 # From the root of the repository:
 #   docker build -f tools/deploy/Dockerfile --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t tabularaft .
+#
+# The image is for the architecture of the machine that builds it, x86-64 or 64-bit ARM. For both at once, add
+# `--platform linux/amd64,linux/arm64`; the other architecture is compiled under emulation, unless the builder has a node of
+# that architecture. On a machine with 4 GB of memory, build one architecture and add `--build-arg JOBS=1`.
 
 FROM rust:1.90-bookworm AS build
 ARG COMMIT=""
+ARG JOBS=default
 WORKDIR /source
 COPY . .
-RUN TABULARAFT_COMMIT="$COMMIT" cargo build --release --locked --package store-admin
+RUN TABULARAFT_COMMIT="$COMMIT" cargo build --release --locked --jobs "$JOBS" --package store-admin
 
 FROM debian:bookworm-slim
 ARG COMMIT=""

@@ -10,6 +10,7 @@ mod files;
 mod fix;
 mod flips;
 mod fuzz;
+mod instances;
 mod markdown;
 mod package;
 mod releases;
@@ -38,6 +39,7 @@ usage: cargo xtask COMMAND
   unlocked a user's crate compiles without our lock file
   cost    [--against VERSION]: instructions, allocations and allocated bytes per write, transaction and client's put,
           also compared with a release; needs valgrind
+  instances the generic code of the libraries and of a user's program stays below its limits
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported
   fuzz    [--seconds N] [--target NAME] [--keep]: every decoder under libFuzzer, N seconds in all
@@ -68,6 +70,7 @@ fn main() -> ExitCode {
         ["systems"] => systems::run(),
         ["unlocked"] => unlocked::run(),
         ["cost", words @ ..] => cost::run(words),
+        ["instances"] => instances::run(),
         ["fix"] => fix::run(),
         ["flips", rest @ ..] => flips::run(rest),
         ["fuzz", rest @ ..] => fuzz::run(rest),
