@@ -44,7 +44,6 @@ pub struct Fate {
 }
 
 /// An error that knows the fate of its operation.
-#[doc(hidden)]
 pub trait Classified {
     /// What has become of the operation.
     fn fate(&self) -> Fate;
