@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use serde_json::Value;
 
@@ -42,11 +43,10 @@ pub(super) fn check(release: &Release, old: &Build, today: &Build) -> Result<(),
     if !finished.is_file() {
         // The crate for users' tests needs the hooks, which the release's programs were built without.
         let mut hooked = old.clone();
-        for name in ["tabularaft-store", "tabularaft-engine", "tabularaft"] {
-            // Up to 0.1.4 the engine is no crate.
-            if let Ok(package) = old.package(name) {
-                hooked.check(package, &[HOOKS], &old_folder)?;
-            }
+        // Up to 0.1.4 the engine is no crate.
+        let packages = ["tabularaft-store", "tabularaft-engine", "tabularaft"].map(|name| old.package(name));
+        for package in packages.into_iter().flatten() {
+            hooked.check(package, &[HOOKS], &old_folder)?;
         }
         // They were also built without the optional dependencies, such as `jiff`.
         document(&hooked.completed_by(today), &old_folder)?;
@@ -80,8 +80,10 @@ pub(super) fn check_list(release: &Release, today: &Build) -> Result<(), String>
 }
 
 fn todays_crates(today: &Build) -> Result<Crates, String> {
+    // All releases are compared with the same documents.
+    static DOCUMENTED: OnceLock<Result<(), String>> = OnceLock::new();
     let folder = step::target_folder().join("releases/api-today");
-    document(today, &folder)?;
+    DOCUMENTED.get_or_init(|| document(today, &folder)).clone()?;
     Crates::read(today, &folder)
 }
 
