@@ -9,6 +9,7 @@
 // An item is `pub` only if `tabularaft` needs the item. Such a member of a type that `tabularaft` re-exports is also
 // `#[doc(hidden)]`. The documentation of these types links to the pages of `tabularaft` by their relative addresses.
 #![expect(missing_docs, reason = "most public items are internal")]
+#![allow(rustdoc::private_intra_doc_links, reason = "contributors read these pages with the private items")]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
 pub mod base;

@@ -1,7 +1,7 @@
 //! The only source of time and randomness, so that a simulation can own both.
 //!
 //! Time is tokio's: a simulation pauses its clock. Randomness, the time of day and threads for blocking work are taken
-//! from the [simulation](crate::base::simulation) on this thread, if there is one.
+//! from the [simulation] on this thread, if there is one.
 #![expect(clippy::disallowed_methods, reason = "this is the source that the lint protects")]
 
 use std::future::{Future, poll_fn};

@@ -15,6 +15,7 @@ pub const SHARDS_BACKUP_JOB: &str = "tabularaft-shards-backup";
 /// Persistent: the order of the fields is the format.
 #[derive(Default, Record, Serialize, Deserialize)]
 #[record(table = "tabularaft_backup", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+#[doc(hidden)]
 pub struct BackupRecord {
     #[key]
     pub job: String,

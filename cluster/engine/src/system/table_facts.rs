@@ -14,6 +14,7 @@ use super::read;
 /// Persistent: the order of the fields is the format.
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "tabularaft_dropped", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+#[doc(hidden)]
 pub struct DroppedTable {
     #[key]
     pub name: String,
@@ -31,6 +32,7 @@ impl DroppedTable {
 /// Persistent: the order of the fields is the format.
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "tabularaft_restarted", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+#[doc(hidden)]
 pub struct RestartedTable {
     #[key]
     pub name: String,

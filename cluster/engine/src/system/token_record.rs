@@ -6,6 +6,7 @@ use tabularaft_schema::Record;
 /// Persistent: the order of the fields is the format.
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "tabularaft_token", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+#[doc(hidden)]
 pub struct TokenRecord {
     #[key]
     pub name: String,
