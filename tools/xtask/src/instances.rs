@@ -5,6 +5,7 @@
 
 use std::cmp::Reverse;
 use std::path::Path;
+use std::process::Command;
 
 use serde_json::Value;
 
@@ -57,6 +58,7 @@ fn write_statistics(folder: &Path) -> Result<(), String> {
     // A user's profile has 16 codegen units, and each unit has its own copy of inlined code.
     let flags = [&dump, "-Zdump-mono-stats-format=json", "-Zno-codegen", "-Ccodegen-units=16"];
 
+    let host = step::output(Command::new("rustc").arg("--print=host-tuple"))?;
     // With `--target`, the flags do not apply to macros and build scripts, which have to run.
     let mut build = step::cargo(&[
         "build",
@@ -64,7 +66,8 @@ fn write_statistics(folder: &Path) -> Result<(), String> {
         "--release",
         "--package=five-tables",
         "--lib",
-        "--target=host-tuple",
+        "--target",
+        host.trim(),
     ]);
     build.env("CARGO_TARGET_DIR", folder).env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
     step::run(build.env("RUSTC_BOOTSTRAP", "1"))
