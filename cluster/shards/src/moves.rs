@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use tabularaft::Versioned;
 
 use crate::assignment::check_slots;
@@ -10,6 +11,12 @@ use crate::error::{ShardError, refused};
 use crate::plan::balanced;
 use crate::records::{Catalog, Move, ONLY, UNHELD_ADVICE};
 use crate::shards::Shards;
+
+/// How often moves are planned if the catalog changes each time.
+const PLANS_MAX: u32 = 3;
+
+/// Reads the catalog, and adds moves to the catalog.
+type Planning<'a> = BoxFuture<'a, Result<Versioned<Catalog>, ShardError>>;
 
 /// # Moves
 impl Shards {
@@ -26,7 +33,7 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn rebalance(&self) -> Result<Vec<Move>, ShardError> {
-        self.begin(self.planned(None).await?).await
+        self.begin(&|| Box::pin(self.planned(None))).await
     }
 
     /// As [`rebalance`](Self::rebalance), but this shard gives up all its slots, and gets none later.
@@ -34,7 +41,7 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn drain(&self, name: &str) -> Result<Vec<Move>, ShardError> {
-        self.begin(self.planned(Some(name)).await?).await
+        self.begin(&|| Box::pin(self.planned(Some(name)))).await
     }
 
     /// Asks the mover to bring these slots to a shard.
@@ -43,6 +50,10 @@ impl Shards {
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn move_slots(&self, slots: &[u16], to: &str) -> Result<Vec<Move>, ShardError> {
         check_slots(slots)?;
+        self.begin(&|| Box::pin(self.planned_for(slots, to))).await
+    }
+
+    async fn planned_for(&self, slots: &[u16], to: &str) -> Result<Versioned<Catalog>, ShardError> {
         let mut catalog = self.idle_catalog().await?;
         catalog.record.shard(to)?.is_draining = false;
         let held = self.held(&catalog.record).await?;
@@ -57,7 +68,7 @@ impl Shards {
             }
         }
         self.check_moves(&catalog.record).await?;
-        self.begin(catalog).await
+        Ok(catalog)
     }
 
     /// Drops the moves that have not ended, and ends each drain. The mover undoes the one that runs, unless its slots have arrived.
@@ -119,8 +130,17 @@ impl Shards {
         Ok(catalog)
     }
 
-    async fn begin(&self, catalog: Versioned<Catalog>) -> Result<Vec<Move>, ShardError> {
-        self.save(&catalog).await?;
-        Ok(catalog.record.moves)
+    /// The home's upkeep may write the catalog at any time, for example new seeds. The moves are then planned again.
+    async fn begin<'a>(&self, plan: &(dyn Fn() -> Planning<'a> + Sync)) -> Result<Vec<Move>, ShardError> {
+        let mut plans = 0;
+        loop {
+            let catalog = plan().await?;
+            plans += 1;
+
+            match self.save(&catalog).await {
+                Err(ShardError::Busy(_)) if plans < PLANS_MAX => {}
+                saved => return saved.map(|()| catalog.record.moves),
+            }
+        }
     }
 }
