@@ -115,6 +115,14 @@ pub enum Mutation {
     RestoredShardTrusted,
     /// A move keeps the target's definitions and stray records, and does not prove its copy.
     TargetTrusted,
+    /// A client's write is decided however late it reaches a leader.
+    LateClientWritesDecided,
+    /// A proposer repeats a write that its caller has given up, also behind the caller's next writes.
+    AbandonedWritesRepeated,
+    /// A node takes each peer with the id of its cluster for a part of its own history.
+    HistoriesUncompared,
+    /// A step of a bulk change checks only the filter again.
+    SortFieldsUnchecked,
 }
 
 struct Simulation {

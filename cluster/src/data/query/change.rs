@@ -33,8 +33,10 @@ impl<R: Record> Query<'_, R> {
     ///
     /// The query sees every write that was acknowledged before the call, and keeps the keys that it finds within its
     /// order, offset and limit. Each [step](crate::Table::with_step) is then a transaction over at most 256 of them, which leaves a record alone if it
-    /// no longer meets the conditions. Other writers come between the steps. If they have taken all records first, the query
-    /// runs again, so 0 means that no record matches.
+    /// no longer meets the conditions. With an offset or a limit, a step also leaves a record alone whose sort fields have changed.
+    ///
+    /// Other writers come between the steps. If they have taken all records first, the query runs again, so 0 means that no
+    /// record matches. A count below the limit does not mean that.
     ///
     /// The call needs a quorum, even if nothing matches. Tables with local content have no transactions, and are refused.
     ///
@@ -140,7 +142,7 @@ impl<R: Record> Query<'_, R> {
             let can_halve = targets.step_length(now, 1) < now.len();
             let stepped = self.table.transact(None, |table| {
                 targets.check_unmoved(table.copy())?;
-                self.step(table, now, change)
+                self.step(table, &targets, now, change)
             });
             match stepped.await {
                 Ok(stepped) => (left, step, done) = (later, (step * 2).min(step_max), done + stepped),
@@ -177,32 +179,36 @@ impl<R: Record> Query<'_, R> {
             copy = newest()?;
         }
 
-        let mut keys = Vec::new();
+        let mut targets = Targets::new(&copy);
+        let order = self.wanted.deciding_order(&copy).map_err(TxError::from)?;
         let prepared = self.wanted.prepare(&copy).map_err(TxError::from)?;
         let passes = |record: &[u8]| self.passes_tests(&copy, record);
         let found = self.wanted.visit(&prepared, Reading::of(&copy), &passes, &mut |record| {
-            keys.push(storage_key_of(&copy, record)?);
+            targets.add(&copy, order.as_ref(), storage_key_of(&copy, record)?, record)?;
             Ok(ControlFlow::Continue(()))
         });
         found.map_err(TxError::from)?;
-        Ok(Targets::new(&copy, keys))
+        Ok(targets)
     }
 
-    /// Changes those of the records that still meet the conditions.
+    /// Changes those of the records that still have all by which they were chosen.
     fn step(
         &self,
         table: &TxTable<'_, R>,
+        targets: &Targets,
         keys: &[Bytes],
         mut change: Change<'_, R>,
     ) -> Result<u64, TxError> {
         let copy = table.copy();
         let filter = Compiled::new(copy, self.wanted.own, &self.wanted.filter)?;
+        let order = self.wanted.deciding_order(copy)?;
+
         let mut found = Vec::new();
         for key in keys {
             let Some(stored) = table.stored_bytes(key)?.filter(|stored| filter.passes(copy, stored)) else {
                 continue;
             };
-            if self.passes_tests(copy, &stored)? {
+            if targets.keeps_place(copy, order.as_ref(), key, &stored)? && self.passes_tests(copy, &stored)? {
                 found.push((key.clone(), stored));
             }
         }

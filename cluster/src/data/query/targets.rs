@@ -3,16 +3,20 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use tabularaft_engine::error::TooLarge;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::{ReadError, TooLarge};
 use tabularaft_engine::write::not_applicable;
-use tabularaft_schema::{TableDef, TableKind};
+use tabularaft_schema::{TableDef, TableKind, Value};
 use tabularaft_store::{TableView, key_of_storage_key};
 
+use super::order::Order;
 use crate::data::transaction::TxError;
 
 /// What a query has found.
 pub(super) struct Targets {
     pub(super) storage_keys: Vec<Bytes>,
+    /// By storage key, the sort fields that have put each record within the offset and the limit. Empty without such fields.
+    sort_values: HashMap<Bytes, Vec<Value>>,
     /// The table as it was when the query ran.
     def: TableDef,
     /// Whether steps end only between keys.
@@ -20,8 +24,42 @@ pub(super) struct Targets {
 }
 
 impl Targets {
-    pub(super) fn new(copy: &TableView, storage_keys: Vec<Bytes>) -> Self {
-        Self { storage_keys, def: TableDef::clone(copy.def()), has_whole_keys: false }
+    pub(super) fn new(copy: &TableView) -> Self {
+        Self {
+            storage_keys: Vec::new(),
+            sort_values: HashMap::new(),
+            def: TableDef::clone(copy.def()),
+            has_whole_keys: false,
+        }
+    }
+
+    /// Adds a record that the query has found. `order` is the query's `deciding_order`.
+    pub(super) fn add(
+        &mut self,
+        copy: &TableView,
+        order: Option<&Order>,
+        storage_key: Bytes,
+        record: &[u8],
+    ) -> Result<(), ReadError> {
+        if let Some(order) = order {
+            self.sort_values.insert(storage_key.clone(), order.values_in(copy, record)?);
+        }
+        self.storage_keys.push(storage_key);
+        Ok(())
+    }
+
+    /// Whether the record still has the sort fields by which it was chosen.
+    pub(super) fn keeps_place(
+        &self,
+        copy: &TableView,
+        order: Option<&Order>,
+        storage_key: &Bytes,
+        record: &[u8],
+    ) -> Result<bool, ReadError> {
+        let Some(order) = order.filter(|_| !simulation::has(Mutation::SortFieldsUnchecked)) else {
+            return Ok(true);
+        };
+        Ok(self.sort_values.get(storage_key) == Some(&order.values_in(copy, record)?))
     }
 
     /// Puts the records under each key of a bag into one step. Otherwise an updated record could merge with an equal

@@ -79,6 +79,13 @@ impl<'d> Wanted<'d> {
         self.order.as_deref().or(self.offset.map(|_| [].as_slice()))
     }
 
+    /// The sort fields, if an offset or a limit lets them decide which records the query finds.
+    pub(super) fn deciding_order(&self, copy: &TableView) -> Result<Option<Order>, ReadError> {
+        let has_window = self.limit.is_some() || self.offset > Some(0);
+        let names = self.order.as_deref().filter(|names| has_window && !names.is_empty());
+        names.map(|names| Order::new(copy, self.own, names)).transpose()
+    }
+
     pub(super) fn prepare(&self, copy: &TableView) -> Result<Prepared, ReadError> {
         let filter = Compiled::new(copy, self.own, &self.filter)?;
         if let Some(names) = self.order_names() {

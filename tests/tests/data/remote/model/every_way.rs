@@ -7,6 +7,7 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use tabularaft::schema::{IndexDef, IndexOn};
+use tabularaft::simulation::{self, Mutation};
 use tabularaft::{Node, Record as _, TableName};
 use tabularaft_tests::{PATIENCE, retry};
 
@@ -15,6 +16,7 @@ use super::operations::{Change, Query, Row, Write};
 use super::paged::PagedRead;
 use super::plain::{Model, is_within, place};
 use super::rules::Writer;
+use super::trimming::Trim;
 use super::versions::{Bag, Kind, OrderedSet, Set};
 use super::ways::{Ways, life_of};
 use crate::remote::records::builder;
@@ -22,6 +24,7 @@ use crate::remote::records::builder;
 const SEEDS_BY_DEFAULT: u64 = 1;
 /// For each state of the struct.
 const QUERIES: usize = 8;
+const TRIMS: usize = 20;
 const PAGED_READS: usize = 2;
 /// Far more than the records need.
 const PAGES_MAX: usize = 1_000;
@@ -43,6 +46,9 @@ struct Run {
 impl Run {
     async fn through_all_versions<K: Kind>(&mut self) {
         self.ways.node.create_table::<K::V1>().await.unwrap();
+        for _ in 0..TRIMS {
+            Trim::any(&mut self.random).check::<K::V1>(&self.ways.node, &mut self.model).await.unwrap();
+        }
         self.use_table::<K>().await;
 
         self.read_in_pages::<K>(Some(StructChange::Expand)).await;
@@ -249,4 +255,24 @@ async fn an_ordered_set_follows_the_model() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bag_follows_the_model() {
     follows_the_model::<Bag>(true).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_model_finds_a_step_that_ignores_the_sort_fields() {
+    let node = builder("n1").start().await.unwrap();
+    node.create_table::<<Set as Kind>::V1>().await.unwrap();
+    let mut random = StdRng::seed_from_u64(0);
+
+    // Only for this thread, in which the steps run.
+    simulation::begin(0);
+    simulation::mutate(Mutation::SortFieldsUnchecked);
+    let mut is_found = false;
+    for _ in 0..TRIMS {
+        is_found |=
+            Trim::any(&mut random).check::<<Set as Kind>::V1>(&node, &mut Model::default()).await.is_err();
+    }
+    simulation::end();
+
+    node.shutdown().await;
+    assert!(is_found);
 }

@@ -10,6 +10,7 @@ mod plain;
 mod remote_tables;
 mod restart;
 mod rules;
+mod trimming;
 mod typed;
 mod untyped;
 mod versions;

@@ -167,7 +167,7 @@ fn bounds(range: OpenRange) -> (Bound<u8>, Bound<u8>) {
     (range.from.map_or(Bound::Unbounded, Bound::Included), range.to.map_or(Bound::Unbounded, Bound::Excluded))
 }
 
-fn filters(query: &Query) -> Vec<Filter> {
+pub(super) fn filters(query: &Query) -> Vec<Filter> {
     let key = query.ids.as_ref().filter(|ids| ids.end == ids.start + 1).map(|ids| field("id").eq(ids.start));
     let teams = query.teams.as_ref().map(|teams| match teams.len() {
         1 => field("team").eq(u64::from(teams.start)),
