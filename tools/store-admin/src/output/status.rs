@@ -85,7 +85,9 @@ fn head(status: &ClusterStatus, details: &StatusDetails) -> String {
     }
     for recovery in &status.recoveries {
         let RecoveryStatus { by, at_log_index, without, .. } = recovery;
-        let text = format!("by {by} at log index {at_log_index}, without {}", list(without));
+        let left_out =
+            if without.is_empty() { String::new() } else { format!(", without {}", list(without)) };
+        let text = format!("by {by} at log index {at_log_index}{left_out}");
         lines.row(["recovered".into(), text]);
     }
     lines.text()
