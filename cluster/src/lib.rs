@@ -133,6 +133,8 @@ pub use data::table::Table;
 pub use data::transaction::{ReadView, Tx, TxTable};
 #[doc(inline)]
 pub use error::{Error, ReadError, WriteError};
+#[doc(no_inline)]
+pub use locks::LockGuard;
 pub use node::handle::Node;
 pub use server::builder::NodeBuilder;
 #[cfg(feature = "test-hooks")]

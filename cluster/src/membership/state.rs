@@ -28,6 +28,7 @@ pub(crate) struct MembershipState {
     pub(crate) is_rebuild: bool,
     /// Whether the start has ignored its `--join`, because this node is the last member of its cluster.
     pub(crate) has_ignored_join: AtomicBool,
+    pub(crate) has_had_replica: AtomicBool,
 }
 
 /// The attempts of a node to rejoin under a new id.
@@ -56,6 +57,7 @@ impl MembershipState {
             rejoins: Mutex::default(),
             is_rebuild: false,
             has_ignored_join: AtomicBool::new(false),
+            has_had_replica: AtomicBool::new(false),
         }
     }
 }

@@ -40,7 +40,9 @@ impl NodeStorage {
             }
             !is_deleted
         });
-        self.discarded_folders.send_replace(folders.into_values().collect());
+
+        let never_deleted = dir.old_files().unwrap_or_default().into_values();
+        self.discarded_folders.send_replace(folders.into_values().chain(never_deleted).collect());
     }
 
     /// True somewhat before the tables on disk refuse writes.

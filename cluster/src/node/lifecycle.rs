@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::base::progress::Progress;
 use tabularaft_engine::base::runtime::{self, Boxed};
-use tabularaft_schema::{NodeId, TableName};
+use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::{broadcast, watch};
 
@@ -94,6 +94,13 @@ pub enum Lifecycle {
         /// Its name.
         task: String,
     },
+    /// The node takes no more writes, because it runs on restored files whose history differs from the cluster's. Its hooks run
+    /// next, with [`Reason::Leave`]. The node rejoins by itself if it has acknowledged no write on these files.
+    #[non_exhaustive]
+    OldFiles {
+        /// The node that has proven the other history.
+        peer: NodeName,
+    },
 }
 
 impl Lifecycle {
@@ -106,6 +113,7 @@ impl Lifecycle {
             }
             Self::Removed { .. } => "this node was removed from the cluster".to_owned(),
             Self::Duplicate { at } => format!("a node at {at} runs on a copy of this node's data"),
+            Self::OldFiles { peer } => format!("this node runs on old files: {peer} has another history"),
             Self::Down { why } => format!("the services of this node are down: {why}"),
             Self::Resumed => "the services of this node have resumed".to_owned(),
             Self::TaskFailed { task } => format!("the task `{task}` has panicked"),

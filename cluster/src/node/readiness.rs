@@ -65,8 +65,7 @@ pub(crate) fn wait<'a>(
 /// further for a minute; its health then says why.
 pub(crate) async fn settle_alone(node: &NodeShared, replica: &Replica, waits_for_indexes: bool) {
     // Raft may not have published its voters yet.
-    let Some(sets) = replica.crash_state.remembered.get().map(|voters| &voters.newest) else { return };
-    if sets.is_empty() || !sets.iter().all(|voters| voters.keys().eq([&replica.node()])) {
+    if !replica.began_as_sole_voter() {
         return;
     }
     let mut applied = replica.applied.clone();

@@ -331,6 +331,7 @@ impl NodeStorage {
             identity.cluster_id = cluster_id;
             identity.crash_pending = false;
             identity.clean_shutdown = true;
+            identity.removed = None;
             identity.peers.clear();
         });
         Ok(recovered?)

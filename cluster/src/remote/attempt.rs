@@ -1,11 +1,12 @@
 //! What one attempt of a remote transaction has read and written.
 
+use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Instant;
 
 use parking_lot::Mutex;
 use tabularaft_engine::error::{ReadError, RemoteError, TooLarge};
-use tabularaft_engine::write::{Durability, Guard, Op};
+use tabularaft_engine::write::{Durability, Guard, Op, Space};
 use tabularaft_schema::TableId;
 
 use super::message::{Opened, What};
@@ -24,6 +25,9 @@ pub(super) struct Collected {
     /// A table that was opened, for the limits of its node.
     pub(super) limits: Option<Arc<Opened>>,
     pub(super) guards: Vec<Guard>,
+    /// The records that scans of indexes have visited. The planner decides how many these are, so they are not counted
+    /// against the limits.
+    pub(super) visited: Vec<Guard>,
     /// Their records are in the shapes of their tables.
     pub(super) ops: Vec<Op>,
     /// Writes that are not counted against the limits.
@@ -43,8 +47,12 @@ impl Attempt {
         self.collected.lock().ops.iter().filter(is_met).cloned().collect()
     }
 
-    pub(super) fn note_reads(&self, guards: Vec<Guard>) {
+    pub(super) fn note_reads(&self, mut guards: Vec<Guard>) {
         let mut collected = self.collected.lock();
+        if guards.iter().any(|guard| matches!(guard, Guard::Range { space: Space::Index(_), .. })) {
+            collected.visited.extend(guards.extract_if(.., |guard| matches!(guard, Guard::Unchanged { .. })));
+        }
+
         collected.bytes += guards.iter().map(Guard::bytes).sum::<usize>();
         collected.guards.extend(guards);
     }
@@ -65,10 +73,33 @@ impl Attempt {
 
 impl Collected {
     pub(super) fn check_size(&self) -> Result<(), TooLarge> {
+        self.check_size_with(&[])
+    }
+
+    /// Guards each visited record, or their whole tables if the records do not fit.
+    pub(super) fn guard_visited(&mut self) {
+        if self.check_size_with(&self.visited).is_ok() {
+            return self.guards.append(&mut self.visited);
+        }
+
+        for guard in &mut self.guards {
+            if let Guard::Range { table, space: Space::Index(_), at, .. } = *guard {
+                *guard = Guard::Range {
+                    table,
+                    space: Space::Primary,
+                    low: Bound::Unbounded,
+                    high: Bound::Unbounded,
+                    at,
+                };
+            }
+        }
+    }
+
+    fn check_size_with(&self, more: &[Guard]) -> Result<(), TooLarge> {
         let Some(limits) = &self.limits else { return Ok(()) };
         check_size(
-            (self.guards.len() + self.ops.len(), limits.records_max as usize),
-            (self.bytes, limits.bytes_max as usize),
+            (self.guards.len() + self.ops.len() + more.len(), limits.records_max as usize),
+            (self.bytes + more.iter().map(Guard::bytes).sum::<usize>(), limits.bytes_max as usize),
         )
     }
 }

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft_engine::base::encoding::encode_message;
 use tabularaft_engine::base::host::Host;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
@@ -14,7 +13,7 @@ use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
 use tabularaft_engine::transport::{ConnectError, Lane, Pool};
 
 use super::failure::{Failure, TAKES_NO_CLIENTS};
-use super::message::{Ask, Head, Reply};
+use super::message::{Ask, Head, Reply, encode_request};
 use super::seen::Seen;
 use super::tunnel;
 use crate::admin::handlers::response::with_sources;
@@ -61,7 +60,7 @@ impl Head {
     pub(super) fn new(after: Option<Seen>, wants_voters: bool, until: Instant) -> Self {
         // The node's own error should arrive in time.
         let wait_ms = until.saturating_duration_since(runtime::now()).as_millis() * 9 / 10;
-        Self { after, wait_ms: u32::try_from(wait_ms).unwrap_or(u32::MAX), wants_voters }
+        Self { after, wait_ms: u32::try_from(wait_ms).unwrap_or(u32::MAX), wants_voters, stamp: None }
     }
 }
 
@@ -75,7 +74,7 @@ impl Carrier<'_> {
         until: Instant,
     ) -> Result<Reply, Failure> {
         let changes = ask.changes();
-        let request = Bytes::from(encode_message(&(head, ask)).map_err(Failure::invalid)?);
+        let request = Bytes::from(encode_request(head, ask).map_err(Failure::invalid)?);
         let answer = if let Self::Tunnel(route) = self {
             let body = post(route, tunnel::encode_request(request), Some(ask), until).await?;
             match tunnel::answer_in(&body) {

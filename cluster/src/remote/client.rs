@@ -18,6 +18,7 @@ use super::shape::Shape;
 use super::source::Source;
 use super::table::RemoteTable;
 use super::transaction::{RemoteTx, Run};
+use super::write_order::WriteOrder;
 use crate::data::ddl::wanted::skipped_migration;
 use crate::data::table::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
@@ -31,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// A client with the cluster's secret follows the voters, and watches its nodes in a background task, so requests go only to nodes
 /// that answer. The task ends with the last clone and handle. For a client with a URL and a token, see `tabularaft_http::connect`.
 ///
-/// Clones share their connections, and read each other's writes.
+/// Clones share their connections, read each other's writes, and keep one order of writes.
 ///
 #[doc = example!(
     "let client = tabularaft::remote::Client::connect([node.listen_address()], None).await?;"
@@ -103,7 +104,11 @@ impl Client {
     fn with_secret(seeds: Vec<Arc<str>>, secret: Option<Secret>) -> Self {
         let secret = SharedSecret::new(secret);
         let config = TransportConfig { secret: secret.clone(), ..TransportConfig::default() };
-        Self { link: Link::to_seeds(seeds, config, None), timeout: TIMEOUT, own_secret: Some(secret) }
+        Self {
+            link: Link::to_seeds(seeds, config, None, WriteOrder::default()),
+            timeout: TIMEOUT,
+            own_secret: Some(secret),
+        }
     }
 
     async fn greet(self, cluster: Option<&str>) -> Result<Self, RemoteError> {
@@ -119,7 +124,12 @@ impl Client {
     #[doc(hidden)]
     pub fn beside(&self, seeds: &[String], cluster: Option<u128>) -> Result<Self, RemoteError> {
         let config = self.transport()?.clone();
-        Ok(self.over_link(Link::to_seeds(addresses(seeds)?, config, cluster)))
+        Ok(self.over_link(Link::to_seeds(
+            addresses(seeds)?,
+            config,
+            cluster,
+            self.link.order.for_another_link(),
+        )))
     }
 
     /// A client with this time limit, whose link uses the secret of this client.

@@ -22,6 +22,7 @@ use super::seen::Seen;
 use super::server;
 use super::state::SharedSeen;
 use super::watcher::Watcher;
+use super::write_order::{WriteEnd, WriteOrder};
 use crate::node::shared::NodeShared;
 
 /// How often a URL is tried before a node's refusal counts: a load balancer may lead to a node that serves.
@@ -41,6 +42,7 @@ pub(super) struct Link {
     is_pinned: bool,
     /// Held while the cluster is chosen.
     choosing: tokio::sync::Mutex<()>,
+    pub(super) order: WriteOrder,
 }
 
 /// How a link finds its nodes.
@@ -64,8 +66,8 @@ pub(super) enum Route {
 pub(super) type Answered = Result<(Outcome, Seen), Failure>;
 
 impl Link {
-    fn new(route: Route, seen: SharedSeen) -> Arc<Self> {
-        Arc::new(Self { route, seen, is_pinned: false, choosing: tokio::sync::Mutex::default() })
+    fn new(route: Route, seen: SharedSeen, order: WriteOrder) -> Arc<Self> {
+        Arc::new(Self { route, seen, is_pinned: false, choosing: tokio::sync::Mutex::default(), order })
     }
 
     /// The one link of this node.
@@ -75,7 +77,11 @@ impl Link {
             return link;
         }
 
-        let link = Self::new(Route::Member(Arc::clone(node)), Arc::clone(&node.remote.seen));
+        let link = Self::new(
+            Route::Member(Arc::clone(node)),
+            Arc::clone(&node.remote.seen),
+            node.remote.order.for_another_link(),
+        );
         *known = Some(Arc::<Self>::downgrade(&link));
         link
     }
@@ -85,19 +91,21 @@ impl Link {
         seeds: Vec<Arc<str>>,
         config: TransportConfig,
         cluster: Option<u128>,
+        order: WriteOrder,
     ) -> Arc<Self> {
         let seen = Arc::new(Mutex::new(cluster.map(Seen::start_of)));
-        Self::watched(seeds, config, seen, false)
+        Self::watched(seeds, config, seen, false, order)
     }
 
-    pub(super) fn pinned(seeds: Vec<Arc<str>>, config: TransportConfig, cluster: u128) -> Arc<Self> {
+    /// A link of the same caller, which speaks only to this cluster.
+    pub(super) fn pinned(&self, seeds: Vec<Arc<str>>, config: TransportConfig, cluster: u128) -> Arc<Self> {
         let seen = Arc::new(Mutex::new(Some(Seen::start_of(cluster))));
-        Self::watched(seeds, config, seen, true)
+        Self::watched(seeds, config, seen, true, self.order.for_another_link())
     }
 
     /// A link to the same cluster, which shares what this link has seen.
     pub(super) fn at_seeds(&self, seeds: Vec<Arc<str>>, config: TransportConfig) -> Arc<Self> {
-        Self::watched(seeds, config, Arc::clone(&self.seen), self.is_pinned)
+        Self::watched(seeds, config, Arc::clone(&self.seen), self.is_pinned, self.order.for_another_link())
     }
 
     fn watched(
@@ -105,9 +113,10 @@ impl Link {
         config: TransportConfig,
         seen: SharedSeen,
         is_pinned: bool,
+        order: WriteOrder,
     ) -> Arc<Self> {
         let route = Route::Watched(Box::new(Watcher::new(seeds, config, Arc::clone(&seen))));
-        Arc::new(Self { route, seen, is_pinned, choosing: tokio::sync::Mutex::default() })
+        Arc::new(Self { route, seen, is_pinned, choosing: tokio::sync::Mutex::default(), order })
     }
 
     pub(super) fn newest_seen(&self) -> Option<Seen> {
@@ -121,7 +130,7 @@ impl Link {
             token_changes: AtomicU64::new(0),
             _host: Host::for_timers(),
         };
-        Self::new(route, Arc::default())
+        Self::new(route, Arc::default(), WriteOrder::default())
     }
 
     /// The node, if this is the link of a member.
@@ -285,8 +294,13 @@ impl Link {
 
     async fn attempt(&self, address: &Arc<str>, ask: &Ask, until: Instant) -> Answered {
         let sent_at = runtime::now();
+        // The position comes first: a write with a lower number must not know more than an acknowledged floor did.
+        let mut head = self.head(until);
+        let write = ask.writes_records().then(|| self.order.stamp());
+        head.stamp = write.as_ref().map(|write| write.stamp);
+
         // Pinned, so that this future has room for the exchange only once.
-        let exchange = pin!(self.carrier().exchange(address, self.head(until), ask, until));
+        let exchange = pin!(self.carrier().exchange(address, head, ask, until));
         let end = if ask.is_poll() {
             runtime::unless(self.until_silent(address), exchange).await.ok_or_else(|| silent(address))?
         } else {
@@ -299,7 +313,15 @@ impl Link {
         };
 
         self.note_end(address, sent_at, end.as_ref());
-        self.take(end?)
+        let answered = end.and_then(|reply| self.take(reply));
+        if let Some(write) = write {
+            write.end(match answered {
+                Ok(_) => WriteEnd::Acknowledged,
+                Err(Failure::Unknown(_)) => WriteEnd::Unknown,
+                Err(_) => WriteEnd::NotApplied,
+            });
+        }
+        answered
     }
 
     /// A poll is rightly unanswered for long, so it relies on others to notice a hung node.

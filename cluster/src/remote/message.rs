@@ -3,8 +3,10 @@
 //! A node keeps nothing between two requests. Each says what its sender has seen, and in which shape it knows its tables.
 
 use bytes::Bytes;
+use postcard::de_flavors::Flavor;
 use serde::{Deserialize, Serialize};
-use tabularaft_engine::write::{Committed, Guard, Op, Request};
+use tabularaft_engine::base::encoding::encode_message;
+use tabularaft_engine::write::{Committed, Guard, Op, Request, WriteStamp};
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{ContentDigest, IndexBounds};
 
@@ -23,6 +25,24 @@ pub(super) struct Head {
     /// How long the sender waits.
     pub(super) wait_ms: u32,
     pub(super) wants_voters: bool,
+    /// Of a write, since release 0.1.5. The stamp travels behind the [`Ask`], where older nodes do not look.
+    #[serde(skip)]
+    pub(super) stamp: Option<WriteStamp>,
+}
+
+pub(super) fn encode_request(head: Head, ask: &Ask) -> postcard::Result<Vec<u8>> {
+    let bytes = encode_message(&(head, ask))?;
+    match head.stamp {
+        Some(stamp) => postcard::to_io(&stamp, bytes),
+        None => Ok(bytes),
+    }
+}
+
+pub(super) fn decode_request<'de>(source: impl Flavor<'de> + 'de) -> postcard::Result<(Head, Ask)> {
+    let mut source = postcard::Deserializer::from_flavor(source);
+    let (head, ask) = <(Head, Ask)>::deserialize(&mut source)?;
+    let stamp = WriteStamp::deserialize(&mut source).ok();
+    Ok((Head { stamp, ..head }, ask))
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -65,10 +85,11 @@ pub(super) enum Ask {
 impl Ask {
     /// Whether the request must not be sent twice.
     pub(super) fn changes(&self) -> bool {
-        match self {
-            Self::Write { request, .. } => !request.ops.is_empty(),
-            other => matches!(other, Self::Declare { .. } | Self::Contract { .. } | Self::Drop(_)),
-        }
+        self.writes_records() || matches!(self, Self::Declare { .. } | Self::Contract { .. } | Self::Drop(_))
+    }
+
+    pub(super) fn writes_records(&self) -> bool {
+        matches!(self, Self::Write { request, .. } if !request.ops.is_empty())
     }
 
     /// Whether the node holds the request until there is a change.
@@ -193,7 +214,7 @@ pub(super) struct StoredChange {
 /// For the fuzzer.
 #[cfg(feature = "test-hooks")]
 pub(crate) fn decode_any(bytes: &[u8]) {
-    let _ = postcard::from_bytes::<(Head, Ask)>(bytes);
+    let _ = decode_request(postcard::de_flavors::Slice::new(bytes));
     let _ = postcard::from_bytes::<Reply>(bytes);
 }
 
@@ -202,6 +223,18 @@ mod tests {
     use tabularaft_engine::rpc::fixtures::check_fixtures;
 
     use super::*;
+
+    #[test]
+    fn a_stamp_follows_the_bytes_that_older_nodes_read() {
+        let stamp = Some(WriteStamp { client: 7, number: 9, floor: Some(8) });
+        let head = Head { after: None, wait_ms: 5, wants_voters: false, stamp };
+        let bytes = encode_request(head, &Ask::Linearize).unwrap();
+        assert_eq!(bytes, [0, 5, 0, 1, 7, 9, 1, 8]);
+
+        for (sent, expected) in [(&bytes[..], stamp), (&bytes[..4], None)] {
+            assert_eq!(decode_request(postcard::de_flavors::Slice::new(sent)).unwrap().0.stamp, expected);
+        }
+    }
 
     #[test]
     fn each_request_and_reply_is_encoded_as_in_its_fixture() {

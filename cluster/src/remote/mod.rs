@@ -35,6 +35,7 @@ mod tx_table;
 mod tx_conditions;
 mod untyped;
 mod watcher;
+mod write_order;
 
 #[doc(hidden)]
 pub use carrier::Tunnel;

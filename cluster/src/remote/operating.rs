@@ -7,7 +7,7 @@ use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::error::{ReadError, RemoteError};
 
 use super::client::{Client, addresses};
-use super::link::{Link, Route};
+use super::link::Route;
 use super::message::Ask;
 use super::seen::Seen;
 use super::server;
@@ -20,7 +20,7 @@ impl Client {
     /// with [`RemoteError::OtherCluster`].
     #[doc(hidden)]
     pub fn pinned(&self, seeds: &[String], cluster: u128) -> Result<Self, RemoteError> {
-        Ok(self.over_link(Link::pinned(addresses(seeds)?, self.transport()?.clone(), cluster)))
+        Ok(self.over_link(self.link.pinned(addresses(seeds)?, self.transport()?.clone(), cluster)))
     }
 
     /// A client of the same cluster that begins at other seeds. The two read each other's writes.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 
 use super::seen::Seen;
+use super::write_order::WriteOrder;
 
 /// The newest state that an answer has shown.
 pub(super) type SharedSeen = Arc<Mutex<Option<Seen>>>;
@@ -16,6 +17,8 @@ pub(crate) struct RemoteState {
     /// The node's `Link`. It is weak, because the link keeps the node alive, and untyped, because the link's file imports the node.
     pub(super) link: Mutex<Option<Weak<dyn Any + Send + Sync>>>,
     pub(super) seen: SharedSeen,
+    /// For the node's writes to other clusters, such as shards.
+    pub(super) order: WriteOrder,
     /// The voter that has served the last read.
     pub(super) home: Mutex<Option<Arc<str>>>,
 }

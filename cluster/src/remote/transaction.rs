@@ -132,6 +132,7 @@ impl Run {
             Collected { has_ended: true, ..Collected::default() },
         );
         collected.check_size().map_err(TxError::from)?;
+        collected.guard_visited();
         collected.ops.append(&mut collected.bulk);
         // The reads may be of several views, so an error counts only if they all still hold.
         if outcome.is_err() {

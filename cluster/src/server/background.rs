@@ -25,6 +25,7 @@ use crate::membership::changes::incarnation_check::IncarnationCheck;
 use crate::membership::changes::removal_watch::RemovalWatch;
 use crate::membership::changes::remove::MemberChanges;
 use crate::membership::changes::{LocalData, disk_recovery, diverged_copy, join};
+use crate::membership::history::comparison;
 use crate::membership::roster::autopilot::Autopilot;
 use crate::membership::roster::full_volumes::FullVolumes;
 use crate::membership::roster::own_status::OwnStatus;
@@ -39,7 +40,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 35] = [
+const TASKS: [(&str, When, Run); 36] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica)),
     ("log purge", When::Raft, |_, replica| background::log_purge(replica)),
     ("postponed loads", When::Raft, |_, replica| background::postponed_loads(replica)),
@@ -59,6 +60,7 @@ const TASKS: [(&str, When, Run); 35] = [
     ("migrations", When::Leading, |_, replica| background::migrations(replica)),
     ("admissions", When::Raft, |node, replica| run(Admissions::new(node), replica)),
     ("feature level", When::Raft, |node, replica| run(LevelOnDisk(node), replica)),
+    ("histories", When::Raft, comparison::run),
     ("removal", When::Member, |node, replica| run(RemovalWatch::new(node), replica)),
     ("incarnation check", When::Member, |node, replica| run(IncarnationCheck::of_member(node), replica)),
     ("incarnation check", When::HeldBack, |node, replica| run(IncarnationCheck::of_held_back(node), replica)),

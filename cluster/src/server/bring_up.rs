@@ -59,7 +59,8 @@ impl NodeBuilder {
                 let wanted = boot_tables::wanted(inner)?;
                 boot_tables::check_tables(inner, &wanted).await?;
                 boot_tables::update_tables(inner, wanted, false).await?;
-                match join {
+                // A leftover `--join` does not say which of two histories an operator wants.
+                match join.filter(|_| inner.storage.why_stopped_for_old_files().is_none()) {
                     Some(peer) => self.consider_join(inner, stored_role::of(&replica), peer).await,
                     None => Ok(()),
                 }

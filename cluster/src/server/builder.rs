@@ -196,8 +196,8 @@ impl NodeBuilder {
         self
     }
 
-    /// The node is a learner that holds only these tables, those that a copy hook asks for, and those with local content.
-    /// [`Node::remote_table`] reads the others. A name that no table has causes a warning in the log and in the status.
+    /// The node is a learner that holds only these tables, those that a copy hook asks for, and those with local content. An example is
+    /// `hold_only(["route".parse()?])`. [`Node::remote_table`] reads the others. A name that no table has causes a warning in the log and in the status.
     pub fn hold_only(mut self, tables: impl IntoIterator<Item = TableName>) -> Self {
         if self.held_tables.replace(tables.into_iter().collect()).is_some() {
             tracing::warn!("a second `hold_only` replaces the first; name all tables in one call");

@@ -162,6 +162,14 @@ impl Admission for PeerAdmission {
         (identity.node_id == wanted && !is_removed).then_some(why)
     }
 
+    /// On old files, this node may have a former id, and know none of the members that dial it.
+    fn note_misdirected(&self, hello: &Hello) {
+        let replica = self.node().and_then(|node| node.replica());
+        if let Some(replica) = replica.filter(|replica| replica.peers.cluster_id() == hello.cluster_id) {
+            replica.peers.learn_from(&hello.from);
+        }
+    }
+
     fn admit(&self, hello: &Hello) -> Result<(), Refusal> {
         let Some(node) = self.node() else {
             return Err(Refusal::NotReady { why: STARTING.to_owned() });

@@ -5,12 +5,13 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use tabularaft_engine::base::encoding::encode_message;
 use tabularaft_engine::base::executor::Executor;
+use tabularaft_engine::base::runtime::unix_ms;
 use tabularaft_engine::replica::copy_report::CopyReport;
 use tabularaft_engine::replica::description::describe;
 use tabularaft_engine::replica::read_index::read_index;
 use tabularaft_engine::replica::{Replica, informants};
 use tabularaft_engine::rpc::learned_addresses::{ADDRESSES_MAX, NodeAddress};
-use tabularaft_engine::rpc::message::{Answer, Call, GROUP, Presence, WriteBatch, that_fit};
+use tabularaft_engine::rpc::message::{Answer, Call, Electorate, GROUP, Presence, WriteBatch, that_fit};
 use tabularaft_engine::transport::fault_log::PeerFaults;
 use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
 use tabularaft_engine::transport::{Peer, Reply, Role, Session};
@@ -28,6 +29,7 @@ use crate::membership::changes::leader_answer::answer_of;
 use crate::membership::changes::removal_watch::{accept_removal, other_members};
 use crate::membership::changes::{self, incarnation_check};
 use crate::membership::failure_detector::prober;
+use crate::membership::history::summary::HistorySummary;
 use crate::membership::roster::{details, leadership};
 use crate::node::health;
 use crate::node::shared::NodeShared;
@@ -186,12 +188,11 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Details => details::answer(node, Some(&replica)),
         Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &replica, &table),
-        Call::Time => {
-            Answer::Time { node: replica.node(), unix_ms: tabularaft_engine::base::runtime::unix_ms() }
-        }
+        Call::Time => Answer::Time { node: replica.node(), unix_ms: unix_ms() },
         Call::TryChange(change) => crate::data::ddl::trial::answer(node, change).await,
         Call::Watch { request, integers } => watch_elsewhere::answer(node, &request, integers).await,
         Call::AuditEvents => reports::as_answer(&node.lifecycle.journal.audits()),
+        Call::History => reports::as_answer(&HistorySummary::for_peer(&replica).await),
         Call::Report => reports::as_answer(&reports::own(node)),
         Call::Describe => Answer::Describe(Box::new(describe(&replica))),
         Call::Digests { token, of } => compare::answer_for_all(&replica, token, of).await,
@@ -305,15 +306,19 @@ async fn presence(node: &NodeShared, replica: &Replica) -> Presence {
     } else {
         replica.leadership.borrow().leader()
     };
+    // The log of another history says nothing about the cluster's entries or voters.
+    let has_old_files = node.storage.why_stopped_for_old_files().is_some();
+    let last = replica.last_position().filter(|_| !has_old_files);
+
     Presence {
         node: replica.node(),
         crash_recovering: replica.raft().is_none(),
-        crashed: replica.crash_state.began_after_crash(),
+        crashed: replica.crash_state.began_after_crash() || has_old_files,
         stopping: node.is_stopping() || node.membership.is_rebuild,
         diskless: node.storage.is_diskless(),
         leader,
         leads: replica.proves_leadership().await,
-        last: replica.last_position(),
-        electorate: replica.electorate(),
+        last,
+        electorate: Electorate { last, ..replica.electorate() },
     }
 }

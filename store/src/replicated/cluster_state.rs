@@ -11,7 +11,7 @@ use crate::entry::request::{Decided, RequestId, Seen};
 use crate::os::checksummed::{self, SealError};
 use crate::replicated::dedup_window::Windows;
 use crate::replicated::feature_level;
-use crate::replicated::membership::{Epochs, HoldOnlyLists, SystemState};
+use crate::replicated::membership::{Epochs, FormerStarts, HoldOnlyLists, SystemState};
 use crate::replicated::version_clock::VersionClock;
 
 /// More versions than there are in one segment of the log, which has 64 MiB and is synced before the next one begins: an
@@ -87,26 +87,33 @@ impl ClusterState {
 
     /// The bytes of this state, sealed with its feature level as the format version.
     pub(crate) fn seal(&self) -> Vec<u8> {
+        let SystemState { epochs, hold_only, former_starts, .. } = &*self.system;
         match self.system.feature_level() {
-            level @ feature_level::EPOCHS.. => {
-                checksummed::seal(level, &(self, &self.system.epochs, &self.system.hold_only))
+            level @ feature_level::FORMER_STARTS.. => {
+                checksummed::seal(level, &((self, epochs, hold_only), former_starts))
             }
+            level @ feature_level::EPOCHS => checksummed::seal(level, &(self, epochs, hold_only)),
             level => checksummed::seal(level, self),
         }
     }
 
     pub(crate) fn unseal(bytes: &[u8]) -> Result<Self, SealError> {
         let known = bytes.first().copied().filter(|level| feature_level::is_known(*level));
-        let (mut state, epochs, hold_only): (Self, Epochs, HoldOnlyLists) =
+        let ((mut state, epochs, hold_only), former_starts): ((Self, Epochs, HoldOnlyLists), FormerStarts) =
             match known.unwrap_or(feature_level::NEWEST) {
-                level @ feature_level::EPOCHS.. => checksummed::unseal(level, bytes)?,
-                level => (checksummed::unseal(level, bytes)?, Epochs::default(), HoldOnlyLists::new()),
+                level @ feature_level::FORMER_STARTS.. => checksummed::unseal(level, bytes)?,
+                level @ feature_level::EPOCHS => (checksummed::unseal(level, bytes)?, FormerStarts::new()),
+                level => (
+                    (checksummed::unseal(level, bytes)?, Epochs::default(), HoldOnlyLists::new()),
+                    FormerStarts::new(),
+                ),
             };
 
         let system = Arc::make_mut(&mut state.system);
         system.raised_to = known.filter(|level| *level > feature_level::FIRST);
         system.epochs = epochs;
         system.hold_only = hold_only;
+        system.former_starts = former_starts;
         Ok(state)
     }
 }

@@ -27,8 +27,14 @@ pub const HOLD_ONLY: u8 = EPOCHS;
 /// A table may have the option `stored_indexes`. This came with the same level as [`EPOCHS`].
 pub const STORED_INDEXES: u8 = EPOCHS;
 
+/// The state keeps the former starts of each member, and members compare their histories.
+pub const FORMER_STARTS: u8 = 5;
+
+/// The leader keeps the order of each client's writes. This came with the same level as [`FORMER_STARTS`].
+pub const WRITE_ORDER: u8 = FORMER_STARTS;
+
 /// The newest level that this build understands. New clusters start at it.
-pub const NEWEST: u8 = EPOCHS;
+pub const NEWEST: u8 = FORMER_STARTS;
 
 /// A level that no release has, with which tests raise the level of a cluster.
 #[cfg(feature = "test-hooks")]

@@ -55,6 +55,9 @@ pub(super) struct Epochs {
 /// The `hold_only` list of each member that has one.
 pub(super) type HoldOnlyLists = BTreeMap<NodeId, BTreeSet<TableName>>;
 
+/// The starts of each member before its newest start, oldest first.
+pub(super) type FormerStarts = BTreeMap<NodeId, Vec<u64>>;
+
 /// The cluster and its members at one log index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Default)]
 pub struct SystemState {
@@ -77,6 +80,9 @@ pub struct SystemState {
     /// Stored behind `epochs`.
     #[serde(skip)]
     pub(super) hold_only: HoldOnlyLists,
+    /// Stored behind `hold_only`, and only from feature level 5.
+    #[serde(skip)]
+    pub(super) former_starts: FormerStarts,
 }
 
 /// Why a change of members does not apply. The state is unchanged then, on every node.
@@ -325,8 +331,12 @@ impl SystemState {
             (member.status, member.draining, member.purged_at) = (MemberStatus::WeaklyUp, false, None);
         }
         member.labels = labels.clone();
-        member.start = start;
         member.address = address.to_owned();
+
+        let former = std::mem::replace(&mut member.start, start);
+        if former != start {
+            self.note_former_start(node, former);
+        }
         Ok(())
     }
 
@@ -373,6 +383,7 @@ impl SystemState {
         {
             let oldest = *oldest.0;
             self.removed.remove(&oldest);
+            self.former_starts.remove(&oldest);
         }
         Ok(())
     }

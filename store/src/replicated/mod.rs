@@ -9,6 +9,7 @@ pub(crate) mod cluster_state;
 pub(crate) mod dedup_window;
 mod epoch;
 pub mod feature_level;
+mod former_starts;
 pub(crate) mod member;
 pub(crate) mod member_change;
 pub(crate) mod membership;

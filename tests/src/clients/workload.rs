@@ -95,14 +95,20 @@ impl Writers {
         Self { stop, acknowledged, tasks }
     }
 
+    /// How many writes are acknowledged.
+    #[must_use]
+    pub fn acknowledged(&self) -> u64 {
+        self.acknowledged.load(Ordering::SeqCst)
+    }
+
     /// Waits until the writers together have `writes` more acknowledged writes.
     ///
     /// # Panics
     ///
     /// When that takes too long.
     pub async fn wait_for_more(&self, writes: u64) {
-        let wanted = self.acknowledged.load(Ordering::SeqCst) + writes;
-        let enough = || self.acknowledged.load(Ordering::SeqCst) >= wanted;
+        let wanted = self.acknowledged() + writes;
+        let enough = || self.acknowledged() >= wanted;
         eventually(&format!("{writes} more writes are acknowledged"), PATIENCE, enough).await;
     }
 

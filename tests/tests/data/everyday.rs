@@ -237,6 +237,30 @@ async fn the_records_that_an_index_visits_never_make_a_transaction_too_large() {
         Ok(found.map(|item| item.id))
     });
     assert_eq!(first_heavy.await.unwrap(), Some(7));
+
+    // Each of these scans fits by itself.
+    let client = node.client();
+    let remote = &client.table::<Item>().await.unwrap();
+    let mut runs = 0;
+    let heavy = client.transaction(|tx| {
+        runs += 1;
+        let is_first_run = runs == 1;
+        async move {
+            let mut heavy = 0;
+            for first in [0_u64, 40, 80] {
+                let due = tabularaft::query::field("due")
+                    .ge(first)
+                    .and(tabularaft::query::field("due").lt(first + 40));
+                let found = tx.open(remote)?.query().filter(due).order_by("due").records().await?;
+                heavy += found.iter().filter(|item| item.weight > 0.0).count();
+            }
+            if is_first_run {
+                remote.insert(&Item { id: 8, weight: 1.0, due: Some(8) }).await.unwrap();
+            }
+            Ok(heavy)
+        }
+    });
+    assert_eq!(heavy.await.unwrap(), 2);
 }
 
 #[tokio::test]

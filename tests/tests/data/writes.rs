@@ -167,9 +167,12 @@ async fn links_that_break_while_others_write_make_no_write_happen_twice() {
         // Requests arrive, but replies are lost: the proposer sends again what has already been decided.
         let (from, to) = (cluster[leader].name().clone(), cluster[follower].name().clone());
         cluster.links().block(&from, &to);
-        let heard = cluster[leader].node().applied();
-        eventually("the leader continues without the follower hearing of it", PATIENCE, || {
-            cluster[leader].node().applied() > heard || !cluster[leader].node().is_leader()
+        eventually("the leader has applied a write that the follower has not heard of", PATIENCE, || {
+            let node = cluster[leader].node();
+            let events = node.table::<RamEvent>().unwrap().count().unwrap();
+            let counts = node.table::<RamCount>().unwrap().query().records().unwrap();
+            let counted: u64 = counts.iter().map(|count| count.value).sum();
+            events + counted > writers.acknowledged() || !node.is_leader()
         })
         .await;
         cluster.heal();

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use litemap::LiteMap;
 use parking_lot::Mutex;
-use tabularaft_store::{HistoryScope, Store};
+use tabularaft_store::{HistoryScope, Position, Store};
 use tokio::sync::watch;
 
 /// Those who follow the system tables read the history of changes. They are also woken after this many bytes of other entries, so
@@ -17,6 +17,8 @@ pub(crate) struct AppliedSignals {
     pub(crate) index: watch::Sender<u64>,
     /// Changes with the members or a system table. A task that waits for it is not woken by each write.
     pub(crate) system: watch::Sender<u64>,
+    /// The newest applied entry that had to be synced. It is set after that entry is published.
+    pub(crate) last_synced: Arc<Mutex<Option<Position>>>,
     unannounced_bytes: usize,
     scopes: Arc<ScopeSenders>,
     /// Kept only for its memory.
@@ -41,6 +43,7 @@ impl AppliedSignals {
         Self {
             index: watch::Sender::new(index),
             system: watch::Sender::new(0),
+            last_synced: Arc::default(),
             unannounced_bytes: 0,
             scopes: Arc::default(),
             touched: Vec::new(),

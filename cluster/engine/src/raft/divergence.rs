@@ -15,6 +15,7 @@
 //! synced, so a term has one leader, which writes one entry per index, after the same preceding entries on every
 //! node.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use openraft::raft::AppendEntriesRequest;
@@ -50,25 +51,32 @@ impl DivergenceCheck {
             return false;
         }
         let entries = request.entries.iter().map(|entry| &entry.log_id);
-        let contradicts = request.prev_log_id.iter().chain(entries).any(|id| self.is_other(position(id)));
+        let contradicts =
+            request.prev_log_id.iter().chain(entries).any(|id| self.compare(position(id)).is_ne());
         contradicts && self.note(request.vote.leader_id.voted_for)
     }
 
     /// As [`DivergenceCheck::contradicts_entries`], for the last entry of a snapshot.
     pub(super) fn contradicts_snapshot(&self, leader: u64, last: Option<&LogId>) -> bool {
-        last.is_some_and(|id| self.is_other(position(id))) && self.note(leader)
+        // An own entry of a later term is no contradiction here: the sender may be behind.
+        last.is_some_and(|id| self.compare(position(id)).is_lt()) && self.note(leader)
     }
 
-    /// Whether this node has applied an entry of an earlier term at this index. One of a later term is no
-    /// contradiction: then the sender is behind.
-    fn is_other(&self, theirs: Position) -> bool {
+    /// Compares the term of the entry that this node has applied at this index. Equal if no difference is known.
+    fn compare(&self, theirs: Position) -> Ordering {
         let applied = self.store.view().applied().max(self.log.committed());
         if applied.is_none_or(|applied| theirs.index > applied.index) {
-            return false;
+            return Ordering::Equal;
         }
-        let own = self.log.position_at(theirs.index);
-        // A purged entry has the term of the last purged one, or an earlier term.
-        own.or(self.log.bounds().purged).is_some_and(|own| own.term < theirs.term)
+
+        match self.log.position_at(theirs.index) {
+            Some(own) => own.term.cmp(&theirs.term),
+            // A purged entry has the term of the last purged one, or an earlier term.
+            None if self.log.bounds().purged.is_some_and(|purged| purged.term < theirs.term) => {
+                Ordering::Less
+            }
+            None => Ordering::Equal,
+        }
     }
 
     fn note(&self, leader: u64) -> bool {

@@ -31,6 +31,7 @@ mod deliveries;
 mod disk_times;
 mod divergence;
 mod force_single_voter;
+mod foreign_leaders;
 mod give_way;
 mod handle;
 mod hearing;

@@ -124,7 +124,15 @@ impl Link {
         connected
     }
 
+    /// See [`Peers::uncompared`].
+    async fn until_compared(&self) {
+        let mut uncompared = self.network.peers.uncompared.subscribe();
+        let _ = uncompared.wait_for(|members| !members.contains(&self.target)).await;
+    }
+
     async fn dial(&self, lane: Lane) -> Rpc<Connection> {
+        self.until_compared().await;
+
         let address = self.address();
         let connected = tokio::select! {
             // Both arms are cancel-safe. A dial to an address that is gone ends only by its timeout.
@@ -301,6 +309,12 @@ impl RaftNetworkV2<TypeConfig> for Link {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        // It does not wait, because the snapshot holds a view.
+        if self.network.peers.uncompared.borrow().contains(&self.target) {
+            let why = Unreachable::from_string("the peer's history is not compared yet");
+            return Err(StreamingError::Unreachable(why));
+        }
+
         let attempt = self.delivery.attempt();
         let last = snapshot.meta.last_log_id;
         let offered = snapshot::offer(

@@ -28,6 +28,8 @@ pub struct StoredVoters {
     pub voters: BTreeMap<NodeId, String>,
     /// The voters of the newest membership in the log: two sets in a joint configuration.
     pub newest: Vec<BTreeMap<NodeId, String>>,
+    /// The learners of that membership.
+    pub learners: Vec<NodeId>,
 }
 
 /// Applies the entries that are known to be committed. Blocks.
@@ -70,6 +72,7 @@ pub fn replay(store: &Store, log: &RaftLog) -> io::Result<StoredVoters> {
 impl StoredVoters {
     fn note(&mut self, membership: &openraft::Membership<NodeId, Peer>) {
         self.newest = voter_sets(membership);
+        self.learners = membership.non_write_voter_ids().collect();
         self.voters.extend(self.newest.iter().flatten().map(|(id, address)| (*id, address.clone())));
     }
 }

@@ -106,16 +106,14 @@ async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Rep
         RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,
-        RaftMessage::Vote(request) => raft
-            .vote(request.for_voter(handle.vote()))
-            .await
-            .ok()
-            .map(|answer| RaftAnswer::Vote(answer.into())),
-        RaftMessage::PreVote(request) => raft
-            .pre_vote(request.for_voter(handle.vote()))
-            .await
-            .ok()
-            .map(|answer| RaftAnswer::Vote(answer.into())),
+        RaftMessage::Vote(request) => match request.for_voter(handle.vote()) {
+            request if handle.is_foreign(&request.vote) => None,
+            request => raft.vote(request).await.ok().map(|answer| RaftAnswer::Vote(answer.into())),
+        },
+        RaftMessage::PreVote(request) => match request.for_voter(handle.vote()) {
+            request if handle.is_foreign(&request.vote) => None,
+            request => raft.pre_vote(request).await.ok().map(|answer| RaftAnswer::Vote(answer.into())),
+        },
         RaftMessage::TransferLeader(request) => answer_transfer(&handle, request.into()).await,
         RaftMessage::CanWork => Some(RaftAnswer::CanWork(handle.can_work())),
     };
@@ -133,13 +131,17 @@ async fn answer_transfer(
     Some(RaftAnswer::TransferLeader(TransferRefusal::of(answer)))
 }
 
-/// `None` if this node takes no entries: its Raft has stopped, or its log cannot be trusted.
+/// `None` if this node takes no entries: its Raft has stopped, its log cannot be trusted, or the leader has another history.
 async fn append(
     handle: &RaftHandle,
     lane: Lane,
     request: AppendEntriesRequest<TypeConfig>,
     report: LeaderReport,
 ) -> Option<RaftAnswer> {
+    if handle.is_foreign(&request.vote) {
+        return None;
+    }
+
     handle.check_log(request.vote.leader_id.term, report.acknowledged);
     if handle.outdated_in().is_some() || handle.divergence.contradicts_entries(&request) {
         return None;

@@ -54,6 +54,9 @@ impl RaftHandle {
     ) -> Result<Vote, String> {
         logging::info!(at = ?offer.last, "a snapshot is offered");
         let (vote, last_log_id) = (Vote::from(offer.vote), offer.last.map(log_id));
+        if self.is_foreign(&vote) {
+            return Err("the leader has another history than this node".to_owned());
+        }
         if self.divergence.contradicts_snapshot(vote.leader_id.voted_for, last_log_id.as_ref()) {
             return Err("this node has applied entries that the voters have lost".to_owned());
         }

@@ -13,7 +13,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::os::activity::Activity;
-use tabularaft_store::{Batch, Staging, Store, StoreError, View};
+use tabularaft_store::{Batch, Staging, Store, StoreError, View, batch_needs_sync};
 
 use super::applied::AppliedSignals;
 use super::deferred_payloads::PayloadReader;
@@ -85,6 +85,7 @@ impl StateMachine {
         let mut payloads = PayloadReader::new(&self.log, end);
         let mut writer = self.store.writer();
         let (mut bytes, mut published_bytes) = (0, 0);
+        let mut last_synced = None;
         for (mut entry, responder) in run {
             payloads.complete(&mut entry)?;
             if bytes - published_bytes >= UNPUBLISHED_BYTES_MAX {
@@ -93,6 +94,9 @@ impl StateMachine {
             }
             if let EntryPayload::Normal(payload) = &entry.payload {
                 bytes += payload.0.len();
+                if batch_needs_sync(&payload.0) {
+                    last_synced = Some(position(&entry.log_id));
+                }
             }
             assert!(
                 committed.is_none_or(|committed| entry.log_id.index <= committed.index),
@@ -107,6 +111,10 @@ impl StateMachine {
         }
         writer.publish();
         drop(writer);
+
+        if last_synced.is_some() {
+            *self.applied.last_synced.lock() = last_synced;
+        }
         self.applied.send(&self.store, bytes);
         Ok(answers)
     }

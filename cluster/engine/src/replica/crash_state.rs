@@ -13,8 +13,12 @@ use crate::raft::StoredVoters;
 pub struct CrashState {
     /// This incarnation began after a crash of the machine; see `crash_rejoin`.
     crashed: AtomicBool,
+    /// No member has answered the check at the start, so this node may run on a copy beside its original.
+    pub is_unchecked: AtomicBool,
     /// What the disk says of the cluster. Set when a start replays the log, and empty after a join.
     pub remembered: OnceLock<StoredVoters>,
+    /// The last start of this node that its files had announced. Set with `remembered`.
+    pub former_start: OnceLock<u64>,
     /// Members whose ids are lost: other nodes run at their addresses, so they will not return under these ids.
     pub gone: Mutex<BTreeSet<NodeId>>,
 }

@@ -1,4 +1,4 @@
-//! The replica: its parts, how they start, and how a write enters them.
+//! The replica: its parts, and how they start.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicBool;
@@ -35,8 +35,8 @@ use crate::transfer::view_leases::ViewLeases;
 use crate::write::hot::HotRecords;
 use crate::write::member_disks::MemberDisks;
 use crate::write::{
-    Committed, EFFECTS_BYTES_MAX, LockClient, Proposer, ProposerParts, Request, Rules, Sequencer,
-    SharedVoterSpace, Submitted, Unconfirmed, Work, is_local, write_local,
+    EFFECTS_BYTES_MAX, LockClient, Proposer, ProposerParts, Rules, Sequencer, SharedVoterSpace, Unconfirmed,
+    Work,
 };
 
 /// Batches that may wait for the sequencer.
@@ -81,6 +81,12 @@ pub struct Replica {
     /// The tables whose owner cleanup this incarnation has awaited, so that each table is scanned only once.
     pub(super) awaited_cleanups: Mutex<BTreeSet<TableId>>,
     pub proposer: Proposer,
+    /// Set if writes of an earlier incarnation in this process may be on their way, until this incarnation is announced.
+    pub awaits_announcement: AtomicBool,
+    /// Held until a write of local content has ended, also if its caller has gone.
+    pub(super) local_writes: Arc<tokio::sync::Mutex<()>>,
+    /// Whether this incarnation, as a leader, has accepted a change of the application's records or tables.
+    pub has_accepted_writes: Arc<AtomicBool>,
     pub hot_records: Arc<HotRecords>,
     pub work: mpsc::Sender<Work>,
     pub leadership: watch::Receiver<Leadership>,
@@ -88,6 +94,8 @@ pub struct Replica {
     /// See [`AppliedSignals::system`].
     pub system_applied: watch::Receiver<u64>,
     pub scope_signals: ScopeSignals,
+    /// See [`AppliedSignals::last_synced`].
+    pub last_synced: Arc<Mutex<Option<Position>>>,
     /// The leader whose entries contradict what this node has applied; see `engine/raft/divergence.rs`.
     pub contradicted_by: watch::Receiver<Option<NodeId>>,
     /// Empty while the node must not vote, see `membership/changes/crash_rejoin.rs`.
@@ -160,12 +168,16 @@ impl Replica {
             rewriting: Rewriting::default(),
             awaited_cleanups: Mutex::default(),
             proposer,
+            awaits_announcement: AtomicBool::new(false),
+            local_writes: Arc::default(),
+            has_accepted_writes: Arc::default(),
             hot_records,
             work,
             leadership,
             applied,
             system_applied: applied_tx.system.subscribe(),
             scope_signals: applied_tx.scopes(),
+            last_synced: Arc::clone(&applied_tx.last_synced),
             contradicted_by,
             raft: OnceLock::new(),
             idle: Mutex::new(Some(Idle {
@@ -203,6 +215,9 @@ impl Replica {
             let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
             let remembered = replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
             let _ = self.crash_state.remembered.set(remembered);
+            if let Some(start) = self.store.view().system().starts_of(self.node()).pop() {
+                let _ = self.crash_state.former_start.set(start);
+            }
             Ok(())
         })
     }
@@ -245,6 +260,8 @@ impl Replica {
             let (unconfirmed, confirming) = Unconfirmed::channel(raft.clone());
             let sequencer = Sequencer {
                 raft: raft.clone(),
+                log: self.log.clone(),
+                has_accepted_writes: Arc::clone(&self.has_accepted_writes),
                 store: Arc::clone(&self.store),
                 leadership: self.leadership.clone(),
                 work: idle.work,
@@ -341,56 +358,9 @@ impl Replica {
         id.ok_or_else(|| WriteError::NoSuchTable(name.clone()))
     }
 
-    /// Writes, and waits until the write is applied on this node.
-    pub async fn write(&self, mut request: Request, deadline: Instant) -> Result<Committed, WriteError> {
-        self.write_lent(&mut request, deadline).await
-    }
-
-    /// As [`Replica::write`]. The request is still there after a rejection; after other outcomes it may be empty.
-    pub async fn write_lent(
-        &self,
-        request: &mut Request,
-        deadline: Instant,
-    ) -> Result<Committed, WriteError> {
-        if is_local(&self.store.read(), request) {
-            // Boxed, so that the future of each replicated write does not carry this one.
-            return Box::pin(self.write_on_this_node(request.clone(), deadline)).await;
-        }
-        let mut submitted = self.submit(request, true, deadline).await?;
-        let outcome = submitted.outcome().await.map_err(|error| self.explain(error));
-        if let Err(WriteError::Rejected(rejection)) = &outcome {
-            self.catch_up_with(rejection, deadline).await;
-        }
-        outcome
-    }
-
-    async fn write_on_this_node(&self, request: Request, deadline: Instant) -> Result<Committed, WriteError> {
-        self.check_disk()?;
-        let (store, owner) = (Arc::clone(&self.store), self.incarnation);
-        let limit = u64::from(self.config.record_bytes_max);
-        let is_nearly_full = self.is_nearly_full();
-        let written = runtime::blocking(move || write_local(&store, owner, limit, is_nearly_full, &request));
-        let late = || WriteError::Unknown { why: "the disk did not answer before the deadline".to_owned() };
-        runtime::until(deadline, written).await.ok_or_else(late)?.unwrap_or(Err(WriteError::Stopped))
-    }
-
     /// Waits for a condition that only an applied entry can make true. False: time ran out, or Raft has stopped.
     pub async fn wait_until(&self, limit: Duration, holds: impl Fn(&View) -> bool) -> bool {
         let mut applied = self.applied.clone();
         matches!(runtime::within(limit, applied.wait_for(|_| holds(&self.store.read()))).await, Some(Ok(_)))
-    }
-
-    /// See [`Proposer::submit`]; for requests to replicated tables.
-    pub async fn submit<'r>(
-        &'r self,
-        request: &'r mut Request,
-        is_droppable: bool,
-        deadline: Instant,
-    ) -> Result<Submitted<'r>, WriteError> {
-        self.check_disk()?;
-        if let Some(reason) = self.removal() {
-            return Err(WriteError::NotMember { reason: reason.to_owned() });
-        }
-        self.proposer.submit(request, is_droppable, deadline).await.map_err(|error| self.explain(error))
     }
 }

@@ -59,5 +59,6 @@ mod task_writes;
 pub(crate) mod ttl;
 pub(crate) mod view_ages;
 pub mod waiting;
+mod writes;
 
 pub use handle::{Opened, Replica};

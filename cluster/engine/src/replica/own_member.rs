@@ -1,5 +1,6 @@
 //! This incarnation as a member in the log: its announcement and its status.
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,9 +13,11 @@ use crate::base::runtime::Boxed;
 use crate::base::{logging, runtime};
 use crate::error::{MembershipError, WriteError};
 use crate::replica::Replica;
+use crate::rpc::message::{Answer, Call, IncarnationStatus};
 use crate::write::{Op, Request};
 
 const RETRY_MS: u64 = 200;
+const CHECK_MS: u64 = 1_500;
 const CATCH_UP_MS_MIN: u64 = 1_000;
 
 impl Replica {
@@ -34,6 +37,13 @@ impl Replica {
     /// This incarnation in the log, once it is announced.
     pub fn own_member<'v>(&self, view: &'v View) -> Option<&'v Member> {
         view.system().members.get(&self.node()).filter(|member| member.start == self.incarnation.start)
+    }
+
+    /// Whether the files on which this incarnation began name no other voter.
+    pub fn began_as_sole_voter(&self) -> bool {
+        self.crash_state.remembered.get().is_some_and(|stored| {
+            !stored.newest.is_empty() && stored.newest.iter().all(|voters| voters.keys().eq([&self.node()]))
+        })
     }
 
     /// The name of a member, for a message.
@@ -90,7 +100,9 @@ async fn announce(replica: Weak<Replica>) {
         let started = MemberChange::Started { node, start, address, labels: Box::new(labels) };
         // This fails until the node has applied its admission.
         let after = replica.store.view().system().apply(&started, LogIndex(0));
-        if let Ok(after) = after {
+        if let Ok(after) = after
+            && !may_displace_original(&replica).await
+        {
             let mut changes = vec![started];
             if replica.config.membership.has_minimum(&after) {
                 changes.push(MemberChange::Status { of: replica.incarnation, status: MemberStatus::Up });
@@ -104,4 +116,29 @@ async fn announce(replica: Weak<Replica>) {
         drop(replica);
         runtime::sleep(runtime::ms(RETRY_MS)).await;
     }
+}
+
+/// An announcement ends the node's other incarnations. So a node that has moved, and that no member has checked, first
+/// asks the leader whether another node runs under its id.
+async fn may_displace_original(replica: &Replica) -> bool {
+    let has_moved = replica
+        .store
+        .view()
+        .system()
+        .members
+        .get(&replica.node())
+        .is_some_and(|own| own.address != replica.advertise);
+    if !has_moved || !replica.crash_state.is_unchecked.load(Ordering::Acquire) {
+        return false;
+    }
+
+    let mut leadership = replica.leadership.clone();
+    let elected = leadership.wait_for(|now| now.is_leading() || now.leader().is_some());
+    drop(runtime::within(TASK_WRITE_TIMEOUT, elected).await);
+
+    let leader = leadership.borrow().leader();
+    let Some((_, leader)) = leader else { return !replica.is_leading() };
+    let check = Call::CheckIncarnation { incarnation: replica.incarnation, last: None };
+    let answer = replica.peers.call_within(&leader, &check, replica.config.patience_ms(CHECK_MS)).await;
+    !matches!(answer, Ok(Answer::Incarnation(IncarnationStatus::Current)))
 }

@@ -37,6 +37,8 @@ pub struct Peers {
     /// Empty for a node that only asks whether it may join.
     store: Option<Arc<Store>>,
     book: LearnedAddresses,
+    /// The members that get no Raft message until their history is compared with that of this node.
+    pub uncompared: watch::Sender<Vec<NodeId>>,
 }
 
 /// A member, with the newest address that this node knows of.
@@ -86,7 +88,15 @@ impl Peers {
             None => Arc::new(|_: &str, _: Result<(), &ConnectError>| ()),
         };
         let pool = Pool::new(config.clone(), greeting, observer);
-        Self { pool, faults, config, introduction, store, book: LearnedAddresses::default() }
+        Self {
+            pool,
+            faults,
+            config,
+            introduction,
+            store,
+            book: LearnedAddresses::default(),
+            uncompared: watch::Sender::default(),
+        }
     }
 
     /// Separate connections under the same name, but without a node id. If `cluster_id` is given, only nodes of
@@ -157,7 +167,7 @@ impl Peers {
     }
 
     /// Signals when an address is learned or found to be wrong.
-    pub(crate) fn learned(&self) -> watch::Receiver<LiteMap<NodeId, (u64, String)>> {
+    pub fn learned(&self) -> watch::Receiver<LiteMap<NodeId, (u64, String)>> {
         self.book.changes()
     }
 

@@ -114,6 +114,8 @@ pub enum Call {
     CopyReport { table: TableId },
     /// As [`Call::Digests`], for these tables. It fails with [`Answer::Obstacle`], since [`Answer::Failed`] means an older release.
     TableDigests { token: u64, tables: Vec<TableId> },
+    /// A summary of this node's history, as [`Answer::Json`]. Nodes that understand feature level 5 answer it.
+    History,
 }
 
 /// Version of the bytes of a call.

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Layout, TableId};
+use tabularaft_store::Position;
 
+use super::client_order::WriteStamp;
 use crate::system::lock_token::FencingToken;
 
 /// A condition on the state that the leader checks before it decides.
@@ -37,6 +39,8 @@ pub enum Guard {
     /// The request's records and fields of this table are in the layout of the program that sends it, and the table
     /// can hold them. The leader converts them. Since feature level 2.
     Writes { table: TableId, layout: Arc<Layout> },
+    /// The client that has seen this position has not given the write up and gone on. Since feature level 5.
+    InOrder { seen: Position, stamp: WriteStamp },
 }
 
 /// Which order of keys the bounds of a range are in.
@@ -68,6 +72,7 @@ impl Guard {
             Guard::Value { key, record, .. } => 16 + key.len() + record.len(),
             Guard::Content { key, record, .. } => 16 + key.len() + record.as_ref().map_or(0, Bytes::len),
             Guard::Empty { .. } | Guard::Term(_) => 12,
+            Guard::InOrder { .. } => 48,
             Guard::Writes { layout, .. } => 64 * (1 + layout.fields().len()),
             Guard::Token(token) => 24 + token.lock().len(),
             Guard::Range { low, high, .. } => 24 + bound_bytes(low) + bound_bytes(high),

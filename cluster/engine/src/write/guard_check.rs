@@ -61,6 +61,8 @@ pub(super) fn check(
             true => Ok(()),
             false => Err(Rejection::Member(format!("the leader of term {term} has been replaced"))),
         },
+        // The sequencer has checked it against the floors, which outlast a session.
+        Guard::InOrder { .. } => Ok(()),
         Guard::Writes { table, layout } => check_layout(pending.table(*table)?, layout),
         Guard::Token(token) => super::system_ops::check_token(pending, token),
         Guard::Empty { table } => match pending.table(*table)? {

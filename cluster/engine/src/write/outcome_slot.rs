@@ -21,6 +21,8 @@ struct Slot {
     outcome: Option<Outcome>,
     /// The proposer is done with the request, or has stopped.
     has_ended: bool,
+    /// The caller has gone on without the outcome.
+    is_abandoned: bool,
     caller: Option<Waker>,
 }
 
@@ -46,6 +48,11 @@ impl OutcomeSender {
 
     pub(super) fn is_caller_gone(&self) -> bool {
         Arc::strong_count(&self.0) == 1
+    }
+
+    /// As [`is_caller_gone`](Self::is_caller_gone), but ordered with [`mark_sent`](Self::mark_sent).
+    pub(super) fn is_abandoned(&self) -> bool {
+        self.0.lock().is_abandoned
     }
 
     /// Whether the request is to be sent now. A request that was sent once is sent until it has an outcome.
@@ -77,6 +84,13 @@ impl Drop for OutcomeSender {
 }
 
 impl OutcomeReceiver {
+    /// Notes that the caller goes on. Returns whether the request is on its way without an outcome.
+    pub(super) fn abandon(&self) -> bool {
+        let mut slot = self.0.lock();
+        slot.is_abandoned = true;
+        slot.stage == Stage::Sent && !slot.has_ended
+    }
+
     /// Gives the request up. Returns whether it was never sent; then it never will be.
     pub(super) fn give_up(&self) -> bool {
         let mut slot = self.0.lock();

@@ -2,15 +2,22 @@
 //!
 //! While one batch is in flight the next one fills. A request keeps its id over every
 //! retry; the exactly-once window at the leader makes retries idempotent.
+//!
+//! A caller may go on without an outcome, after its deadline or by dropping its future. Two rules then keep its order:
+//!
+//! * No new request is sent until all requests on their way have outcomes. A retry would otherwise come after the new request.
+//! * A retry of such a write has no operations, and so only supersedes the earlier attempts. The caller may be a client that
+//!   has gone on at another node.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use tabularaft_store::{Incarnation, Store};
+use tabularaft_store::{Incarnation, Position, Store};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Sleep;
 
@@ -19,6 +26,7 @@ use super::request::{Op, Request};
 use super::submission::{Caller, Proposer, Submissions, unknown};
 use super::work::Work;
 use crate::base::send_window::{NextSend, SendLimits, SendWindow, WindowPlace};
+use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
 use crate::error::WriteError;
 use crate::raft::Leadership;
@@ -133,8 +141,13 @@ impl Task {
         if runtime::now() >= self.active_at + IDLE_AFTER {
             self.active_at = runtime::now();
             let deadline = self.active_at + IDLE_AFTER;
-            let nobody =
-                Caller { outcome: OutcomeSender::default(), is_droppable: false, deadline, room_bytes: 0 };
+            let nobody = Caller {
+                outcome: OutcomeSender::default(),
+                is_droppable: false,
+                is_withdrawn: false,
+                deadline,
+                room_bytes: 0,
+            };
             self.enqueue(Request::one(Op::Nothing), nobody);
         }
         self.idle_timer.as_mut().reset((self.active_at + IDLE_AFTER).into());
@@ -162,7 +175,13 @@ impl Task {
                 }
             };
             let (requests, callers, bytes) = self.next_batch();
-            let Some(first) = requests.first() else { return next_send };
+            let Some(first) = requests.first() else {
+                // With nothing in flight, no answer would wake this task for the rest of the queue.
+                if self.in_flight.is_empty() {
+                    continue;
+                }
+                return next_send;
+            };
 
             // The queue is in order, so none of its requests is below this batch's.
             self.first_in_flight.push(first.sequence);
@@ -194,27 +213,41 @@ impl Task {
 
         self.in_flight.push(Box::pin(async move {
             // When leadership changes, the batch is sent to the new leader.
-            let outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
-            wait_applied(applied, &store, batch.term, &outcomes).await;
+            let mut outcomes = while_unchanged(&watched, &leadership, deciding).await.unwrap_or_default();
+            wait_applied(applied, &store, batch.term, &mut outcomes).await;
             SentBatch { place, batch, callers, outcomes }
         }));
     }
 
     /// Takes requests off the queue, and drops those that were given up or too late before they were sent.
     fn next_batch(&mut self) -> (Vec<Sending>, Vec<Caller>, usize) {
-        let count = self.queue.len().min(BATCH_REQUESTS_MAX);
+        let has_retries = self.queue.front().is_some_and(|(sending, _)| sending.attempt > 0);
+        if self.in_flight.is_empty() && !has_retries {
+            self.submissions.must_drain.store(false, Ordering::Release);
+        }
+
+        let count = if self.may_send_next() { self.queue.len().min(BATCH_REQUESTS_MAX) } else { 0 };
         let mut requests = Vec::with_capacity(count);
         let mut callers = Vec::with_capacity(count);
         let mut bytes = 0;
         let now = runtime::now();
-        while requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX {
-            let Some((sending, caller)) = self.queue.pop_front() else { break };
-            let is_abandoned =
-                now > caller.deadline || (caller.is_droppable && caller.outcome.is_caller_gone());
-            if !caller.outcome.mark_sent(!is_abandoned) {
+        while requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX && self.may_send_next() {
+            let Some((mut sending, mut caller)) = self.queue.pop_front() else { break };
+            let is_late = now > caller.deadline;
+            let is_unwanted = is_late || (caller.is_droppable && caller.outcome.is_caller_gone());
+            if !caller.outcome.mark_sent(!is_unwanted) {
                 self.submissions.give_back_room(caller.room_bytes as usize);
                 caller.outcome.send(Err(Box::new((WriteError::NoLeader, sending.request))));
                 continue;
+            }
+
+            // After the mark, so that either this task or the leaving caller notices both facts.
+            let is_abandoned = caller.outcome.is_abandoned();
+            if is_abandoned {
+                self.submissions.must_drain.store(true, Ordering::Release);
+            }
+            if sending.attempt > 0 && (is_abandoned || is_late) {
+                withdraw(&mut sending.request, &mut caller);
             }
 
             bytes += sending.request.bytes();
@@ -222,6 +255,13 @@ impl Task {
             callers.push(caller);
         }
         (requests, callers, bytes)
+    }
+
+    /// Retries come first in the queue, since they have the lowest sequence numbers.
+    fn may_send_next(&self) -> bool {
+        !self.submissions.must_drain.load(Ordering::Acquire)
+            || self.queue.front().is_some_and(|(sending, _)| sending.attempt > 0)
+            || simulation::has(Mutation::AbandonedWritesRepeated)
     }
 
     fn complete(&mut self, SentBatch { place, batch, callers, mut outcomes }: SentBatch) {
@@ -246,7 +286,7 @@ impl Task {
             if matches!(&outcome, RequestOutcome::Committed(committed) if committed.index.0 > 0) {
                 self.announced = self.announced.max(completed_below);
             }
-            caller.outcome.send(result_of(outcome, sending.request));
+            caller.outcome.send(result_of(outcome, sending.request, caller.is_withdrawn));
         }
         sent.rev().for_each(|(sending, caller)| self.requeue(sending, caller));
     }
@@ -259,8 +299,21 @@ impl Task {
     }
 }
 
-fn result_of(outcome: RequestOutcome, request: Request) -> Outcome {
+/// Makes a retry ask only for the outcome of the earlier attempts.
+fn withdraw(request: &mut Request, caller: &mut Caller) {
+    if request.writes_records() && !simulation::has(Mutation::AbandonedWritesRepeated) {
+        simulation::mark!("write withdrawn after its caller had gone");
+        *request = Request::transaction(Vec::new(), Vec::new(), request.releases);
+        caller.is_withdrawn = true;
+    }
+}
+
+fn result_of(outcome: RequestOutcome, request: Request, is_withdrawn: bool) -> Outcome {
     let error = match outcome {
+        // The empty retry has succeeded, so no earlier attempt was or will be applied.
+        RequestOutcome::Committed(committed) if is_withdrawn && committed.index.0 == 0 => {
+            WriteError::NoLeader
+        }
         RequestOutcome::Committed(committed) => return Ok(committed),
         RequestOutcome::Rejected(rejection) => WriteError::Rejected(rejection),
         RequestOutcome::Forgotten => unknown("the leader no longer keeps its outcome"),
@@ -292,14 +345,27 @@ async fn wait_applied(
     mut applied: watch::Receiver<u64>,
     store: &Weak<Store>,
     term: u64,
-    outcomes: &[RequestOutcome],
+    outcomes: &mut [RequestOutcome],
 ) {
     let index = outcomes.iter().map(|outcome| match outcome {
         RequestOutcome::Committed(committed) => committed.index.0,
         _ => 0,
     });
     let index = index.max().unwrap_or(0);
-    let has_term =
-        || store.upgrade().and_then(|store| store.read().applied()).is_some_and(|at| at.term >= term);
-    let _ = applied.wait_for(|applied| index == 0 || (*applied >= index && has_term())).await;
+    if index == 0 {
+        return;
+    }
+
+    let committed = Position::new(term, index);
+    let mut reached = None;
+    let waiting = applied.wait_for(|_| {
+        reached = store.upgrade().and_then(|store| store.read().applied()).filter(|at| *at >= committed);
+        reached.is_some()
+    });
+    drop(waiting.await);
+
+    // A later term has begun before that index, so all voters have lost the entry.
+    if reached.is_some_and(|at| at.index < index) {
+        outcomes.fill(RequestOutcome::Forgotten);
+    }
 }

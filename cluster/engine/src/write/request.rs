@@ -6,8 +6,9 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, TableName};
-use tabularaft_store::{LogIndex, MemberChange, OpResult, OpResults};
+use tabularaft_store::{LogIndex, MemberChange, OpResult, OpResults, Position};
 
+use super::client_order::WriteStamp;
 use super::guard::Guard;
 use super::hot::row_lock_table::LockId;
 use super::update::Update;
@@ -57,6 +58,18 @@ impl Request {
             self.record_versions.push((table, version));
         }
         self
+    }
+
+    /// The condition of a client's write, which is the first guard.
+    pub(super) fn client_order(&self) -> Option<(Position, WriteStamp)> {
+        match self.guards.first()? {
+            Guard::InOrder { seen, stamp } => Some((*seen, *stamp)),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn writes_records(&self) -> bool {
+        self.ops.iter().any(|op| op.table().is_some())
     }
 
     /// Exclusive requests change what other decisions are based on, so they are decided with nothing in flight.
@@ -217,6 +230,19 @@ impl Op {
             | Op::Update { key, .. } => Some(key),
             _ => None,
         }
+    }
+
+    /// Whether it changes the application's records or tables, other than by the store's own upkeep.
+    pub(super) fn is_of_application(&self) -> bool {
+        self.key().is_some()
+            || matches!(
+                self,
+                Op::Clear { .. }
+                    | Op::Schema(_)
+                    | Op::Declare { .. }
+                    | Op::Reshape { .. }
+                    | Op::Transform { .. }
+            )
     }
 
     /// See [`Request::is_exclusive`].

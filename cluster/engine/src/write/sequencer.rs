@@ -44,7 +44,9 @@
 //! repeated request in its view, and replies with the stored outcome. So no request takes effect twice.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use tabularaft_store::log::RaftLog;
 use tabularaft_store::os::activity::Activity;
 use tabularaft_store::{Decided, Effect, LogIndex, OpResults, RequestId, Seen, Store};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -54,8 +56,9 @@ use super::disk_space::SharedVoterSpace;
 use super::in_flight::InFlight;
 use super::member_disks::MemberDisks;
 use super::pending_effects::Rules;
+use super::rejection::Rejection;
 use super::replies::{PendingOutcome, PendingReply, Unconfirmed};
-use super::request::{Committed, Request};
+use super::request::{Committed, Op, Request};
 use super::session::{OpenEntry, ProposedEntry, Session, SessionOver, Term, next_outcome};
 use super::size::ENTRY_BYTES;
 use super::work::Work;
@@ -69,6 +72,9 @@ use crate::rpc::message::{RequestOutcome, Sending, WriteBatch};
 pub(crate) struct Sequencer {
     pub(crate) raft: RaftHandle,
     pub(crate) store: Arc<Store>,
+    pub(crate) log: RaftLog,
+    /// See `Replica::has_accepted_writes`.
+    pub(crate) has_accepted_writes: Arc<AtomicBool>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     pub(crate) work: mpsc::Receiver<Work>,
     pub(crate) rules: Rules,
@@ -288,6 +294,13 @@ impl Sequencer {
             Seen::No => {}
         }
 
+        // After the look for duplicates: the client repeats a refused write, which must not have been applied.
+        let order = request.client_order();
+        if order.is_some_and(|(seen, stamp)| !session.term.floors.admit(seen, stamp)) {
+            let late = Rejection::Member("the client may have given this write up".to_owned());
+            return PendingOutcome::Final(RequestOutcome::Rejected(late));
+        }
+
         let decider = &mut session.decider;
         decider.space.follow(*self.voter_space.lock(), &self.store);
         decider.placement = copy_rules::placement(&self.raft, &self.member_disks, &entry.view, request);
@@ -303,6 +316,7 @@ impl Sequencer {
                 PendingOutcome::Final(RequestOutcome::Committed(Committed { index: LogIndex(0), results }))
             }
             Ok(results) => {
+                self.note_accepted(session.term, request);
                 session.requests_in_flight.insert(id);
                 let outcome = PendingOutcome::InEntry(entry.index.clone(), results.as_slice().into());
                 let decided = Decided { request: id, completed_below, results };
@@ -317,6 +331,15 @@ impl Sequencer {
                 outcome
             }
             Err(rejection) => PendingOutcome::Final(RequestOutcome::Rejected(rejection)),
+        }
+    }
+
+    fn note_accepted(&self, term: &mut Term, request: &Request) {
+        if let Some((_, stamp)) = request.client_order() {
+            term.floors.raise(stamp, || self.log.bounds().last.map_or(0, |last| last.index));
+        }
+        if request.ops.iter().any(Op::is_of_application) {
+            self.has_accepted_writes.store(true, Ordering::Release);
         }
     }
 

@@ -9,6 +9,7 @@ use std::task::Poll;
 use tabularaft_store::{Batch, Link, RequestId, Seen, Store, View};
 use tokio::sync::oneshot;
 
+use super::client_order::ClientFloors;
 use super::decide::Decider;
 use super::durability::Unsynced;
 use super::hot::row_lock_service::LockService;
@@ -31,6 +32,7 @@ const ENTRIES_IN_FLIGHT: SendLimits =
 pub(super) struct Term {
     pub(super) number: u64,
     attempts: Attempts,
+    pub(super) floors: ClientFloors,
     /// The link number of the newest entry that was proposed, accepted or not.
     last_link_number: u64,
     pub(super) unsynced: Unsynced,
@@ -85,7 +87,13 @@ pub(super) struct OpenEntry {
 
 impl Term {
     pub(super) fn new(number: u64) -> Self {
-        Self { number, attempts: Attempts::default(), last_link_number: 0, unsynced: Unsynced::default() }
+        Self {
+            number,
+            attempts: Attempts::default(),
+            floors: ClientFloors::new(number),
+            last_link_number: 0,
+            unsynced: Unsynced::default(),
+        }
     }
 
     /// Notes the attempts of a batch. Returns whether the batch was sent to the leader of this term, and none

@@ -1,6 +1,7 @@
 //! How a caller hands a request to the proposer, and waits for its outcome.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
@@ -27,12 +28,15 @@ pub struct Proposer {
     /// It has a place for each request that has room.
     submissions: mpsc::Sender<(Request, Caller)>,
     counters: Arc<Counters>,
+    must_drain: Arc<AtomicBool>,
 }
 
 /// The proposer's end. Dropping it ends the wait of all callers for room.
 pub(super) struct Submissions {
     pub(super) incoming: mpsc::Receiver<(Request, Caller)>,
     room: Arc<Semaphore>,
+    /// Set while a request may be on its way whose caller has gone on. No new request may overtake that request.
+    pub(super) must_drain: Arc<AtomicBool>,
 }
 
 /// Who waits for a request, and for how long.
@@ -40,6 +44,8 @@ pub(super) struct Caller {
     pub(super) outcome: OutcomeSender,
     /// Whether the request need not be sent once its caller has gone.
     pub(super) is_droppable: bool,
+    /// Whether the request has lost its operations, because it was given up after an attempt.
+    pub(super) is_withdrawn: bool,
     /// The request is not sent for the first time after this, whether or not its caller is polled.
     pub(super) deadline: Instant,
     /// The request's share of the bytes that may wait. The proposer gives it back.
@@ -62,7 +68,16 @@ impl Proposer {
     pub(super) fn channel(counters: Arc<Counters>) -> (Self, Submissions) {
         let (submissions, incoming) = mpsc::channel(WAITING_MAX);
         let room = Arc::new(Semaphore::new(WAITING_BYTES_MAX));
-        (Self { room: Arc::clone(&room), submissions, counters }, Submissions { incoming, room })
+        let must_drain = Arc::default();
+
+        let proposer =
+            Self { room: Arc::clone(&room), submissions, counters, must_drain: Arc::clone(&must_drain) };
+        (proposer, Submissions { incoming, room, must_drain })
+    }
+
+    /// Resolves when the proposer's task has ended.
+    pub(crate) async fn stopped(&self) {
+        self.submissions.closed().await;
     }
 
     /// How much of [`WAITING_BYTES_MAX`] is taken.
@@ -98,9 +113,9 @@ impl Proposer {
         // Nothing is awaited from here on, so a caller that is cancelled keeps no room.
         let sender = OutcomeSender::default();
         let outcome = sender.receiver();
-        let caller = Caller { outcome: sender, is_droppable, deadline, room_bytes };
+        let caller = Caller { outcome: sender, is_droppable, is_withdrawn: false, deadline, room_bytes };
         self.submissions.try_send((std::mem::take(request), caller)).map_err(|_| WriteError::Stopped)?;
-        Ok(Submitted { request, outcome, deadline, began, counters })
+        Ok(Submitted { request, outcome, deadline, began, counters, must_drain: Some(&self.must_drain) })
     }
 
     async fn wait_for_room(&self, bytes: u32, deadline: Instant) -> Result<(), WriteError> {
@@ -119,6 +134,18 @@ pub struct Submitted<'p> {
     deadline: Instant,
     began: Instant,
     counters: &'p Counters,
+    /// `None` once the outcome has come.
+    must_drain: Option<&'p AtomicBool>,
+}
+
+impl Drop for Submitted<'_> {
+    fn drop(&mut self) {
+        if let Some(must_drain) = self.must_drain
+            && self.outcome.abandon()
+        {
+            must_drain.store(true, Ordering::Release);
+        }
+    }
 }
 
 impl Submitted<'_> {
@@ -128,7 +155,12 @@ impl Submitted<'_> {
     ///
     /// A dropped future may or may not have written.
     pub async fn outcome(&mut self) -> Result<Committed, WriteError> {
-        let error = match runtime::until(self.deadline, &mut self.outcome).await {
+        let answer = runtime::until(self.deadline, &mut self.outcome).await;
+        if answer.is_some() {
+            self.must_drain = None;
+        }
+
+        let error = match answer {
             Some(Some(Ok(committed))) => {
                 self.counters.writes_committed.add(1);
                 self.counters.write_times.note(runtime::now() - self.began);
@@ -213,6 +245,7 @@ mod tests {
         caller.outcome.send(Err(Box::new((Rejection::NoSuchTable(1).into(), sent))));
 
         submitted.outcome().await.unwrap_err();
+        drop(submitted);
         assert!(matches!(request.ops[..], [Op::Barrier { token: 7 }]));
     }
 

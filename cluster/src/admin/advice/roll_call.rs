@@ -24,6 +24,7 @@ use crate::membership::rules::cluster_facts::{
     Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
 };
 use crate::membership::rules::voting;
+use crate::node::old_files::STOPPED_FOR_OLD_FILES;
 use crate::node::shared::NodeShared;
 
 /// The answers of all members to one request for the status.
@@ -100,6 +101,12 @@ impl<'a> RollCall<'a> {
         self.descriptions.get(&node)?.backup_source()
     }
 
+    /// Such a peer is as useless to this history as a node of another cluster, and needs the same join.
+    pub(super) fn has_old_files(&self, node: NodeId) -> bool {
+        let error = self.report(node).and_then(|report| report.details.last_error.as_ref());
+        node != self.replica.node() && error.is_some_and(|error| error.starts_with(STOPPED_FOR_OLD_FILES))
+    }
+
     fn presence(&self, node: NodeId) -> Option<&Presence> {
         match self.further_answers.get(&node)? {
             FurtherAnswer::Presence(presence) => Some(presence),
@@ -141,6 +148,7 @@ impl<'a> RollCall<'a> {
     fn member_facts(&self, node: NodeId, member: &Member, without_data: &BTreeSet<NodeId>) -> MemberFacts {
         let report = self.report(node);
         let attendance = match self.descriptions.get(&node) {
+            _ if self.has_old_files(node) => Attendance::InOtherCluster,
             Some(MemberReport::Description(_)) => Attendance::Running,
             _ if matches!(self.further_answers.get(&node), Some(FurtherAnswer::Namesake)) => {
                 Attendance::InOtherCluster
@@ -208,7 +216,7 @@ impl<'a> RollCall<'a> {
     }
 
     fn fault(&self, node: NodeId, has_leader: bool) -> Option<MemberFault> {
-        let report = self.report(node)?;
+        let report = self.report(node).filter(|_| !self.has_old_files(node))?;
         if report.is_damaged {
             return Some(MemberFault::Damaged);
         }

@@ -47,6 +47,9 @@ impl RollCall<'_> {
 
         match advice.members.as_slice() {
             [] => "there is still no leader after a minute".to_owned(),
+            [member] if self.has_old_files(*member) => {
+                format!("the newest files of {names} are permanently lost")
+            }
             [member] if awaits_catch_up || self.description(*member).is_some() => {
                 "the tables still wait after a minute".to_owned()
             }
@@ -139,6 +142,9 @@ impl RollCall<'_> {
 
     fn start_text(&self, node: NodeId, name: &str) -> String {
         match self.descriptions.get(&node) {
+            _ if self.has_old_files(node) => {
+                format!("restart {name} on its newest files, if you still have them")
+            }
             // An earlier step stops this member.
             Some(MemberReport::Description(_)) => format!("start {name} as before"),
             Some(MemberReport::Nothing | MemberReport::OtherCluster(_)) => {

@@ -67,7 +67,8 @@ pub enum TransactionError {
     /// At every attempt other writers had changed what the transaction had read: nothing was written.
     #[error(
         "conflict: the record {key} of table {table} was changed by another writer during each of \
-         {attempts} attempts; read it with get_for_update, or do less in one transaction"
+         {attempts} attempts; let the leader change the record with `update` or a registered function, or do less in \
+         one transaction"
     )]
     Conflict {
         /// The table of the record that had changed at the last attempt.

@@ -120,6 +120,8 @@ impl Reads {
         }
 
         for table in visited.into_keys().map(|(table, _)| table).lean_collect::<BTreeSet<_>>() {
+            // The whole table takes the place of its ranges, so the request does not grow.
+            self.ranges.retain(|range| range.table != table);
             let (low, high) = (Bound::Unbounded, Bound::Unbounded);
             self.range(Range { table, space: Space::Primary, low, high, reverse: false });
         }

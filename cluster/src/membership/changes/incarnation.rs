@@ -22,6 +22,7 @@ use tabularaft_store::{MemberChange, feature_level};
 
 use crate::data::ddl::boot_tables;
 use crate::membership::changes::{crash_rejoin, incarnation_check};
+use crate::membership::history::comparison;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
@@ -41,6 +42,10 @@ pub(crate) fn open_replica(node: &Arc<NodeShared>, opened: Opened) -> Arc<Replic
     let peers = Peers::new(node.transport.clone(), introduction, Some(Arc::clone(&opened.store)));
     let replica = Replica::open(node.name.clone(), node.config.clone(), opened, Arc::new(peers));
     replica.member_disks.note(replica.node(), !node.storage.is_diskless());
+    // A new id needs no wait: the former id is removed, or is of another cluster.
+    let is_restart =
+        node.membership.has_had_replica.swap(true, Ordering::Relaxed) && replica.incarnation.starts() > 1;
+    replica.awaits_announcement.store(is_restart, Ordering::Release);
     if let Some(list) = &node.membership.held_tables {
         replica.loading.hold_only.get_or_init(|| list.clone());
     }
@@ -67,6 +72,7 @@ pub(crate) fn start_replica<'a>(
         }
         // The replay comes first, so that the members in the log are known before any of them is asked.
         replica.replay().await?;
+        comparison::hold_entries_back(&replica);
         if let Some(removal) = identity.and_then(|identity| identity.removed) {
             tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
             replica.note_removal(removal.reason);

@@ -14,6 +14,7 @@
 //! A node that no member answers starts nevertheless: it needs a majority to do anything, or is the only node.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use tabularaft_engine::base::concurrent::join_all;
@@ -95,7 +96,12 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
     let answers = join_all(asked).await;
     peers.close().await;
     match answers.into_iter().flatten().max() {
-        None | Some(IncarnationStatus::Current) => true,
+        Some(IncarnationStatus::Current) => true,
+        None => {
+            // A sole voter has no leader to ask later.
+            replica.crash_state.is_unchecked.store(!replica.began_as_sole_voter(), Ordering::Release);
+            true
+        }
         Some(found) => {
             accept_later(node, Arc::downgrade(replica), found);
             false

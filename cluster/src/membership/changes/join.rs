@@ -69,6 +69,8 @@ struct RetiredFiles {
     retired: Option<Retired>,
     /// Whether the files have records that the cluster may lack.
     has_records: bool,
+    /// See `node/old_files.rs`.
+    are_old: bool,
 }
 
 impl Joining {
@@ -174,6 +176,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
         Reason::Rejoin => Ok(GivenUp::default()),
         _ => local_records::give_up(node, joining.local_data).await,
     };
+    let are_old = node.has_old_files();
     let former = Former::stop(node).await;
     if reason == Reason::Rejoin {
         former.release_memory();
@@ -183,7 +186,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
         let retired = former.retire(node, reason).await;
         let retired = retired.map_err(|error| rolled_back("moving local data away", &error))?;
         node.lifecycle.emit(Lifecycle::Retired);
-        let retired = RetiredFiles { retired, has_records: has_records_on_disk };
+        let retired = RetiredFiles { retired, has_records: has_records_on_disk, are_old };
         let replica = join_as_learner(node, &joining, &retired).await?;
         Ok((retired, replica, exported))
     };
@@ -320,8 +323,9 @@ async fn has_leader(replica: &Replica, members: &[String]) -> bool {
 
 /// From now on the node is this member for good: its former data is never restored.
 async fn commit_join(node: &Arc<NodeShared>, retired: &RetiredFiles) -> Result<(), JoinError> {
-    let RetiredFiles { retired, has_records } = retired.clone();
+    let RetiredFiles { retired, has_records, are_old } = retired.clone();
     let decided = on_disk(node, move |node| match has_records {
+        _ if are_old => node.storage.keep_old_files(retired.as_ref()),
         true => node.storage.discard_records(retired.as_ref()),
         false => node.storage.discard(retired.as_ref()),
     })

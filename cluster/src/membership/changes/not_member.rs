@@ -13,6 +13,7 @@ use tabularaft_store::LogIndex;
 use tokio::sync::MutexGuard;
 
 use crate::node::lifecycle::Lifecycle;
+use crate::node::old_files::REFUSED_AS_COPY;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 
@@ -100,8 +101,9 @@ async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: Incarna
         IncarnationStatus::Duplicate { at } => {
             simulation::mark!("second node on the same data that was refused");
             let reason = format!(
-                "refused, because {} already runs at {at}, on the data that this data directory is a copy of: stop that \
-                 one first, or give this node another name and an empty data directory",
+                "{REFUSED_AS_COPY} {} already runs at {at}, on the data that this data directory is a copy of, and stays refused \
+                 after a restart: give this node another name and an empty data directory, or make it a cluster of its own with \
+                 `store-admin recover --keep`. To replace the other node, stop that one first",
                 node.name
             );
             tracing::error!(reason, "this node does not vote");
@@ -112,7 +114,7 @@ async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: Incarna
 }
 
 /// Stops the application's services with the hooks of a leave, or they would answer from copies that never change again.
-async fn end_membership(node: &NodeShared, reason: String, event: Lifecycle) {
+pub(crate) async fn end_membership(node: &NodeShared, reason: String, event: Lifecycle) {
     // First, so that the node is not ready while the hooks run, and stays removed if the process ends in one of them.
     node.storage.mark_removed(reason);
     node.lifecycle.emit(event);
@@ -123,7 +125,10 @@ async fn end_membership(node: &NodeShared, reason: String, event: Lifecycle) {
 
 /// Blocks other changes of this node's membership. `None`: the node does not run the notified replica any more,
 /// it knows already that it is no member, or another change takes too long.
-async fn lock_membership<'n>(node: &'n NodeShared, notified: &Weak<Replica>) -> Option<MutexGuard<'n, ()>> {
+pub(crate) async fn lock_membership<'n>(
+    node: &'n NodeShared,
+    notified: &Weak<Replica>,
+) -> Option<MutexGuard<'n, ()>> {
     // An application that keeps trying to join must not prevent the node from learning why it cannot, so this
     // waits. It polls instead of queueing, so as not to delay changes once the node runs another replica.
     let give_up = runtime::now() + GIVE_UP_AFTER;

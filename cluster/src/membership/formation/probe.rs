@@ -12,6 +12,7 @@ use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
 use tabularaft_engine::transport::{PeerIdentity, check_address};
 use tabularaft_schema::__private::LeanCollect;
+use tabularaft_schema::NodeName;
 
 use super::decision::{Contact, Known, Round, ordinal};
 use super::state::KNOWN_MAX;
@@ -200,7 +201,11 @@ pub(crate) fn note_foreign_dialer(node: &NodeShared, dialer: &PeerIdentity, ours
         "{name} at {address} expects a member of cluster {theirs:032x} here, but this node is in cluster {ours:032x}; \
          if this node has lost its data directory, run `store-admin cluster join {address}`"
     );
+    warn_of_other_cluster(node, name, warning);
+}
 
+/// Shows a warning about this peer in the status, for some seconds.
+pub(crate) fn warn_of_other_cluster(node: &NodeShared, name: &NodeName, warning: String) {
     let mut others = node.membership.formation.other_clusters.lock();
     if others.len() < KNOWN_MAX || others.contains_key(name) {
         others.insert(name.clone(), (warning, runtime::now() + runtime::ms(FOREIGN_DIALER_MS)));

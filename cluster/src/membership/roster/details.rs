@@ -245,7 +245,10 @@ fn standing(
             .is_some_and(|replica| replica.is_leading() && replica.voter_space.lock().is_nearly_full),
         knows_of_disk: replica.is_some_and(|replica| replica.member_disks.knows_of_disk()),
     };
-    (standing, disk_error.or(rejoin_error).or(missing_file))
+    (
+        standing,
+        disk_error.or(rejoin_error).or(missing_file).or_else(|| node.storage.why_stopped_for_old_files()),
+    )
 }
 
 /// The operator has another working directory than the node.

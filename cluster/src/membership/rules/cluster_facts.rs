@@ -37,7 +37,7 @@ pub(crate) enum Attendance {
     Unreachable,
     /// A process runs at the member's address without the member's data.
     WithoutData,
-    /// A node of the member's name runs at its address, in another cluster.
+    /// A node of the member's name runs at its address, in another cluster or on files of another history.
     InOtherCluster,
 }
 

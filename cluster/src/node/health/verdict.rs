@@ -5,6 +5,7 @@ use std::time::Duration;
 use tabularaft_engine::raft::{Hearing, Stage, Stall};
 
 use super::indexes::awaiting_space_text;
+use crate::node::old_files::STOPPED_FOR_OLD_FILES;
 
 /// What a node knows about itself.
 pub(super) struct Facts {
@@ -136,6 +137,7 @@ fn tables(replica: &ReplicaFacts) -> Option<String> {
 fn member(replica: &ReplicaFacts) -> Option<String> {
     Some(match replica.exclusion.as_ref()? {
         Exclusion::Restarting => RESTARTING.to_owned(),
+        Exclusion::Removed(how) if how.starts_with(STOPPED_FOR_OLD_FILES) => format!("this node was {how}"),
         Exclusion::Removed(how) => {
             format!(
                 "this node was {how}; `store-admin cluster join` makes it a member again, with `--on-local-data` if it has records"

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use postcard::de_flavors::Slice;
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_engine::base::encoding::encode_message;
 use tabularaft_engine::base::runtime;
@@ -19,7 +20,7 @@ use crate::admin::auth::admission::Admitted;
 use crate::admin::auth::caller::Caller;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
-use crate::remote::message::{Ask, Head, Outcome, Reply};
+use crate::remote::message::{Ask, Head, Outcome, Reply, decode_request};
 use crate::remote::seen::Seen;
 
 /// How long a node tries to reach the sender's position, before the sender tries another.
@@ -30,7 +31,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 /// Serves a request that has come through the node's own port. The encoded [`Answer`] holds its share of the budget until it
 /// is sent.
 pub(crate) async fn serve(node: &Arc<NodeShared>, from: &str, request: Bytes) -> Bytes {
-    let Ok((head, ask)) = postcard::from_bytes::<(Head, Ask)>(&request) else {
+    let Ok((head, ask)) = decode_request(Slice::new(&request)) else {
         return not_understood().into();
     };
     drop(request);
@@ -174,7 +175,7 @@ impl<'a> Serving<'a> {
             Ask::Contract { name, own } => definitions::contract(node, name, own).await,
             Ask::Drop(name) => definitions::drop_table(node, name).await,
             Ask::Write { tables, request } => {
-                writes::write(node, replica, tables, request, origin, *deadline).await
+                writes::write(node, replica, &self.head, tables, request, origin, *deadline).await
             }
             Ask::Watch { table, keys, after, waits, fence } => {
                 let wait = waits.then(|| changes::poll_wait(self.head.wait_ms));

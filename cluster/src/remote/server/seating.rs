@@ -44,7 +44,7 @@ mod tests {
         let after = WatchCursor { position: ClusterPosition::from_parts(Default::default()), given: 0 };
         let watch =
             Ask::Watch { table, keys: tabularaft_store::IndexBounds::ALL, after, waits: true, fence: None };
-        let head = Head { after: Some(Default::default()), wait_ms: 1_800, wants_voters: true };
+        let head = Head { after: Some(Default::default()), wait_ms: 1_800, wants_voters: true, stamp: None };
 
         let recognised = [watch, Ask::Greet].map(|ask| is_watch(&postcard::to_stdvec(&(head, ask)).unwrap()));
         assert_eq!(recognised, [true, false]);

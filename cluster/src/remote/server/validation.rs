@@ -73,7 +73,7 @@ fn check_write(schema: &Schema, known: &[Known], request: &Request) -> Result<()
             | Guard::Present { .. }
             | Guard::Value { .. }
             | Guard::Token(_) => {}
-            Guard::Empty { .. } | Guard::Term(_) => return Err(only_records()),
+            Guard::Empty { .. } | Guard::Term(_) | Guard::InOrder { .. } => return Err(only_records()),
         }
     }
 

@@ -1,20 +1,24 @@
-//! Writes for a remote table. The node proposes them as its own, so they outlast a change of the leader.
+//! Writes for a remote table. The node proposes them as its own, with a guard that keeps the order of their client.
 
 use std::time::Instant;
 
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::WriteError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::write::{Op, Request};
-use tabularaft_store::View;
+use tabularaft_engine::write::{Guard, Op, Rejection, Request, WriteStamp};
+use tabularaft_store::{Position, View, feature_level};
 
 use super::tables::{Origin, table_of};
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
-use crate::remote::message::Outcome;
+use crate::remote::message::{Head, Outcome};
 use crate::remote::shape::Known;
 
 pub(super) async fn write(
     node: &NodeShared,
     replica: &Replica,
+    head: &Head,
     tables: &[Known],
     request: &Request,
     origin: Origin,
@@ -24,7 +28,42 @@ pub(super) async fn write(
     // A stopping node waits for the writes of its own program too, and refuses none: shutdown hooks may still write.
     let _accepted = if origin == Origin::ThisNode { node.admin.accept_write() } else { None };
     node.record_types.cautions.note_updates(replica, request);
-    Ok(Outcome::Written(node.write(request.clone(), deadline).await?))
+
+    let mut request = request.clone();
+    let is_of_client = origin == Origin::Elsewhere && !request.ops.is_empty();
+    if let Some(seen) =
+        head.after.filter(|_| is_of_client && !simulation::has(Mutation::LateClientWritesDecided))
+    {
+        request.guards.insert(0, order_guard(&replica.store.read(), seen.applied, head.stamp)?);
+    }
+
+    match node.write_lent(&mut request, deadline).await {
+        // Only that guard rejects a write of records in this way.
+        Err(WriteError::Rejected(Rejection::Member(_))) => {
+            // The reply has to bring the client a position that the leader accepts.
+            replica.catch_up_within(deadline.saturating_duration_since(runtime::now())).await;
+            Err(too_late())
+        }
+        written => Ok(Outcome::Written(written?)),
+    }
+}
+
+/// An older client sends no stamp, and an older leader reads none. The write is then bound only to its term.
+fn order_guard(view: &View, seen: Position, stamp: Option<WriteStamp>) -> Result<Guard, Failure> {
+    if view.applied().is_some_and(|applied| applied.term > seen.term) {
+        return Err(too_late());
+    }
+
+    Ok(match stamp.filter(|_| view.system().feature_level() >= feature_level::WRITE_ORDER) {
+        Some(stamp) => Guard::InOrder { seen, stamp },
+        None => Guard::Term(seen.term),
+    })
+}
+
+/// Clients of every release repeat a write after this failure, if they still wait for the write.
+fn too_late() -> Failure {
+    simulation::mark!("client's write that came too late");
+    Failure::unavailable("a failover or a later write of this client has overtaken the write")
 }
 
 /// Only records of the named tables may be written.

@@ -3,9 +3,8 @@
 //! An operation can be one byte in a request, and more than a hundred in memory. So the size of a body bounds too little.
 
 use postcard::de_flavors::{Flavor, Slice};
-use serde::Deserialize as _;
 
-use crate::remote::message::{Ask, Head, What};
+use crate::remote::message::{Ask, Head, What, decode_request};
 
 /// The most bytes of tags, numbers and lengths that an operation or a guard of a typed handle has, on average.
 const STRUCTURE_BYTES_PER_ITEM: usize = 24;
@@ -23,8 +22,14 @@ pub(super) fn decode_bounded(bytes: &[u8], items_max: u32) -> Result<(Head, Ask)
     let mut structure_left =
         (items_max as usize).max(ITEMS_ALWAYS_ALLOWED).saturating_mul(STRUCTURE_BYTES_PER_ITEM);
     let source = BoundedSlice { slice: Slice::new(bytes), structure_left: &mut structure_left };
-    let decoded = <(Head, Ask)>::deserialize(&mut postcard::Deserializer::from_flavor(source));
-    decoded.map_err(|_| if structure_left == 0 { Undecodable::TooManyItems } else { Undecodable::Unknown })
+    let decoded = decode_request(source);
+
+    // The bound may also have cut the stamp off.
+    if structure_left == 0 {
+        Err(Undecodable::TooManyItems)
+    } else {
+        decoded.map_err(|_| Undecodable::Unknown)
+    }
 }
 
 /// What the items of a decoded request take beside their keys and records.

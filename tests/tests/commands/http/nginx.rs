@@ -4,6 +4,7 @@ use std::fs;
 use std::net::TcpStream;
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -11,7 +12,7 @@ use tabularaft::remote::{RemoteSubscription, RemoteTable};
 use tabularaft::{Record, Rejection, WriteError};
 use tabularaft_processes::network::reserved_port::ReservedPort;
 use tabularaft_processes::{
-    NodeProcess, OwnedChild, await_one_cluster, has_program, on_loopback, static_seeds,
+    NodeProcess, OwnedChild, await_one_cluster, has_program, leader_of, on_loopback, static_seeds,
 };
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 use tokio::runtime::Runtime;
@@ -209,6 +210,40 @@ fn a_drained_rolling_restart_behind_nginx_fails_no_write_and_misses_no_change() 
     keys.sort_unstable();
     eprintln!("{} changes; JSON and typed writes: {written:?}", keys.len());
     assert!(keys.into_iter().eq(1..next.into_inner()));
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn a_late_write_at_a_paused_follower_undoes_nothing() {
+    if !has_program("nginx") {
+        return;
+    }
+    let proxied = Proxied::start();
+    let runtime = Runtime::new().unwrap();
+    let users = runtime.block_on(proxied.typed_users());
+    let hasty = users.with_timeout(Duration::from_secs(1));
+    let leader = leader_of(&proxied.nodes);
+    let follower = proxied.nodes.iter().find(|node| node.address != leader.address).unwrap();
+
+    follower.process().pause();
+    let mut unknown = 0;
+    for id in 0.. {
+        let first = runtime.block_on(hasty.insert(&User { id, name: "first".to_owned() }));
+        unknown += u32::from(matches!(first, Err(WriteError::Unknown { .. })));
+        wait_for_blocking("the second write succeeds", PATIENCE, || {
+            runtime.block_on(hasty.insert(&User { id, name: "second".to_owned() })).is_ok()
+        });
+        if unknown == 5 {
+            break;
+        }
+    }
+    follower.process().signal(rustix::process::Signal::CONT);
+
+    // This write queues behind the requests that the follower has found in its sockets.
+    follower.until_done(r#"put user {"id":1000000,"name":"second"}"#);
+    runtime.block_on(users.linearize()).unwrap();
+    let found = runtime.block_on(users.query().records()).unwrap();
+    assert!(found.iter().all(|user| user.name == "second"), "{found:?}");
 }
 
 /// Waits until each count has grown.

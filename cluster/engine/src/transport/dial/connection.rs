@@ -296,7 +296,7 @@ impl Connection {
     }
 
     /// The newest feature level that the node at the other end understands.
-    pub(crate) fn peer_level(&self) -> u32 {
+    pub fn peer_level(&self) -> u32 {
         self.link.peer.feature_level
     }
 

@@ -23,6 +23,9 @@ pub trait Admission: Send + Sync + 'static {
         None
     }
 
+    /// Called for a dialer that has proven the secret, and expects another node here.
+    fn note_misdirected(&self, _hello: &Hello) {}
+
     /// Decides whether a dialer that has proven the secret may connect. The transport has already checked protocol
     /// version, secret and `wants`. An open connection is checked again at each
     /// [`check_admissions`](crate::transport::Listener::check_admissions).

@@ -241,6 +241,7 @@ fn decide(
     })?;
     let accepted = Accepted { identity: admission.identity(), feature_level: admission.feature_level() };
     if let Some(wanted) = hello.wants.filter(|wanted| *wanted != accepted.identity.node_id) {
+        admission.note_misdirected(&hello);
         return Err(match admission.why_not_started_as(wanted) {
             Some(why) => Refusal::NotReady { why },
             None => Refusal::WrongNode { wanted, actual: accepted.identity.node_id },

@@ -21,7 +21,7 @@ use crate::remote::server::{seen, serve};
 use crate::remote::shape::{Known, Shape};
 use crate::remote::tunnel::{TunnelRequest, answer_in, encode_request};
 
-pub(super) const HEAD: Head = Head { after: None, wait_ms: 60_000, wants_voters: true };
+pub(super) const HEAD: Head = Head { after: None, wait_ms: 60_000, wants_voters: true, stamp: None };
 
 #[derive(Record, Serialize, Deserialize, Debug, PartialEq)]
 #[record(table = "mine", copy = "ram", crate = "tabularaft_schema")]

@@ -202,11 +202,37 @@ fn the_hold_only_lists_of_level_4_are_read() {
     assert_eq!(on_disk(data.path()).view().system().hold_only(2), Some(&tables));
 }
 
+#[test]
+fn the_former_starts_of_level_5_are_read() {
+    let starts: Vec<u64> = (1..=20).map(|count| count << 32 | 7).collect();
+    let mut log = log_with_epochs();
+    let understood_by = vec![Incarnation { node: 2, start: 0 }];
+    log.append(vec![Effect::Member(MemberChange::RaiseLevel { level: 5, understood_by })]);
+    for &start in &starts {
+        let started =
+            MemberChange::Started { node: 2, start, address: "host:7100".into(), labels: Box::default() };
+        log.append(vec![Effect::Member(started.clone()), Effect::Member(started)]);
+    }
+
+    let data = tempfile::tempdir().unwrap();
+    let store = on_disk(data.path());
+    log.feed(&store);
+    check_level(5, "snapshot_meta.bin", &store.view().snapshot_meta());
+    store.close().unwrap();
+    drop(store);
+
+    assert_eq!(on_disk(data.path()).view().system().starts_of(2), starts[3..]);
+}
+
 pub(super) fn check_level_4(file: &str, bytes: &[u8]) {
-    let path = dir().with_file_name("store-v4").join(file);
+    check_level(feature_level::EPOCHS, file, bytes);
+}
+
+fn check_level(level: u8, file: &str, bytes: &[u8]) {
+    let path = dir().with_file_name(format!("store-v{level}")).join(file);
     if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
         std::fs::write(&path, bytes).unwrap();
     }
     assert_eq!(std::fs::read(path).unwrap(), bytes, "{file} has changed");
-    assert_eq!(bytes[0], feature_level::EPOCHS);
+    assert_eq!(bytes[0], level);
 }

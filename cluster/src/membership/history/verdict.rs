@@ -1,0 +1,113 @@
+//! Which side of two different histories stops. Each voter decides for itself, from the two summaries.
+
+use tabularaft_store::Incarnation;
+use tabularaft_store::feature_level::FORMER_STARTS;
+
+use super::summary::{HistorySummary, NodeHistory};
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum HistoryVerdict {
+    /// The peer's side runs on a copy.
+    Continue,
+    /// This node runs on old files, and waits for an operator.
+    Stop,
+    /// The same, but the other history expects this node, so it rejoins unless this start has accepted a write.
+    StopAndRejoin,
+}
+
+/// The voter that decides.
+pub(super) struct Deciding<'a> {
+    pub(super) incarnation: Incarnation,
+    pub(super) address: &'a str,
+    /// Below feature level 5, the summary no longer has the start before the present start.
+    pub(super) former_start: Option<u64>,
+}
+
+impl Deciding<'_> {
+    pub(super) fn verdict(&self, own: &HistorySummary, theirs: &HistorySummary) -> HistoryVerdict {
+        let Incarnation { node, start } = self.incarnation;
+        let Some(here) = own.node(node) else { return HistoryVerdict::Continue };
+        let removed_long_ago =
+            NodeHistory { id: node, name: here.name.clone(), address: None, starts: Vec::new() };
+        let there = theirs.node(node).unwrap_or(&removed_long_ago);
+        // A node that the other history has never admitted did not exist when the files were copied.
+        if node >= theirs.next_node_id || here.name != there.name {
+            return HistoryVerdict::Continue;
+        }
+
+        let runs_elsewhere = there.address.as_deref().is_some_and(|address| address != self.address);
+        let is_clone =
+            there.contains(start).unwrap_or(runs_elsewhere && theirs.feature_level < FORMER_STARTS);
+        // So it looks to both sides when a drill uses a copy from before the original's last restart.
+        let is_undecidable = theirs.voters == own.voters && runs_elsewhere && here.lacks_a_start_of(there);
+        if is_clone || is_undecidable || theirs.voters < own.voters {
+            return HistoryVerdict::Continue;
+        }
+
+        // Only a sole voter knows of all writes, and only of those since its start.
+        let mut earlier_starts =
+            here.starts.iter().chain(&self.former_start).filter(|earlier| **earlier != start);
+        let knows_all_writes =
+            own.voters == 1 && earlier_starts.all(|earlier| there.contains(*earlier) != Some(false));
+        // Perhaps under a later id.
+        let is_expected = theirs
+            .nodes
+            .iter()
+            .any(|member| member.name == here.name && member.address.as_deref() == Some(self.address));
+        if knows_all_writes && is_expected { HistoryVerdict::StopAndRejoin } else { HistoryVerdict::Stop }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::HistoryVerdict::{Continue, Stop, StopAndRejoin};
+    use super::*;
+
+    /// Each start is its count, and a letter as its nonce. The text is the wire format.
+    fn history(voters: u64, address: &str, starts: &str) -> HistorySummary {
+        let starts: Vec<u64> = starts
+            .split(' ')
+            .map(str::as_bytes)
+            .map(|start| u64::from(start[0] - b'0') << 32 | u64::from(start[1]))
+            .collect();
+        let json = format!(
+            r#"{{"cluster_id":7,"applied":{{"term":1,"index":9}},"last_synced":null,"voters":{voters},"next_node_id":2,
+                "feature_level":5,"nodes":[{{"id":1,"name":"n1@host","address":"{address}","starts":{starts:?}}}]}}"#
+        );
+        serde_json::from_str(&json).unwrap()
+    }
+
+    #[test]
+    fn the_side_on_old_files_stops_and_an_original_continues() {
+        for (case, (voters, starts), theirs, expected) in [
+            ("restored founder", (1, "1a 2b"), history(3, "here", "1a"), StopAndRejoin),
+            ("the original had restarted", (1, "1a 2b"), history(3, "here", "1a 2c 3c"), StopAndRejoin),
+            ("the same below level 5", (1, "2b"), history(3, "here", "3c"), StopAndRejoin),
+            ("second start on the old files", (1, "1a 2b 3b"), history(3, "here", "1a"), Stop),
+            ("restored at another address", (1, "1a 2b"), history(3, "there", "1a 2c"), Stop),
+            ("restored majority", (3, "1a 2b"), history(5, "here", "1a"), Stop),
+            ("the clone of a drill", (1, "1a 2b"), history(1, "there", "1a"), Stop),
+            ("its original", (1, "1a"), history(3, "there", "1a 2b"), Continue),
+            (
+                "its original below level 5",
+                (1, "1a"),
+                HistorySummary { feature_level: 4, ..history(3, "there", "2b") },
+                Continue,
+            ),
+            ("many restarts ago, and moved", (1, "1a 2b"), history(3, "there", "8c 9c"), Stop),
+            (
+                "many removals ago",
+                (1, "1a 2b"),
+                HistorySummary { nodes: Vec::new(), ..history(3, "", "1a") },
+                Stop,
+            ),
+            ("its original after a restart", (1, "1a 2c"), history(1, "there", "1a 2b"), Continue),
+            ("a peer of a restored founder", (3, "1a 2c"), history(1, "here", "1a"), Continue),
+        ] {
+            let own = history(voters, "here", starts);
+            let incarnation = Incarnation { node: 1, start: *own.nodes[0].starts.last().unwrap() };
+            let deciding = Deciding { incarnation, address: "here", former_start: None };
+            assert_eq!(deciding.verdict(&own, &theirs), expected, "{case}");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! A node on old files stops serving, and rejoins if that gives up no write.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use tabularaft_engine::base::backoff::Backoff;
+use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::{runtime, simulation};
+use tabularaft_engine::replica::Replica;
+use tabularaft_schema::NodeName;
+
+use super::summary::HistorySummary;
+use crate::membership::changes::not_member::{end_membership, lock_membership};
+use crate::node::lifecycle::Lifecycle;
+use crate::node::old_files::STOPPED_FOR_OLD_FILES;
+use crate::node::shared::NodeShared;
+
+const ANSWER_MS: u64 = 1_500;
+const REJOIN_PAUSE_MIN: Duration = Duration::from_millis(500);
+const REJOIN_PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// The peer that has proven another history.
+pub(super) struct OtherSide {
+    pub(super) name: NodeName,
+    pub(super) address: String,
+    pub(super) history: HistorySummary,
+}
+
+impl OtherSide {
+    /// In a task of its own, because the change ends the replica and its tasks.
+    pub(super) fn yield_later(self, node: Arc<NodeShared>, replica: Weak<Replica>, may_rejoin: bool) {
+        node.executor().spawn(async move {
+            if self.stop(&node, &replica, may_rejoin).await == Some(true) {
+                self.rejoin(&node).await;
+            }
+        });
+    }
+
+    /// Returns whether the node rejoins by itself. `None`: the node is busy with another change of its membership.
+    async fn stop(&self, node: &Arc<NodeShared>, replica: &Weak<Replica>, may_rejoin: bool) -> Option<bool> {
+        let _cycle = lock_membership(node, replica).await?;
+        let replica = replica.upgrade()?;
+
+        // The pause comes before the look, so that no acknowledged write escapes.
+        replica.pause().await;
+        let rejoins = may_rejoin && !replica.has_accepted_writes.load(Ordering::Acquire);
+        let reason = self.reason(&replica, rejoins);
+        drop(replica);
+
+        simulation::mark!("node that was stopped for its old files");
+        tracing::error!(reason, rejoins, "this node takes no more writes");
+        end_membership(node, reason, Lifecycle::OldFiles { peer: self.name.clone() }).await;
+        Some((node.wiring.run_again)(node).await && rejoins)
+    }
+
+    fn reason(&self, replica: &Replica, has_no_writes: bool) -> String {
+        let Self { name: peer, address, history } = self;
+        let Replica { name, advertise, .. } = replica;
+        let writes = if has_no_writes {
+            "has acknowledged no write to a replicated table"
+        } else {
+            "may have acknowledged writes"
+        };
+        format!(
+            "{STOPPED_FOR_OLD_FILES}: {name} (log index {}) has another history than {peer} at {address} (log index {}), and \
+             {writes} on these files. To keep the history of {peer}, run `store-admin --node {advertise} cluster join {address} \
+             --on-local-data export`; if that side has no quorum, first follow its status. To keep the history of {name}, \
+             stop all nodes, run `store-admin recover --data-dir DIR --keep {name}`, start {name}, and rebuild each other member \
+             with `store-admin recover --from-cluster {advertise}` before you start that member",
+            replica.store.view().applied_index(),
+            history.applied.index,
+        )
+    }
+
+    /// Tries until this node or an operator has made the node a member.
+    async fn rejoin(&self, node: &Arc<NodeShared>) {
+        let mut members = vec![&self.address];
+        members.extend(
+            self.history
+                .nodes
+                .iter()
+                .filter(|other| other.name != node.name)
+                .flat_map(|other| &other.address),
+        );
+
+        let mut backoff = Backoff::new(REJOIN_PAUSE_MIN, REJOIN_PAUSE_MAX);
+        while !node.is_stopping() && node.storage.why_stopped_for_old_files().is_some() {
+            if let Some(leader) = leader_among(node, &members).await
+                && let Err(error) = (node.wiring.rejoin)(node, leader).await
+            {
+                tracing::warn!(%error, leader, "rejoining in place of the old files failed, it is tried again");
+            }
+            runtime::within(backoff.pause(), node.stopping()).await;
+        }
+    }
+}
+
+/// A follower may still name this node as its leader, and a join through that follower would hang.
+async fn leader_among<'a>(node: &NodeShared, members: &[&'a String]) -> Option<&'a String> {
+    let peers = Arc::clone(&node.replica()?.peers);
+    let asked = members.iter().map(|member| peers.presence_at(member, node.config.patience_ms(ANSWER_MS)));
+
+    let place = join_all(asked)
+        .await
+        .into_iter()
+        .position(|presence| presence.is_some_and(|presence| presence.leads))?;
+    members.get(place).copied()
+}
