@@ -26,16 +26,27 @@ struct Book {
 }
 
 /// One operation of one client. A client runs one operation at a time; one that dies, or does not learn the
-/// outcome, continues under a new number.
+/// outcome, continues under a new number, as checkers of histories expect. Its caller stays the same.
 #[derive(Debug, Clone)]
 pub(crate) struct Operation {
     pub(crate) client: u64,
+    /// `None`: the order of its writes is not checked.
+    pub(crate) caller: Option<Caller>,
     pub(crate) table: &'static str,
     pub(crate) key: String,
     pub(crate) what: What,
     pub(crate) began_us: u64,
     /// `None`: the client died first, or the run ended.
     pub(crate) end: Option<End>,
+}
+
+/// A `Node` or a `Client` with its clones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Caller {
+    /// The node on this machine, in this start of its process.
+    Member(usize, u64),
+    /// A client on a machine of its own, which outlives the nodes.
+    Outside(u64),
 }
 
 /// The requested operation.
@@ -111,9 +122,29 @@ impl ClientLog {
 
     /// Records an operation before it is sent, and returns its number.
     pub(crate) fn begin(&self, client: u64, table: &'static str, key: &str, what: What) -> usize {
+        self.begin_as(None, client, table, key, what)
+    }
+
+    /// The same for a known caller.
+    pub(crate) fn begin_as(
+        &self,
+        caller: Option<Caller>,
+        client: u64,
+        table: &'static str,
+        key: &str,
+        what: What,
+    ) -> usize {
         let mut book = self.book();
         let began_us = (self.clock)();
-        book.operations.push(Operation { client, table, key: key.to_owned(), what, began_us, end: None });
+        book.operations.push(Operation {
+            client,
+            caller,
+            table,
+            key: key.to_owned(),
+            what,
+            began_us,
+            end: None,
+        });
         book.operations.len() - 1
     }
 

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use tabularaft::{Node, WriteError};
 
-use super::client_log::{ClientLog, Reply, What};
+use super::client_log::{Caller, ClientLog, Reply, What};
 use super::execute::{ACCOUNTS, Lease, Word, perform, table};
+use super::polled::polled;
 use super::random::Random;
 use super::remote;
 use crate::tables::{DiscWord, RamWord};
@@ -34,6 +35,7 @@ pub(super) struct Clients {
 pub(super) struct Client {
     pub(super) clients: Clients,
     pub(super) node: Node,
+    caller: Caller,
     random: Random,
     /// Present if it uses remote tables.
     remote: Option<tabularaft::remote::Client>,
@@ -47,6 +49,8 @@ pub(super) const BUSY_MS: u64 = 60;
 pub(super) const IDLE_MS: u64 = 3_000;
 /// One in this many operations is on large records.
 const LARGE_ONE_IN: u64 = 60;
+/// One in this many operations is dropped by its caller, unless it ends within a few polls or milliseconds.
+const DROPPED_ONE_IN: u64 = 10;
 /// While the cluster heals, the longest pause of every client is at least this long.
 const CALM_MS: u64 = 800;
 
@@ -67,20 +71,18 @@ impl Clients {
         self.next.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// A client of `node`, which runs until the clients are stopped or its process dies.
+    /// A client in the process of `node`, which runs until the clients are stopped or its process dies.
     pub(super) fn client(
         &self,
         node: Node,
+        caller: Caller,
+        remote: Option<tabularaft::remote::Client>,
         random: Random,
         pause_most_ms: u64,
     ) -> impl Future<Output = ()> + Send + 'static {
         let number = self.next();
-        let remote = match number % 5 {
-            0 => remote::outside(&node),
-            1 => Some(node.client()),
-            _ => None,
-        };
-        let client = Client { clients: self.clone(), node, random, remote, number, pause_most_ms };
+        let remote = remote.or_else(|| number.is_multiple_of(5).then(|| node.client()));
+        let client = Client { clients: self.clone(), node, caller, random, remote, number, pause_most_ms };
         client.run()
     }
 }
@@ -89,11 +91,22 @@ impl Client {
     async fn run(mut self) {
         while !self.clients.stop.load(Ordering::Relaxed) {
             if !self.act().await {
-                self.number = self.clients.next();
+                self.write_again().await;
             }
             let is_calm = self.clients.calm.load(Ordering::Relaxed);
             let pause_most_ms = self.pause_most_ms.max(if is_calm { CALM_MS } else { 0 });
             tokio::time::sleep(Duration::from_millis(self.random.between(1, pause_most_ms))).await;
+        }
+    }
+
+    /// After an unknown outcome, a caller writes again at once.
+    async fn write_again(&mut self) {
+        let table = if self.clients.ram_only.load(Ordering::Relaxed) { "ram_event" } else { "disc_event" };
+        tokio::time::sleep(Duration::from_millis(1)).await;
+
+        self.number = self.clients.next();
+        if !self.add(table).await {
+            self.number = self.clients.next();
         }
     }
 
@@ -133,17 +146,33 @@ impl Client {
         format!("k{}", self.random.below(KEYS))
     }
 
-    async fn perform(&self, table: &'static str, key: &str, what: What) -> bool {
-        self.perform_as(self.number, table, key, what).await
+    async fn perform(&mut self, table: &'static str, key: &str, what: What) -> bool {
+        if !self.random.once_in(DROPPED_ONE_IN) {
+            return self.perform_as(self.number, table, key, what).await;
+        }
+
+        let polls = self.random.between(1, 8);
+        let patience = Duration::from_millis(1 << self.random.below(10));
+        let operation =
+            self.clients.ledger.begin_as(Some(self.caller), self.number, table, key, what.clone());
+        let reply = tokio::time::timeout(patience, polled(self.send(table, key, &what), polls)).await;
+        self.end(operation, reply.ok().flatten().unwrap_or(Reply::Unknown))
     }
 
     pub(super) async fn perform_as(&self, number: u64, table: &'static str, key: &str, what: What) -> bool {
-        let operation = self.clients.ledger.begin(number, table, key, what.clone());
+        let operation = self.clients.ledger.begin_as(Some(self.caller), number, table, key, what.clone());
+        self.end(operation, self.send(table, key, &what).await)
+    }
+
+    async fn send(&self, table: &'static str, key: &str, what: &What) -> Reply {
         let reply = match &self.remote {
-            Some(client) => Box::pin(remote::perform(client, table, key, &what)).await,
-            None => perform(&self.node, table, key, &what).await,
+            Some(client) => Box::pin(remote::perform(client, table, key, what)).await,
+            None => Box::pin(perform(&self.node, table, key, what)).await,
         };
-        let reply = reply.unwrap_or_else(|| Reply::No(format!("there is no table {table}")));
+        reply.unwrap_or_else(|| Reply::No(format!("there is no table {table}")))
+    }
+
+    fn end(&self, operation: usize, reply: Reply) -> bool {
         let knows = reply != Reply::Unknown;
         self.clients.ledger.end(operation, reply);
         knows
@@ -160,9 +189,13 @@ impl Client {
     }
 
     async fn swap<W: Word>(&mut self, name: &'static str) -> bool {
-        let Some(table) = table::<W>(&self.node) else { return true };
         let (key, value) = (self.key(), self.clients.next());
-        let Ok(found) = table.get_versioned(&key) else { return true };
+        let found = match &self.remote {
+            Some(client) => remote::versioned::<W>(client, &key).await,
+            None => table::<W>(&self.node).and_then(|table| table.get_versioned(&key).ok()),
+        };
+
+        let Some(found) = found else { return true };
         let expected = found.map_or(0, |found| found.version);
         self.perform(name, &key, What::Swap { expected, value }).await
     }

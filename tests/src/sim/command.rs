@@ -14,12 +14,13 @@ use super::discovering::trials::{Figures, TRIALS, Trial};
 use super::event_counts::EventCounts;
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
-use super::{durability, log_output, restores, shard_losses, shards};
+use super::{durability, log_output, old_files, restores, shard_losses, shards};
 
 type TrialWithBug = fn(u64, Option<Mutation>) -> Result<Figures, String>;
 
 /// The trials that have bugs of their own to find.
-const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 4] = [
+const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 5] = [
+    (&old_files::BUGS, old_files::run_with),
     (&durability::BUGS, durability::run_with),
     (&shards::BUGS, shards::run_with),
     (&shard_losses::BUGS, shard_losses::run_with),
@@ -94,6 +95,8 @@ impl Wish {
 
 /// Runs the program with the arguments of this process.
 pub fn command() -> ExitCode {
+    super::linked_modules::assert_same_in_all_programs();
+
     let wish = Wish::parse_from(std::env::args_os().skip(1));
     if let Some(filter) = &wish.log {
         log_output::print_log(filter);

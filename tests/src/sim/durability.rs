@@ -22,7 +22,8 @@ use crate::tables::{DiscOnlyWord, DiscWord, RamWord};
 /// The bugs that this trial finds.
 pub(super) const BUGS: [Mutation; 2] = [Mutation::WrittenNeverSynced, Mutation::VersionReclaimedEarly];
 
-/// The leader's 200 ms, and the time that a simulated network and disk take for the sync.
+/// The leader's 200 ms (comparison.md, "What an acknowledged write survives"),
+/// and the time that a simulated network and disk take for the sync.
 const UNSYNCED_MS_MAX: u64 = 400;
 const ROUNDS: usize = 4;
 const KEY_BYTES: usize = 3_000;
@@ -40,7 +41,12 @@ pub(super) fn run(seed: u64) -> Result<Figures, String> {
 }
 
 pub(super) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, String> {
-    let (mut random, nodes) = (Random::new(seed, "durability"), if seed.is_multiple_of(3) { 1 } else { 3 });
+    let mut random = Random::new(seed, "durability");
+    let nodes = match seed % 6 {
+        0 | 3 => 1,
+        5 => 2,
+        _ => 3,
+    };
     let config = NodeConfig {
         heartbeat_ms: 50,
         election_ms: 600,

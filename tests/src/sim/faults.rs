@@ -1,4 +1,6 @@
 //! The sequence of faults that follows from the seed, each with its end.
+//!
+//! These faults overlap, and are short. `run/long_absence.rs` has the long ones, and `old_files/` has old snapshots.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -114,7 +116,7 @@ impl Faults {
         let members: Vec<Host> = situation.members.iter().copied().collect();
         let sound: Vec<Host> = situation.sound.iter().copied().collect();
         // Faults that may cost a node its memory hit only a minority at a time: ram tables are not guaranteed to
-        // survive more.
+        // survive more (failures.md, "Power loss and a stop of all nodes").
         let harmed_voters = situation.voters.difference(&situation.sound).count();
         let may_harm = (members.len() - sound.len()) < members.len().saturating_sub(1) / 2
             && harmed_voters < (situation.voters.len().saturating_sub(1) / 2).max(1);
@@ -125,6 +127,12 @@ impl Faults {
         let choice = self.random.below(100);
         match (choice, victim) {
             (0..=41, Some(host)) => self.harm(now_ms, choice, host),
+            // A pause costs no memory, so it may also hit a majority, or the only node.
+            (24..=31, None) => self.with_end(now_ms, Fault::Stop(any), 100, 5_000, Fault::Resume(any)),
+            // The ledger notes it if that was the last copy of a ram table.
+            (5..=11, None) if members.len() <= 2 => {
+                self.with_end(now_ms, Fault::Kill(any), 50, 4_000, Fault::Restart(any))
+            }
             (42..=47, _) => {
                 let count = self.random.between(1, members.len() as u64 / 2 + 1) as usize;
                 let mut cut = members.clone();
@@ -137,6 +145,10 @@ impl Faults {
             (48..=53, _) => self.lose_majority_briefly(now_ms, &members, situation),
             (54..=57, _) if any != other => {
                 self.with_end(now_ms, Fault::BlockOneWay(any, other), 200, 5_000, Fault::Heal)
+            }
+            (54..=57, _) => {
+                let client_machine = members.len() + situation.outside.len();
+                self.with_end(now_ms, Fault::BlockOneWay(client_machine, any), 200, 5_000, Fault::Heal)
             }
             (58, _) => self.with_end(now_ms, Fault::Star(any), 200, 5_000, Fault::Heal),
             (59..=60, _) if any != other => {
@@ -166,21 +178,23 @@ impl Faults {
             }
             (79..=81, Some(host)) => self.forget(now_ms, any, host),
             (79..=82, _) => vec![Fault::Jump(self.random.below(7_200_000) as i64 - 3_600_000)],
-            (83..=88, _) => {
-                let outside: Vec<Host> = situation.outside.iter().copied().collect();
-                let Some(host) = self.random.pick(&outside).copied() else { return Vec::new() };
-                if self.random.once_in(3) {
-                    self.later(now_ms, 20, 250, Fault::KillJoiner(host));
-                    self.later(now_ms, 300, 4_000, Fault::Restart(host));
-                }
-                vec![Fault::Join(host)]
-            }
+            (83..=88, _) => self.join(now_ms, situation),
             (89..=90, Some(host)) if members.len() > 3 => vec![Fault::Leave(host)],
             (91..=92, Some(host)) if members.len() > 3 => vec![Fault::Remove(host)],
             (93..=95, _) => vec![Fault::Table(self.random.below(3))],
             (96..=99, _) => vec![Fault::Copy(any, self.random.below(6))],
             _ => Vec::new(),
         }
+    }
+
+    fn join(&mut self, now_ms: u64, situation: &Situation) -> Vec<Fault> {
+        let outside: Vec<Host> = situation.outside.iter().copied().collect();
+        let Some(host) = self.random.pick(&outside).copied() else { return Vec::new() };
+        if self.random.once_in(3) {
+            self.later(now_ms, 20, 250, Fault::KillJoiner(host));
+            self.later(now_ms, 300, 4_000, Fault::Restart(host));
+        }
+        vec![Fault::Join(host)]
     }
 
     /// A fault of one machine that may cost its node what it has in memory.

@@ -67,6 +67,9 @@ async fn read(node: Node, ledger: ClientLog, reader: u64) -> Result<Holdings, St
     elements::<RamEvent>(&node, "ram_event", &mut holdings)?;
     elements::<DiscEvent>(&node, "disc_event", &mut holdings)?;
     holdings.sets.insert("disc_ticket", tickets(&node)?);
+    holdings.versions.extend(versions::<RamEvent>(&node, Event::number)?);
+    holdings.versions.extend(versions::<DiscEvent>(&node, Event::number)?);
+    holdings.versions.extend(versions::<Ticket>(&node, |ticket| ticket.holder)?);
     for account in all::<Account>(&node)? {
         holdings.balances.insert(account.number, account.balance);
     }
@@ -80,6 +83,20 @@ fn tickets(node: &Node) -> Result<Vec<u64>, String> {
         Some((found, number)) => Err(format!("ticket {} comes where {number} should", found.number)),
         None => Ok(tickets.into_iter().map(|ticket| ticket.holder).collect()),
     }
+}
+
+/// Each element with its version. No typed read returns the versions of a bag.
+fn versions<R: Record>(node: &Node, element: fn(&R) -> u64) -> Result<Vec<(u64, u64)>, String> {
+    let view = node.store_view().ok_or("the node restarts")?;
+    let copy = view.table_named(&R::declaration().def.name).ok_or("a table is gone")?;
+
+    let mut versions = Vec::new();
+    for stored in copy.rows() {
+        let stored = stored.map_err(|error| error.to_string())?;
+        let record = R::decode(stored.row().value()).map_err(|error| error.to_string())?;
+        versions.push((element(&record), stored.row().version()));
+    }
+    Ok(versions)
 }
 
 fn all<R: Record>(node: &Node) -> Result<Vec<R>, String> {

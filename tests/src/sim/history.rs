@@ -82,6 +82,7 @@ mod tests {
     fn a_write_is_two_lines_in_the_order_of_time() {
         let operation = |began_us, end: Option<(u64, Reply)>| Operation {
             client: 4,
+            caller: None,
             table: "disc_word",
             key: "k".to_owned(),
             what: What::Write(9),

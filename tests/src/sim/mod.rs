@@ -8,12 +8,15 @@
 //! | `operator/`, `run/operated.rs` | random administrative requests, and the promises that they must not break |
 //! | `fleet_state.rs`, `fault.rs`, `faults.rs` | how faults are applied to the cluster, their kinds, and their schedule |
 //! | `clients.rs`, `execute.rs`, `client_log.rs` | the clients' operations, their execution, their outcomes |
+//! | `load_balancer.rs`, `run/outside_clients.rs` | clients on a machine of their own |
 //! | `large.rs` | small requests that change large records |
 //! | `watchdog.rs` | invariants that are checked while it runs |
-//! | `oracle.rs`, `final_reads.rs` | the check of everything at the end |
+//! | `oracle.rs`, `order_oracle.rs`, `final_reads.rs` | the check of everything at the end |
 //! | `marks.rs`, `log_output.rs` | counts of the rare paths that nodes took; their log |
+//! | `linked_modules.rs` | keeps a seed's run the same in `trial` and in a test |
 //! | `mutations.rs` | bugs put back on purpose |
 //! | `data_dirs.rs` | data directories that are restored, copied, or without an identity |
+//! | `old_files/` | starts on snapshots that are older than joins, removals and upgrades, and drills beside the original |
 //! | `durability.rs` | what synced and written transactions survive |
 //! | `restores/` | deployments, restores and recoveries, against a ledger outside the clusters |
 //! | `shards/`, `shard_losses/` | sharded tables under moves and faults; under restores, losses and full volumes |
@@ -36,11 +39,15 @@ mod final_reads;
 mod fleet_state;
 pub(crate) mod history;
 mod large;
+mod linked_modules;
+mod load_balancer;
 mod log_output;
 mod marks;
 mod mutations;
+mod old_files;
 mod operator;
 pub(crate) mod oracle;
+mod order_oracle;
 mod panics;
 mod plan;
 mod ram_copies;
@@ -56,12 +63,11 @@ mod shard_losses;
 mod shards;
 mod watchdog;
 
-pub(crate) use tabularaft_testing::sim::{
-    clock, disk, event_counts, machine, network, pace, polled, random, world,
-};
-
 pub use command::command;
 pub use event_counts::EventCounts;
 pub use history::History;
 pub use mutations::{MUTATIONS, SEEDS_MAX, hunt};
 pub use plan::{Failure, Plan, Report};
+pub(crate) use tabularaft_testing::sim::{
+    clock, disk, event_counts, machine, network, pace, polled, random, world,
+};

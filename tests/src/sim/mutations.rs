@@ -14,7 +14,7 @@ pub const SEEDS_MAX: u64 = 300;
 /// The bugs that can be put back, each with a seed that finds it. Any change of the messages between nodes changes
 /// what a seed does, so the seed is only where a quick search begins. `None`: only the whole search looks for it,
 /// since few seeds find it, or a run that does is long.
-pub const MUTATIONS: [(Mutation, Option<u64>); 15] = [
+pub const MUTATIONS: [(Mutation, Option<u64>); 16] = [
     (Mutation::VoteNotSaved, Some(4)),
     (Mutation::AcknowledgedBeforeSync, Some(4)),
     (Mutation::FenceOff, None),
@@ -30,6 +30,7 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 15] = [
     (Mutation::MemoryDropped, Some(30)),
     (Mutation::MissingFilesCreated, None),
     (Mutation::PagesTrusted, None),
+    (Mutation::LateClientWritesDecided, Some(5)),
 ];
 
 /// The bugs that only runs with an operator find.
@@ -49,6 +50,7 @@ pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
         .map(|(bug, _)| bug)
         .chain(OPERATOR_MUTATIONS)
         .chain(super::durability::BUGS)
+        .chain(super::old_files::BUGS)
         .chain(super::shards::BUGS)
         .chain(super::shard_losses::BUGS)
         .chain(super::restores::BUGS)

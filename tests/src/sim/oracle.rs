@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::client_log::{Operation, Reply, What};
+use super::client_log::{Caller, Operation, Reply, What};
 use super::execute::{ACCOUNTS, DEPOSIT};
 
 /// What one node holds at the end.
@@ -16,6 +16,8 @@ pub(crate) struct Holdings {
     /// By table.
     pub(crate) sets: BTreeMap<&'static str, Vec<u64>>,
     pub(crate) balances: BTreeMap<u64, u64>,
+    /// The version of each element of the sets.
+    pub(crate) versions: BTreeMap<u64, u64>,
 }
 
 /// Checks all outcomes that clients received against each other and against the final contents.
@@ -25,6 +27,9 @@ pub(crate) struct Holdings {
 /// The first contradiction.
 pub(crate) fn check(operations: &[Operation], losses: u32, end: &Holdings) -> Result<(), String> {
     check_versions(operations)?;
+    super::order_oracle::check(operations, &end.versions)?;
+
+    // Limit: a ram table ends with its last copy (failures.md, "Power loss and a stop of all nodes").
     let mut by_key: BTreeMap<(&str, &str), Vec<&Operation>> = BTreeMap::new();
     for operation in operations.iter().filter(|operation| losses == 0 || !operation.is_in_ram()) {
         by_key.entry((operation.table, &operation.key)).or_default().push(operation);
@@ -55,7 +60,14 @@ pub(crate) fn check_dead(operations: &[Operation], died_us: u64, end: &Holdings)
     let there: BTreeSet<u64> = end.sets.get("ram_event").into_iter().flatten().copied().collect();
     let is_back = |operation: &&Operation| {
         let What::Add(element) = operation.what else { return false };
-        operation.table == "ram_event" && operation.began_us < died_us && there.contains(&element)
+        // The request of a client that has survived may reach a node only after the restart.
+        let is_earlier = match (operation.caller, &operation.end) {
+            (Some(Caller::Outside(_)), end) => {
+                operation.is_done() && end.as_ref().is_some_and(|end| end.at_us < died_us)
+            }
+            _ => operation.began_us < died_us,
+        };
+        operation.table == "ram_event" && is_earlier && there.contains(&element)
     };
     match operations.iter().find(is_back) {
         Some(operation) => {
@@ -247,6 +259,7 @@ mod tests {
     fn operation(what: What, began_us: u64, reply: Option<(u64, Reply)>) -> Operation {
         Operation {
             client: 1,
+            caller: None,
             table: "disc_word",
             key: "k".to_owned(),
             what,

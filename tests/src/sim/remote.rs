@@ -1,7 +1,7 @@
-//! The operations of [`execute`](super::execute) through remote tables: of a member, or of a client on its machine.
+//! The operations of [`execute`](super::execute) through remote tables: of a member, or of a client.
 
 use tabularaft::remote::Client;
-use tabularaft::{Node, Sum, TxError, WriteError};
+use tabularaft::{Node, Sum, TxError, Versioned, WriteError};
 
 use super::client_log::{Reply, What};
 use super::execute::{Account, PATIENCE, Ticket, Word, reply_of};
@@ -31,6 +31,10 @@ pub(super) async fn perform(client: &Client, table: &str, key: &str, what: &What
         (_, &What::Transfer { from, to, amount }) => transfer(client, from, to, amount).await,
         _ => None,
     }
+}
+
+pub(super) async fn versioned<W: Word>(client: &Client, key: &str) -> Option<Option<Versioned<W>>> {
+    client.with_timeout(PATIENCE).table::<W>().await.ok()?.get_versioned(key).await.ok()
 }
 
 fn written(outcome: Result<Reply, WriteError>) -> Option<Reply> {

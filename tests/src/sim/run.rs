@@ -1,6 +1,9 @@
 //! One run of one seed: a cluster forms, clients use it while faults happen, everything heals, and then all is checked.
 
+mod forming;
+mod long_absence;
 mod operated;
+mod outside_clients;
 mod stalled_leader;
 
 use std::collections::BTreeSet;
@@ -10,16 +13,17 @@ use tabularaft::NodeConfig;
 use tabularaft::simulation::{self, Mutation};
 use tokio::task::JoinHandle;
 
-use super::client_log::ClientLog;
+use super::client_log::{Caller, ClientLog};
 use super::clients::{BUSY_MS, Clients, IDLE_MS};
 use super::driver::{Simulation, WorldDriver};
 use super::event_counts::EventCounts;
-use super::execute::{self, LEASE_MS};
+use super::execute::LEASE_MS;
 use super::fault::Fault;
 use super::faults::Faults;
 use super::final_reads;
 use super::fleet_state::FleetState;
 use super::history::History;
+use super::load_balancer::LoadBalancer;
 use super::network::Host;
 use super::operator::{Operator, Swarm};
 use super::oracle::{self, Holdings};
@@ -30,20 +34,18 @@ use super::watchdog::leases_are_gone;
 
 /// How often the invariants are checked.
 const LOOK_EVERY_MS: u64 = 25;
-/// How long a cluster without faults may take to form.
-const FORMING_MS: u64 = 60_000;
 /// How long a healed cluster may take until every node serves again.
 const HEALING_MS: u64 = 120_000;
-/// How long clients may take to end their current operation.
-const ENDING_MS: u64 = 15_000;
-/// How long a founding takes, about.
-const FOUNDING_MS: u64 = 10;
+/// How long clients may take to end their current operation and its repetition, with the requests that are held up.
+const ENDING_MS: u64 = 30_000;
+/// How long a write that was given up last may take on a healed cluster. No later write of its caller ends it (errors.md).
+const LAST_WRITES_MS: u64 = 500;
 const BUSY_PER_NODE: u64 = 2;
-const IDLE_PER_NODE: u64 = 6;
+const IDLE_PER_NODE: u64 = 5;
 /// The machine whose node never votes, in the runs that have one.
 const LEARNER: Host = 3;
 /// How long leases may exist on a healed cluster: their time to live, a sixteenth of it and a step for the
-/// inaccuracy of the marks, and a second for the deletion.
+/// inaccuracy of the marks, and a second for the deletion (time-to-live.md, "How precise expiry is").
 const LEASES_GO_MS: u64 = LEASE_MS + LEASE_MS / 16 + LEASE_MS / 8 + 1_000;
 /// How many delayed removals may take effect during the final reads.
 const LATE_REMOVALS_MAX: usize = 3;
@@ -111,6 +113,7 @@ struct Run {
     served: BTreeSet<(Host, u64)>,
     /// From the moment at which the cluster has formed, if the plan has one.
     operator: Option<Operator>,
+    balancer: Option<LoadBalancer>,
 }
 
 impl Run {
@@ -149,6 +152,7 @@ impl Run {
             running: Vec::new(),
             served: BTreeSet::new(),
             operator: None,
+            balancer: None,
         }
     }
 
@@ -159,6 +163,7 @@ impl Run {
         self.form()?;
         self.disturb()?;
         self.heal()?;
+        self.maybe_stay_away_for_long()?;
         self.end()
     }
 
@@ -178,62 +183,6 @@ impl Run {
             self.step()?;
         }
         Ok(())
-    }
-
-    /// The first machine founds the cluster. Two others join it, or four in some runs with five machines, and so
-    /// do nodes that never vote. In some runs a joiner is killed while it joins, and starts again.
-    fn form(&mut self) -> Result<(), String> {
-        let mut random = Random::new(self.plan.seed, "forming");
-        let learners = self.stage.world.learners.clone();
-        let machines = self.stage.world.machines().len();
-        // Only with five voters can a star-shaped cut leave the leader without a majority while another node
-        // reaches one.
-        let voters = if machines == 5 && random.once_in(2) { 5 } else { 3 };
-        let hosts: BTreeSet<Host> = (0..voters).chain(learners).collect();
-        for host in hosts {
-            self.stage.world.start(host, (host > 0).then_some(0));
-            if host == 0 && random.once_in(2) {
-                // A founding that is interrupted at any of its steps is completed by the next start.
-                self.stage.world.wait(random.between(1, FOUNDING_MS), |_| false);
-                self.stage.tally.count("founding that was cut off");
-                self.stage.world.machine(host).kill();
-            }
-            if host > 0 && random.once_in(2) {
-                self.stage.world.wait(random.between(20, 220), |_| false);
-                self.stage.apply(&Fault::KillJoiner(host));
-            }
-            self.start_surely(host)?;
-        }
-        let prepared = self
-            .stage
-            .world
-            .machine(1)
-            .spawn(|node| async move { execute::prepare(&node).await })
-            .ok_or("node 1 is gone")?;
-        if !self.stage.world.wait(FORMING_MS, |_| prepared.is_finished()) {
-            return Err(format!("the tables are not created: {}", self.stage.world.diagnosis()));
-        }
-        self.stage.begin();
-        Ok(())
-    }
-
-    /// Waits until the machine's node runs; restarts it, as a supervisor would, if it has not joined.
-    fn start_surely(&mut self, host: Host) -> Result<(), String> {
-        let deadline = self.stage.world.now_ms() + FORMING_MS;
-        while self.stage.world.now_ms() < deadline {
-            let machine = self.stage.world.machine(host);
-            if machine.node().is_some() {
-                return Ok(());
-            }
-            if machine.start_error().is_some() {
-                machine.kill();
-            }
-            if !machine.has_process() {
-                self.stage.world.start(host, (host > 0).then_some(0));
-            }
-            self.stage.world.wait(LOOK_EVERY_MS, |_| false);
-        }
-        Err(format!("machine {host} does not start: {}", self.stage.world.diagnosis()))
     }
 
     fn apply(&mut self, fault: &Fault) -> Result<(), String> {
@@ -262,8 +211,9 @@ impl Run {
                 let random = Random::new(self.plan.seed, &format!("client {start:?} {number}"));
                 let clients = self.clients.clone();
                 let pause_most_ms = if number < BUSY_PER_NODE { BUSY_MS } else { IDLE_MS };
-                let client =
-                    self.stage.world.machine(host).spawn(|node| clients.client(node, random, pause_most_ms));
+                let client = self.stage.world.machine(host).spawn(|node| {
+                    clients.client(node, Caller::Member(host, start.1), None, random, pause_most_ms)
+                });
                 self.running.extend(client);
             }
         }
@@ -325,12 +275,15 @@ impl Run {
     fn end(&mut self) -> Result<(), String> {
         self.clients.stop.store(true, Ordering::Relaxed);
         let deadline = self.stage.world.now_ms() + ENDING_MS;
-        while self.running.iter().any(|client| !client.is_finished()) {
+        while self.running.iter().any(|client| !client.is_finished())
+            || !self.balancer.iter().all(LoadBalancer::is_idle)
+        {
             if self.stage.world.now_ms() > deadline {
                 return Err(format!("clients do not end: {}", self.stage.world.diagnosis()));
             }
             self.step()?;
         }
+        self.pass(LAST_WRITES_MS)?;
         self.wait_for_leases()?;
         let holdings = self.read_all()?;
         self.stage.check_copy_modes()?;
@@ -410,6 +363,9 @@ impl Simulation for Run {
 
     fn after_tick(&mut self) -> Result<(), String> {
         self.serve();
+        if let Some(balancer) = &mut self.balancer {
+            balancer.forward(&self.stage.world);
+        }
         if self.stage.world.now_ms().is_multiple_of(LOOK_EVERY_MS) {
             self.stage.check_no_node_lacks_a_file()?;
             self.stage.learn();

@@ -16,7 +16,8 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 13] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 14] = [
+    ("old-files", |seed| crate::sim::old_files::run_with(seed, None)),
     ("shards", crate::sim::shards::run),
     ("shard-losses", crate::sim::shard_losses::run),
     ("durability", crate::sim::durability::run),
@@ -41,10 +42,13 @@ pub(super) fn formation(seed: u64) -> Result<Figures, String> {
     });
     run.hosts = 10;
     run.starts_at = (0..10).map(|host| (host, run.random.below(2_000))).collect();
-    while run.fleet.world.now_ms() < 5_000 {
+
+    // The long faults outlast the 30 s for which a node awaits its admission.
+    let fault_ms_max = if seed % 10 == 9 { 45_000 } else { 2_000 };
+    while run.fleet.world.now_ms() < 3_000 + fault_ms_max {
         run.step(100)?;
-        if run.random.once_in(8) {
-            run.fault(2_000);
+        if run.fleet.world.now_ms() <= 5_000 && run.random.once_in(8) {
+            run.fault(fault_ms_max);
         }
     }
     run.heal()

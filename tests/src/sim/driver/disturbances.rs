@@ -4,8 +4,8 @@ use super::WorldDriver;
 use crate::sim::fault::Fault;
 use crate::sim::network::Host;
 
-/// Half of the disturbances may outlast an election and the timeout of a write.
-const LONG_MS_MAX: u64 = 4_000;
+/// Half of the disturbances may outlast an election, and the timeouts of a write and of a client.
+const LONG_MS_MAX: u64 = 12_000;
 const SHORT_MS_MAX: u64 = 300;
 
 impl WorldDriver {

@@ -11,10 +11,7 @@ use tabularaft::{MemberStatus, Node};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 
-use super::advice;
-use super::badges;
 use super::bounds::Bounds;
-use super::deployments;
 use super::exposure::Exposure;
 use super::held_tables::{HeldTablesCheck, with_list};
 use super::index_oracle::IndexOracle;
@@ -24,6 +21,7 @@ use super::records::{self, Attempt, BULK_BYTES_PER_SECOND, BULK_EVERY_MS, FAMILI
 use super::requests::{self, Arguments, JOB};
 use super::session::{Notes, Session};
 use super::swarm::Swarm;
+use super::{advice, badges, deployments};
 use crate::sim::fault::Fault;
 use crate::sim::faults::Faults;
 use crate::sim::fleet_state::FleetState;
@@ -291,7 +289,7 @@ impl Operator {
             return false;
         }
         let situation = stage.situation();
-        // One voter may forget what it has acknowledged.
+        // Limit: a minority may forget what it has acknowledged (failures.md, "A majority of the voters is lost").
         let has_spare = situation.voters.len() >= 3
             && situation.voters.is_subset(&situation.sound)
             && !self.changes_members();
@@ -306,7 +304,7 @@ impl Operator {
                 diskless != Some(*host) && situation.sound.contains(host)
             }
             Fault::KillAll | Fault::Blackout | Fault::BlackoutOfVoters => has_spare || diskless.is_none(),
-            // The model does not follow data directories that are replaced.
+            // The model does not follow data directories that are replaced. `--no-operator` and `old_files/` have these faults.
             Fault::CopyData(_)
             | Fault::PutDataBack(_)
             | Fault::CloneData { .. }

@@ -1,4 +1,4 @@
-//! When the manual allows a table to lose its records.
+//! When the manual allows a table to lose its records: comparison.md, "What an acknowledged write survives".
 //!
 //! A table is safe while a majority of the voters has it in memory, or any member has it on disk. Otherwise it is
 //! *exposed*.

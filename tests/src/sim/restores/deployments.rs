@@ -1,10 +1,11 @@
 //! The events that change the running builds, the table's definition or the feature level.
 
 use tabularaft::schema::{CopyMode, IndexDef, TableOption};
+use tabularaft::store::feature_level;
 
 use super::builds::{BUILDS, Build, CENTS, CORRECTIONS, NEWEST, UNMIGRATED};
 use super::history::Rules;
-use super::operator::{LEVEL_WITH_EPOCHS, Operator, STAMP_INDEX};
+use super::operator::{Operator, STAMP_INDEX};
 use super::program::{Declare, table_name};
 use super::site::admin_client;
 use crate::sim::driver::Simulation as _;
@@ -151,8 +152,8 @@ impl Operator {
 
     /// Restarts each node with the newer release, and mostly raises the level.
     pub(super) fn upgrade(&mut self) -> Result<(), String> {
-        if self.site.understood_level < LEVEL_WITH_EPOCHS {
-            self.site.understood_level = LEVEL_WITH_EPOCHS;
+        if self.site.understood_level < feature_level::NEWEST {
+            self.site.understood_level = feature_level::NEWEST;
             for host in self.site.hosts() {
                 let build = self.site.build(host);
                 if !self.deploy_on(host, build)? {

@@ -101,7 +101,7 @@ impl History {
         }
     }
 
-    /// A survivor may lack everything that happened after the last audit.
+    /// A survivor may lack everything that happened after the last audit (failures.md, "Repair what the survivor has missed").
     pub(super) fn doubt_since_audit(&mut self) {
         self.doubt_since(0);
         self.ids.clone_from(&self.audited_ids);
@@ -165,6 +165,8 @@ impl History {
     }
 
     /// The changes of a key that no acknowledged change has certainly followed.
+    ///
+    /// A key has several callers, so an unknown change may be the last (errors.md, "The order of a caller's writes").
     fn last_changes(&self, key: u64) -> Vec<Change> {
         let mut all = self.changes.get(&key).cloned().unwrap_or_default();
         let requests: BTreeSet<u64> = all.iter().map(|change| change.request).collect();

@@ -2,9 +2,10 @@
 
 use tabularaft::OnExisting;
 use tabularaft::simulation::{self, Mutation};
+use tabularaft::store::feature_level::NEWEST;
 
 use super::builds::{Build, ENDING, FIRST, FIRST_BRIEF, FIRST_IN_RAM, LAST_IN_EUROS};
-use super::operator::{LEVEL_WITH_EPOCHS, Operator};
+use super::operator::Operator;
 use super::program::Declare;
 use super::site::Site;
 use crate::sim::discovering::trials::Figures;
@@ -21,7 +22,7 @@ pub(in crate::sim) const BUGS: [Mutation; 4] = [
 
 const EVENTS_PER_RUN: usize = 6;
 /// The feature levels at which runs start, each as often as it is listed.
-const FIRST_LEVELS: [u8; 8] = [1, 2, 3, 3, 4, 4, 4, 4];
+const FIRST_LEVELS: [u8; 8] = [1, 2, 3, 3, 4, NEWEST, NEWEST, NEWEST];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Event {
@@ -174,7 +175,7 @@ impl Operator {
             Event::ToggleIndex => self.toggle_index(),
             Event::CopyTable => self.copy_table(),
             Event::OnlyAbsent => self.restore_in_place(OnExisting::OnlyAbsent),
-            Event::Upgrade if self.seen.level < LEVEL_WITH_EPOCHS => self.upgrade(),
+            Event::Upgrade if self.seen.level < NEWEST => self.upgrade(),
             Event::Upgrade => self.deploy_any(),
             Event::Replace => self.restore_in_place(OnExisting::Replace),
             Event::Merge => self.restore_in_place(OnExisting::Merge),

@@ -8,7 +8,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
-
 use tabularaft::admin::protocol::{AdminRequest, ControlRequest};
 
 use super::{LOOK_EVERY_MS, Run};
@@ -29,7 +28,8 @@ const ASK_EVERY_MS: u64 = 500;
 const PATIENCE_MS: u64 = 40_000;
 /// For how long slow disks must keep one leader.
 const TENURE_MS: u64 = 8_000;
-/// How much longer a steady leader may need for the requests that have queued. Each change of a table takes a sync.
+/// How much longer a steady leader may need for the requests that have queued. Each change of a table takes a sync
+/// (limits.md, "Disks and networks").
 const BACKLOG_MS: u64 = 80_000;
 /// Longer than an election and `ram_grace_ms`.
 const LATE_MS: u64 = 6_000;
@@ -51,6 +51,7 @@ impl Run {
             }
             self.heal()?;
         }
+        self.maybe_stay_away_for_long()?;
         if swarm.stalls_the_leader() {
             self.stall_the_leader()?;
             self.heal()?;

@@ -1,5 +1,6 @@
 //! Tests that each put a simulated cluster through one chosen sequence of faults.
 
+mod abandoned_writes;
 pub(crate) mod basics;
 pub(crate) mod copied_data;
 pub(crate) mod cut_changes;

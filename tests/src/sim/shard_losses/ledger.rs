@@ -2,6 +2,7 @@
 //!
 //! An owner's records go back in time only if the shard that served the owner is lost, and then only to the state of the backup
 //! or the survivor that serves the owner next. So a write that a surviving shard has acknowledged is never excused.
+//! shard-failures.md states these losses.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -61,7 +61,7 @@ pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figur
 fn run_events(seed: u64, bug: Option<Mutation>, events: &[Event]) -> Result<Figures, String> {
     let mut random = Random::new(seed, "clusters");
     let home = if random.once_in(2) { "a" } else { "home" };
-    let level = if random.once_in(4) { 3 } else { 4 };
+    let level = if random.once_in(4) { 3 } else { tabularaft::store::feature_level::NEWEST };
     let trio = random.pick(&[home, "b"]).copied().filter(|_| random.once_in(5));
     let mut operator = Operator::new(Site::new(seed, home, level));
     simulation::mutate(bug);

@@ -79,7 +79,8 @@ impl Caller {
             match random.below(16) {
                 0..=6 => self.add(owner, random.once_in(3)).await,
                 7..=10 => drop(self.read(owner).await),
-                11 | 12 => self.insert().await,
+                11 => self.insert(Duration::MAX).await,
+                12 => self.insert(Duration::from_millis(1 << random.below(12))).await,
                 13 | 14 => self.delete(random.below(8) as usize + 8).await,
                 _ => drop(self.scan(random.once_in(2)).await),
             }
@@ -147,16 +148,21 @@ impl Caller {
         Ok(())
     }
 
-    async fn insert(&self) {
+    /// The caller drops the call after `patience`.
+    async fn insert(&self, patience: Duration) {
         let number = {
             let mut ledger = self.ledger.lock();
             ledger.marks += 1;
             ledger.marks
         };
-        match self.marks.insert(&Mark::new(number)).await {
-            Ok(_) => self.ledger.lock().present.insert(number),
-            Err(WriteError::Unknown { .. }) => return,
-            Err(_) => self.ledger.lock().absent.insert(number),
+        let mark = Mark::new(number);
+        match tokio::time::timeout(patience, self.marks.insert(&mark)).await {
+            Ok(Ok(_)) => self.ledger.lock().present.insert(number),
+            // The insertion must not follow an acknowledged deletion.
+            Ok(Err(WriteError::Unknown { .. })) | Err(_) => {
+                self.marks.delete_object(&mark).await.is_ok() && self.ledger.lock().absent.insert(number)
+            }
+            Ok(Err(_)) => self.ledger.lock().absent.insert(number),
         };
     }
 

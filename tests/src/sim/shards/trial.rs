@@ -25,6 +25,8 @@ const SHARDS: [(&str, &[usize]); 3] = [("a", &[0, 1, 2]), ("b", &[3, 4, 5]), ("c
 /// The machine of the callers, the operator and the second mover. It is cut off at times, and never dies.
 const OUTSIDE: usize = 7;
 const FAULTS_MS: u64 = 12_000;
+/// Longer than a client's timeout.
+const LONG_FAULT_MS_MAX: u64 = 15_000;
 
 struct Run {
     world: WorldDriver,
@@ -79,7 +81,7 @@ impl Run {
                 self.disturb();
             }
             let is_long = self.random.once_in(4);
-            self.pass_up_to(if is_long { 6_000 } else { 800 })?;
+            self.pass_up_to(if is_long { LONG_FAULT_MS_MAX } else { 800 })?;
             self.heal();
         }
         drop(tasks);

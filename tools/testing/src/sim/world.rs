@@ -18,6 +18,8 @@ pub struct World {
     clock: Clock,
     pub network: SimNetwork,
     machines: Vec<Machine>,
+    /// The machine of clients that are no members. The faults of all machines spare it.
+    pub client_machine: Option<Machine>,
     config: NodeConfig,
     /// Machines whose nodes never vote.
     pub learners: BTreeSet<Host>,
@@ -39,6 +41,7 @@ impl World {
             clock: Clock::default(),
             network,
             machines,
+            client_machine: None,
             config,
             learners: BTreeSet::new(),
             hold_only: BTreeMap::new(),
@@ -118,7 +121,7 @@ impl World {
         let now_ms = self.clock.tick();
         let unix_ms = self.unix_ms();
         self.network.wires().advance(now_ms);
-        for machine in &mut self.machines {
+        for machine in self.machines.iter_mut().chain(&mut self.client_machine) {
             simulation::set_unix_ms(
                 unix_ms.saturating_add_signed(*self.skews_ms.get(&machine.number).unwrap_or(&0)),
             );
@@ -191,6 +194,7 @@ impl Drop for World {
     fn drop(&mut self) {
         // Nodes draw random numbers while they end, too.
         self.machines.clear();
+        self.client_machine = None;
         simulation::end();
     }
 }

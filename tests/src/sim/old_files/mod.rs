@@ -1,0 +1,7 @@
+//! A cluster grows from one node, and then a node starts on a snapshot from any earlier time: in place of its files, or as a
+//! drill on another machine. The oracle knows only which writes were acknowledged where, and what the nodes hold and say.
+
+mod site;
+mod trial;
+
+pub(super) use trial::{BUGS, run_with};

@@ -1,0 +1,136 @@
+//! The machines of a run, and the writes that the cluster has acknowledged.
+//!
+//! There is no watchdog: two histories may exist until their nodes meet.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use tabularaft::{Node, NodeConfig};
+
+use crate::sim::marks::counting_world;
+use crate::sim::network::Host;
+use crate::sim::world::World;
+use crate::tables::DiscWord;
+
+/// The last machine is for drills.
+pub(super) const MACHINES: usize = 5;
+const PATIENCE_MS: u64 = 60_000;
+
+pub(super) struct Site {
+    pub(super) world: World,
+    pub(super) members: BTreeSet<Host>,
+    /// The feature level that the program understands from its next start on.
+    pub(super) level: u8,
+    pub(super) acknowledged: BTreeSet<String>,
+    pub(super) trace: Vec<String>,
+}
+
+impl Site {
+    pub(super) fn new(seed: u64, level: u8) -> Self {
+        let world = counting_world(seed, MACHINES, NodeConfig::default());
+        Self { world, members: BTreeSet::new(), level, acknowledged: BTreeSet::new(), trace: Vec::new() }
+    }
+
+    pub(super) fn note(&mut self, what: impl std::fmt::Display) {
+        self.trace.push(format!("{:>7} ms  {what}", self.world.now_ms()));
+    }
+
+    pub(super) fn pass(&mut self, ms: u64) {
+        self.world.wait(ms, |_| false);
+    }
+
+    pub(super) fn start(&mut self, host: Host, peer: Option<Host>) -> Result<(), String> {
+        self.note(format_args!("machine {host} starts"));
+        let peer = peer.map(|peer| self.world.machine(peer).address.to_string());
+        let level = self.level;
+        let machine = self.world.machine(host);
+        machine.kill();
+        machine.power_up();
+        machine.start(u64::MAX, |builder| {
+            peer.into_iter().fold(builder.understands_level(level), |builder, peer| builder.join(peer))
+        });
+
+        self.world.wait(PATIENCE_MS, |world| world.machines().iter().all(|machine| !machine.is_starting()));
+        self.world
+            .machine(host)
+            .start_error()
+            .map_or(Ok(()), |why| Err(format!("machine {host} does not start: {why}")))
+    }
+
+    pub(super) fn run<T: Send + 'static, F>(
+        &mut self,
+        host: Host,
+        task: impl FnOnce(Node) -> F,
+    ) -> Result<T, String>
+    where
+        F: Future<Output = Result<T, tabularaft::Error>> + Send + 'static,
+    {
+        let task = self.world.machine(host).spawn(task).ok_or(format!("machine {host} does not run"))?;
+        self.world.wait(PATIENCE_MS, |_| task.is_finished());
+
+        let ended = task
+            .now_or_never()
+            .and_then(Result::ok)
+            .ok_or(format!("a task at machine {host} does not end"))?;
+        ended.map_err(|error| format!("machine {host}: {error}"))
+    }
+
+    /// The key, if the write is acknowledged.
+    pub(super) fn write(&mut self, host: Host) -> Option<String> {
+        let key = format!("at {} ms on machine {host}", self.world.now_ms());
+        let word = DiscWord::new(&key, 0);
+        let written = self.run(host, |node| async move {
+            Ok(node.table()?.with_timeout(Duration::from_secs(2)).insert(&word).await?)
+        });
+        written.ok().map(|_| key)
+    }
+
+    /// Each write that is acknowledged here must stay.
+    pub(super) fn write_everywhere(&mut self) {
+        for host in self.members.clone() {
+            let key = self.write(host);
+            self.acknowledged.extend(key);
+        }
+    }
+
+    pub(super) fn is_ready(&mut self, host: Host) -> bool {
+        self.world.machine(host).with_node(Node::is_ready) == Some(true)
+    }
+
+    pub(super) fn why_not_ready(&mut self, host: Host) -> String {
+        let health = self.world.machine(host).with_node(Node::health);
+        health
+            .into_iter()
+            .flat_map(|health| health.checks)
+            .filter_map(|check| check.problem)
+            .collect::<Vec<_>>()
+            .join("; ")
+    }
+
+    pub(super) fn voters(&mut self, asked: Host) -> usize {
+        self.world.machine(asked).node().map_or(0, |node| node.voters().len())
+    }
+
+    /// Waits until all members serve, and checks that each has every acknowledged write, and the same records.
+    pub(super) fn audit(&mut self) -> Result<(), String> {
+        let mut first = None;
+        for host in self.members.clone() {
+            let keys = self.run(host, read_keys)?;
+            if let Some(lost) = self.acknowledged.difference(&keys).next() {
+                return Err(format!("machine {host} lacks the write that was acknowledged {lost}"));
+            }
+            if *first.get_or_insert_with(|| keys.clone()) != keys {
+                return Err(format!("machine {host} holds {keys:?}, and another member {first:?}"));
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn read_keys(node: Node) -> Result<BTreeSet<String>, tabularaft::Error> {
+    node.wait_for_tables(&["disc_word"], Duration::from_secs(40)).await?;
+    let words = node.table::<DiscWord>()?;
+    words.linearize().await?;
+    words.iter()?.map(|word| Ok(word?.key)).collect()
+}

@@ -1,0 +1,80 @@
+//! Checks that a caller's writes keep their order. The versions of all tables ascend together, so they show the order of the log.
+
+use std::collections::BTreeMap;
+
+use super::client_log::{End, Operation, Reply, What};
+
+/// No write with an unknown outcome takes effect after an acknowledged write that its caller began after that outcome.
+///
+/// `of_elements` has the version of each element that the sets hold at the end.
+pub(super) fn check(operations: &[Operation], of_elements: &BTreeMap<u64, u64>) -> Result<(), String> {
+    let mut versions = of_elements.clone();
+    versions.extend(operations.iter().filter_map(shown_version));
+    let applied = operations.iter().filter(|operation| operation.caller.is_some());
+    let applied: Vec<(&Operation, u64)> =
+        applied.filter_map(|write| Some((write, *versions.get(&written(write)?)?))).collect();
+
+    for (unknown, version) in &applied {
+        let Some(End { at_us, reply: Reply::Unknown }) = unknown.end else { continue };
+        let overtaking = applied.iter().find(|(later, its_version)| {
+            later.caller == unknown.caller
+                && later.began_us > at_us
+                && later.is_done()
+                && its_version < version
+        });
+        if let Some((later, _)) = overtaking {
+            return Err(format!(
+                "a write took effect after its caller's later write: {unknown:?} after {later:?}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// The value or element, which no other write has.
+fn written(operation: &Operation) -> Option<u64> {
+    match operation.what {
+        What::Write(value) | What::Swap { value, .. } | What::Add(value) => Some(value),
+        What::Read | What::Count | What::Transfer { .. } => None,
+    }
+}
+
+/// A value with its version, from the answer to a write or a read.
+fn shown_version(operation: &Operation) -> Option<(u64, u64)> {
+    match operation.end.as_ref()?.reply {
+        Reply::Version(version) => Some((written(operation)?, version)),
+        Reply::Value { version, value } => Some((value, version)),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::client_log::Caller;
+    use super::*;
+
+    fn add(caller: u64, element: u64, began_us: u64, reply: Reply) -> Operation {
+        let end = Some(End { at_us: began_us + 5, reply });
+        let caller = Some(Caller::Outside(caller));
+        Operation {
+            client: element,
+            caller,
+            table: "disc_event",
+            key: String::new(),
+            what: What::Add(element),
+            began_us,
+            end,
+        }
+    }
+
+    #[test]
+    fn only_a_later_acknowledged_write_of_the_same_caller_must_come_last() {
+        let reversed = BTreeMap::from([(1, 20), (2, 10)]);
+        let after_unknown = |second| check(&[add(1, 1, 0, Reply::Unknown), second], &reversed);
+
+        assert!(after_unknown(add(1, 2, 6, Reply::Done)).is_err());
+        assert!(after_unknown(add(1, 2, 4, Reply::Done)).is_ok());
+        assert!(after_unknown(add(2, 2, 6, Reply::Done)).is_ok());
+        assert!(after_unknown(add(1, 2, 6, Reply::Unknown)).is_ok());
+    }
+}
