@@ -94,7 +94,7 @@ pub struct Replica {
     /// See [`AppliedSignals::system`].
     pub system_applied: watch::Receiver<u64>,
     pub scope_signals: ScopeSignals,
-    /// See [`AppliedSignals::last_synced`].
+    /// The newest applied entry that had to be synced.
     pub last_synced: Arc<Mutex<Option<Position>>>,
     /// The leader whose entries contradict what this node has applied; see `engine/raft/divergence.rs`.
     pub contradicted_by: watch::Receiver<Option<NodeId>>,

@@ -52,7 +52,7 @@ impl Replica {
         runtime::until(deadline, written).await.ok_or_else(late)?.unwrap_or(Err(WriteError::Stopped))
     }
 
-    /// See [`Proposer::submit`]; for requests to replicated tables.
+    /// See [`crate::write::Proposer::submit`]; for requests to replicated tables.
     pub async fn submit<'r>(
         &'r self,
         request: &'r mut Request,
