@@ -19,18 +19,9 @@ fn samples() -> impl Iterator<Item = Samples> {
     opening.map(|(_, archive)| Samples::of(&archive))
 }
 
-/// The checks mostly wait for commands, so the releases are checked side by side.
-fn check_each_release(check: fn(&Samples)) {
-    std::thread::scope(|scope| {
-        for samples in samples() {
-            scope.spawn(move || check(&samples));
-        }
-    });
-}
-
 #[test]
 fn data_directories_open_whole() {
-    check_each_release(|samples| samples.check_clusters(&samples.path("")));
+    samples().for_each(|samples| samples.check_clusters(&samples.path("")));
 }
 
 #[test]
@@ -40,13 +31,13 @@ fn the_tables_of_level_3_get_stored_indexes_after_the_upgrade() {
 
 #[test]
 fn backups_and_dumps_are_restored_whole() {
-    check_each_release(|samples| {
+    for samples in samples() {
         samples.check_loaded("restore", &samples.path("all.backup"));
         samples.check_loaded("load --all", &samples.path("all.ndjson"));
         if samples.path("scheduled").is_dir() {
             samples.check_scheduled();
         }
-    });
+    }
 }
 
 #[derive(FieldShape, Serialize, Deserialize, Debug, PartialEq)]
