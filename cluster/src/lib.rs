@@ -154,6 +154,8 @@ pub use tabularaft_engine::base::released_texts::Cause;
 pub use tabularaft_engine::base::simulation;
 #[doc(inline)]
 pub use tabularaft_engine::config::node::NodeConfig;
+#[doc(inline)]
+pub use tabularaft_engine::replica::majority_time::MajorityTime;
 #[doc(hidden)]
 pub use tabularaft_engine::write::functions::{AnyFunction, Registered};
 pub use tabularaft_schema as schema;

@@ -321,6 +321,6 @@ pub fn random_u64() -> Option<u64> {
     running(|simulation| simulation.random.next_u64())
 }
 
-pub(crate) fn unix_ms() -> Option<u64> {
+pub fn unix_ms() -> Option<u64> {
     running(|simulation| simulation.unix_ms)
 }

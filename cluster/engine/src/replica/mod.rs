@@ -41,6 +41,7 @@ pub mod informants;
 pub mod liveness;
 pub(crate) mod log_purge;
 mod log_retention;
+pub mod majority_time;
 pub mod member_survey;
 pub mod migration;
 pub(crate) mod own_member;

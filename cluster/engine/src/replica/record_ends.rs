@@ -10,27 +10,20 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use futures::StreamExt as _;
-use futures::stream::FuturesUnordered;
-use tabularaft_schema::__private::{EXPIRY_INDEX, LeanSort, time_value, unix_ms_of};
+use tabularaft_schema::__private::{EXPIRY_INDEX, time_value, unix_ms_of};
 use tabularaft_schema::{IndexValues, TableId, Value};
 use tabularaft_store::{IndexBounds, IndexScan, IndexView, RESTORING_PREFIX, StoreError, TableView, View};
 
-use super::Replica;
 use super::reconcile::{Next, Reconcile};
 use super::task_writes::BulkWriter;
+use super::{Replica, majority_time};
 use crate::base::{logging, runtime};
-use crate::raft::voters_of;
-use crate::rpc::message::{Answer, Call};
 use crate::write::{Request, conditional_deletions};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// How many records of a table are read at once.
 const BATCH_RECORDS: usize = 16_000;
-const ANSWER_MS: u64 = 1_000;
-/// How long the other voters get once a majority has answered. They matter if a clock of that majority is behind.
-const STRAGGLERS_MS: u64 = 150;
 /// While no record is due, the clocks are read this often, since they may have been set.
 const CLOCKS_EVERY_MS: u64 = 5_000;
 
@@ -68,7 +61,8 @@ impl Reconcile for RecordEnds {
 impl RecordEnds {
     /// Deletes one batch of each table, and returns whether more may be due.
     async fn delete_some(&mut self, replica: &Replica, writer: &mut BulkWriter<'_>) -> Result<bool, Failure> {
-        let now_ms = majority_time_ms(replica).await.ok_or("no majority of the voters tells its time")?;
+        let time = majority_time::read(replica).await.ok_or("no majority of the voters tells its time")?;
+        let now_ms = time.earliest_unix_ms;
         self.agreed = Some((now_ms, runtime::now()));
         let view = replica.store.view();
         let read =
@@ -158,32 +152,4 @@ fn ended_records(copy: &TableView, index: &IndexView, now_ms: u64) -> Result<Vec
         }
     }
     Ok(records)
-}
-
-/// The latest time that the clocks of a majority of the voters have reached.
-async fn majority_time_ms(replica: &Replica) -> Option<u64> {
-    let voters = voters_of(&replica.store.view());
-    let majority = voters.len() / 2 + 1;
-    let mut asking: FuturesUnordered<_> = voters.into_keys().map(|voter| time_of(replica, voter)).collect();
-    let mut times = Vec::new();
-    while times.len() < majority {
-        times.extend(asking.next().await?);
-    }
-    let deadline = runtime::after(runtime::ms(STRAGGLERS_MS));
-    while let Some(Some(time)) = runtime::until(deadline, asking.next()).await {
-        times.extend(time);
-    }
-    times.lean_sort();
-    times.into_iter().nth_back(majority - 1)
-}
-
-async fn time_of(replica: &Replica, voter: u64) -> Option<u64> {
-    if voter == replica.node() {
-        return Some(runtime::unix_ms());
-    }
-    let address = replica.peers.address_of(voter)?;
-    match replica.peers.call_within(&address, &Call::Time, replica.config.patience_ms(ANSWER_MS)).await {
-        Ok(Answer::Time { node, unix_ms }) if node == voter => Some(unix_ms),
-        _ => None,
-    }
 }

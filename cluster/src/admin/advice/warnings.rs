@@ -38,6 +38,7 @@ pub(in crate::admin) enum WarningCode {
     FunctionsMissing,
     TableSettings,
     SettingsDiffer,
+    ClocksDiffer,
     Backups,
     NeedUnmet,
 }
@@ -63,6 +64,7 @@ impl WarningCode {
             Self::FunctionsMissing => "functions-missing",
             Self::TableSettings => "table-settings",
             Self::SettingsDiffer => "settings-differ",
+            Self::ClocksDiffer => "clocks-differ",
             Self::Backups => "backups",
             Self::NeedUnmet => "need-unmet",
         }

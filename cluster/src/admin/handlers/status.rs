@@ -25,7 +25,7 @@ use crate::data::events::ClusterPosition;
 use crate::membership::formation::restraint::WAYS_TO_FORM;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::status_details::StatusDetails;
-use crate::membership::roster::{needed_functions, placement, settings_drift};
+use crate::membership::roster::{clocks, needed_functions, placement, settings_drift};
 use crate::membership::rules::cluster_facts::ClusterFacts;
 use crate::node::health::{self, quorum};
 use crate::node::readiness::{self, VoterCount};
@@ -57,6 +57,7 @@ pub(crate) fn cluster(
         warnings.add(WarningCode::FunctionsMissing, needed_functions::warning(&replica, &programs));
         warnings.add_tables(reports, status.leader.as_ref(), &on_few_disks);
         warnings.add(WarningCode::SettingsDiffer, settings_drift::warnings(node, reports));
+        warnings.add(WarningCode::ClocksDiffer, clocks::warnings(&view, reports));
         warnings.add(WarningCode::Backups, crate::admin::backup::scheduled::health::warnings(node, &view));
         warnings.add(WarningCode::NeedUnmet, needs);
         status.warnings = warnings.0.iter().map(|warning| warning.text.clone()).collect();

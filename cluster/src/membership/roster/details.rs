@@ -53,6 +53,9 @@ pub(crate) struct Reported {
     pub(crate) is_nearly_full: bool,
     /// Its time of day.
     pub(crate) unix_ms: Option<u64>,
+    /// The difference between its clock and this node's clock, as far as the time of the call does not explain it.
+    #[serde(skip)]
+    pub(crate) clock_ahead_ms: Option<i64>,
     #[serde(default)]
     pub(crate) is_diskless: bool,
     /// Whether it acknowledges no entry, because its disk or its Raft has failed.
@@ -147,6 +150,7 @@ impl Reported {
             first_pending: None,
             is_nearly_full: false,
             unix_ms: None,
+            clock_ahead_ms: None,
             is_diskless: false,
             is_out_of_raft: false,
             is_damaged: false,
@@ -201,6 +205,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
         is_nearly_full: replica.is_some_and(Replica::is_nearly_full),
         unix_ms: Some(runtime::unix_ms()),
+        clock_ahead_ms: Some(0),
         is_diskless: node.storage.is_diskless(),
         is_out_of_raft: verdict.why_out_of_raft().is_some(),
         is_damaged: node.reopening_failure.lock().is_some() && !node.runtimes().failed.borrow().is_empty(),
@@ -329,6 +334,7 @@ pub(crate) async fn of_all(node: &NodeShared, replica: &Replica, within_ms: u64)
 pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -> Boxed<'_, Reported> {
     runtime::boxed(async move {
         let unknown = NodeDetails::unknown(member.name);
+        let asked_unix_ms = runtime::unix_ms();
         match replica.peers.call_within(&member.address, &Call::Details, within_ms).await {
             // Another node may run at the member's address.
             Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => {
@@ -337,7 +343,11 @@ pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -
                 if reported.cluster_level.is_some() {
                     replica.member_disks.note(member.id, !reported.is_diskless);
                 }
-                Reported { of: Some(of), ..reported }
+
+                let clock_ahead_ms = reported.unix_ms.map(|theirs| {
+                    theirs.wrapping_sub(theirs.max(asked_unix_ms).min(runtime::unix_ms())) as i64
+                });
+                Reported { of: Some(of), clock_ahead_ms, ..reported }
             }
             // A member that joins has no incarnation yet, and neither has a member that cannot open its data. A member whose
             // rejoin has failed runs under its former id.

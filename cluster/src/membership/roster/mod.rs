@@ -7,6 +7,7 @@
 
 mod api;
 pub(crate) mod autopilot;
+pub(crate) mod clocks;
 pub(crate) mod details;
 pub(crate) mod full_volumes;
 mod index_memory;
