@@ -14,6 +14,7 @@ use super::discovering::trials::{Figures, TRIALS, Trial};
 use super::event_counts::EventCounts;
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
+use super::random::seed_range;
 use super::{durability, log_output, old_files, restores, shard_losses, shards};
 
 type TrialWithBug = fn(u64, Option<Mutation>) -> Result<Figures, String>;
@@ -44,7 +45,8 @@ struct Wish {
     /// from the first of --seeds
     #[arg(long, value_name = "BUG", num_args = 0..=1, value_parser = |name: &str| mutation_named(name).ok_or("no variant of `Mutation` has this name"))]
     mutations: Option<Vec<Mutation>>,
-    /// Runs the seeds as this trial of durability, of restores, of shards, of nodes with a discovery, or of services
+    /// Runs the seeds as this trial of durability, of restores, of shards, of nodes with a discovery, or of services.
+    /// `--trial broker --help` describes the trial of the broker
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(TRIALS.iter().map(|(name, _)| *name)))]
     trial: Option<String>,
     /// Runs busy clients and all kinds of faults, without the random operator
@@ -62,13 +64,6 @@ struct Wish {
     /// Prints what the nodes log, with the simulated time: `tabularaft=debug`
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
-}
-
-fn seed_range(text: &str) -> Result<Range<u64>, &'static str> {
-    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-    range
-        .filter(|range: &Range<u64>| !range.is_empty())
-        .ok_or("expected two ascending numbers such as 0..100")
 }
 
 impl Wish {

@@ -48,7 +48,6 @@ mod old_files;
 mod operator;
 pub(crate) mod oracle;
 mod order_oracle;
-mod panics;
 mod plan;
 mod ram_copies;
 mod remote;
@@ -69,5 +68,5 @@ pub use history::History;
 pub use mutations::{MUTATIONS, SEEDS_MAX, hunt};
 pub use plan::{Failure, Plan, Report};
 pub(crate) use tabularaft_testing::sim::{
-    clock, disk, event_counts, machine, network, pace, polled, random, world,
+    clock, disk, event_counts, machine, network, pace, panics, polled, random, world,
 };

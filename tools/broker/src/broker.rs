@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::Instant;
 
 use rand::seq::IteratorRandom;
 use tabularaft::services::Availability;
 use tabularaft::{Node, ReadError, Record};
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use crate::access::acl::Action;
 use crate::access::passwords::Passwords;
@@ -37,7 +37,7 @@ use crate::store::session_tables::SessionTables;
 use crate::store::sessions::Sessions;
 use crate::store::tables::{Channel, FilterRoute, Queued, Route, Session, Subscription};
 use crate::trace::Tracer;
-use crate::{clock, store};
+use crate::{clock, runtime, store};
 
 /// How many sessions begin at once, and how many end. The store puts their writes into common log entries, and no
 /// other write waits behind more than these.
@@ -95,7 +95,7 @@ impl Broker {
             tracer: Tracer::default(),
             opening: Semaphore::new(SESSION_WRITES_MAX),
             closing: Semaphore::new(SESSION_WRITES_MAX),
-            serial: AtomicU64::new(rand::random::<u64>() >> 1),
+            serial: AtomicU64::new(runtime::random() >> 1),
             incidents: Incidents::default(),
             full_queues: FullQueues::default(),
             broadcasts: Broadcasts::default(),
@@ -174,7 +174,7 @@ impl Broker {
         let peers = (reason == Reason::Moved).then(|| self.node.providers(SERVICE))?.ok()?.into_iter();
         let available =
             peers.filter(|peer| peer.state == Availability::Available && peer.node != *self.node.name());
-        available.choose(&mut rand::rng())?.metadata.remove(SERVER_REFERENCE)
+        available.choose(&mut runtime::generator())?.metadata.remove(SERVER_REFERENCE)
     }
 
     pub(crate) fn snapshot(&self) -> Snapshot {

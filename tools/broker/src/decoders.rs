@@ -116,7 +116,7 @@ async fn start() -> Result<Arc<Broker>, Box<dyn std::error::Error>> {
         (Passwords::new(&config.auth)?, Status::new(config.partition.policy, &config.store));
     let (broker, mut tasks) =
         (Arc::new(Broker::new(config, node, passwords, status.into())?), Default::default());
-    server::open(&broker, Vec::new(), &mut tasks).await?;
+    server::open(&broker, Vec::new(), &mut tasks).await;
     tasks.detach_all();
     Ok(broker)
 }

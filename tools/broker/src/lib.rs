@@ -20,7 +20,11 @@ mod mqtt;
 mod publish;
 mod readiness;
 mod routing;
+mod runtime;
 mod server;
+#[cfg(feature = "test-hooks")]
+#[doc(hidden)]
+pub mod simulation;
 mod stalls;
 mod status;
 mod store;

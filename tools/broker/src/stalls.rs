@@ -4,10 +4,11 @@
 //! whether there was a stall, and does not rely on the task that ticks to wake first.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tabularaft::Node;
+use tokio::time::Instant;
 
 /// Ticks that are so far apart are a stall. During a shorter pause, no other broker stops waiting for this broker.
 pub(crate) const STALL_MIN: Duration = Duration::from_secs(1);

@@ -1,9 +1,10 @@
 //! Whether this broker has a quorum, and whether a change of its node suspends it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tabularaft::NodeConfig;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::config::PartitionPolicy;
 use crate::mqtt::reason::Reason;

@@ -116,6 +116,16 @@ impl Cluster {
         self.world.machine(at).kill();
     }
 
+    /// Pauses a node's process, as SIGSTOP does. The node's connections stay open, and the node does not run until [`Cluster::resume`].
+    pub fn pause(&mut self, at: usize) {
+        self.world.machine(at).stop();
+    }
+
+    /// Resumes a paused process, whose clock has advanced meanwhile.
+    pub fn resume(&mut self, at: usize) {
+        self.world.machine(at).resume();
+    }
+
     /// Cuts the power of a node's machine. Its disk loses what was not synced, and its peers get no answers.
     pub fn lose_power(&mut self, at: usize) {
         self.world.machine(at).lose_power();

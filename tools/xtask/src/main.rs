@@ -80,7 +80,7 @@ fn main() -> ExitCode {
         words @ ["soak", ..] => trials::form(words),
         ["services", words @ ..] => trials::run("services", words),
         ["broker", words @ ..] => broker::run(words),
-        ["sim", words @ ..] => trials::run("sim", words),
+        ["sim", words @ ..] => trials::simulate(words),
         ["trips", words @ ..] => trials::run("trips", words),
         _ => {
             eprint!("{USAGE}");

@@ -14,6 +14,16 @@ pub(crate) fn run(command: &str, words: &[&str]) -> Result<(), String> {
     step::run(step::cargo(&run).args(["--", command]).args(words))
 }
 
+/// The broker's trial is a program of its own, because each node of a program gets the tables of all linked modules.
+pub(crate) fn simulate(words: &[&str]) -> Result<(), String> {
+    if !words.contains(&"--trial=broker") && !words.windows(2).any(|pair| pair == ["--trial", "broker"]) {
+        return run("sim", words);
+    }
+
+    let run = ["run", "--quiet", "--profile", "simulation", "--package", "tabularaft-broker-sim", "--"];
+    step::run(step::cargo(&run).args(words))
+}
+
 /// The command `form` starts `store-admin-under-test`, which `cargo run` would not build.
 pub(crate) fn form(words: &[&str]) -> Result<(), String> {
     let build = ["build", "--quiet", "--profile", "simulation", "--package", "tabularaft-tests"];

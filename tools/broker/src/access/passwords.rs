@@ -12,7 +12,7 @@ use super::hashes::{Hash, hash};
 use crate::config::Auth;
 use crate::mqtt::packet::{Connect, Password};
 use crate::mqtt::reason::Reason;
-use crate::store;
+use crate::{runtime, store};
 
 /// Enough for a million users.
 const USERS_BYTES_MAX: u64 = 128 << 20;
@@ -97,9 +97,7 @@ impl Passwords {
         if checks.idle_cores > 0 {
             checks.idle_cores -= 1;
             let shared = Arc::clone(&self.checks);
-            tokio::task::spawn_blocking(move || {
-                std::iter::from_fn(|| shared.lock().next()).for_each(Check::run)
-            });
+            runtime::blocking(move || std::iter::from_fn(|| shared.lock().next()).for_each(Check::run));
         }
     }
 }

@@ -1,17 +1,17 @@
 //! The clients of this node, by client id and by durable session.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::RwLock;
 
 use super::client::Client;
 use crate::mqtt::reason::Reason;
+use crate::runtime::IteratedMap;
 
 #[derive(Default)]
 pub(crate) struct Registry {
-    by_id: RwLock<HashMap<Arc<str>, Arc<Client>>>,
-    by_session: RwLock<HashMap<u64, Arc<Client>>>,
+    by_id: RwLock<IteratedMap<Arc<str>, Arc<Client>>>,
+    by_session: RwLock<IteratedMap<u64, Arc<Client>>>,
 }
 
 impl Registry {

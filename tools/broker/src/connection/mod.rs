@@ -14,6 +14,6 @@ mod sources;
 mod stale_ids;
 mod subscriptions;
 mod task;
-pub(crate) mod wire;
+mod wire;
 
 pub(crate) use task::{Arrival, serve};

@@ -10,6 +10,7 @@ use crate::metrics::{Incident, Party};
 use crate::mqtt::message::Delivery;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing};
 use crate::mqtt::reason::Reason;
+use crate::runtime;
 use crate::store::messages::Write;
 use crate::store::tables::InFlight;
 
@@ -41,7 +42,7 @@ impl Outbound {
         in_flight.retain(|packet| !packet.is_incoming);
         in_flight.sort_by_key(|packet| packet.order);
         // An answer that the client repeats after a reconnect should not meet a new message under its id.
-        let first = (of.durable.map_or(0, |_| rand::random()), 0);
+        let first = (of.durable.map_or(0, |_| runtime::random() as u16), 0);
         let (last_id, last_order) = in_flight.last().map_or(first, |packet| (packet.id, packet.order));
         let to_resend: VecDeque<_> = in_flight
             .iter()

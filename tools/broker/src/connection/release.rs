@@ -1,7 +1,9 @@
 //! The end of a connection in the store: its will, its session, and its client id.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::attachment::Attachment;
 use super::session_rules;

@@ -1,6 +1,6 @@
 //! The subscriptions of one client, and the retained messages that it has yet to get for them.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use tabularaft::ReadError;
@@ -12,6 +12,7 @@ use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_fie
 use crate::mqtt::packet::{SendRetained, SubscribeRequest};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::{self, Filter};
+use crate::runtime::IteratedMap;
 use crate::store::messages::Write;
 use crate::store::retained;
 use crate::store::tables::{Retained, Subscription};
@@ -21,7 +22,7 @@ const UNSPECIFIED_ERROR: u8 = 0x80;
 
 pub(super) struct Subscriptions {
     /// Each with the log index from which all brokers route to it; `None` until its SUBACK.
-    filters: HashMap<Filter, Option<u64>>,
+    filters: IteratedMap<Filter, Option<u64>>,
     /// The highest of those indexes.
     all_routed_from: u64,
     /// One for each filter at most.
@@ -50,7 +51,7 @@ struct Replay {
 
 impl Subscriptions {
     pub(super) fn new(of: &Attachment<'_>, stored: Vec<Subscription>) -> Self {
-        let (mut filters, mut replays) = (HashMap::new(), VecDeque::new());
+        let (mut filters, mut replays) = (IteratedMap::default(), VecDeque::new());
         for Subscription { pattern, group, options, replay_from, .. } in stored {
             let filter = Filter { pattern, group };
             if let Some((from, options)) = replay_from.zip(from_field(&options)) {

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
+use tabularaft::transport::ByteStream;
 
 use super::attachment::Attachment;
 use super::round::Connection;
-use super::wire::{Stream, Wire};
+use super::wire::Wire;
 use crate::access::acl::Action;
 use crate::broker::Broker;
 use crate::clients::arrivals::ArrivalPlace;
 use crate::clients::client::Client;
-use crate::clock;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::{Will, to_field};
 use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
@@ -22,10 +22,11 @@ use crate::mqtt::reason::Reason;
 use crate::mqtt::topic;
 use crate::store::tables::Session;
 use crate::trace::Tap;
+use crate::{clock, runtime};
 
 /// A connection as a listener hands it over.
 pub(crate) struct Arrival {
-    pub(crate) stream: Box<dyn Stream>,
+    pub(crate) stream: Box<dyn ByteStream>,
     pub(crate) address: SocketAddr,
     pub(crate) place: Box<ArrivalPlace>,
     /// The common name of a verified client certificate.
@@ -132,7 +133,7 @@ async fn admit<'a>(
     place: &ArrivalPlace,
     certified_user: Option<String>,
 ) -> Result<Attachment<'a>, Reason> {
-    let (limits, connection) = (&broker.config.limits, rand::random());
+    let (limits, connection) = (&broker.config.limits, runtime::random());
     if connect.client.len() > limits.client_id_bytes_max.into() {
         return Err(Reason::ClientIdInvalid);
     }

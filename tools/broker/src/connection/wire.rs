@@ -7,6 +7,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::FutureExt;
+use tabularaft::transport::ByteStream;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::time::Instant;
 
@@ -27,13 +28,8 @@ const ROUND_BYTES: usize = 1 << 20;
 /// How long a closing connection waits for its client to read the last packet.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// TCP, TLS or WebSocket.
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
-
-impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for S {}
-
 pub(super) struct Wire<'a> {
-    stream: Box<dyn Stream>,
+    stream: Box<dyn ByteStream>,
     pub(super) encoder: Encoder,
     pub(super) tap: Tap<'a>,
     counters: &'a Counters,
@@ -55,7 +51,7 @@ pub(super) struct Wire<'a> {
 }
 
 impl<'a> Wire<'a> {
-    pub(super) fn new(stream: Box<dyn Stream>, packet_bytes_max: u32, counters: &'a Counters) -> Self {
+    pub(super) fn new(stream: Box<dyn ByteStream>, packet_bytes_max: u32, counters: &'a Counters) -> Self {
         Self {
             stream,
             counters,

@@ -5,14 +5,12 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, FutureExt, TryFutureExt};
 use tabularaft::services::{CallContext, Service};
-use tokio::task::spawn_blocking;
 
 use super::gather::{Reply, gather};
 use super::listing::{Listing, Query};
 use super::protocol::{Answers, CONTROL, Control, Report, State};
 use super::{changes, rows};
 use crate::broker::Broker;
-use crate::clock;
 use crate::config::PartitionPolicy;
 use crate::listener::Listener;
 use crate::mqtt::message::{Message, from_field};
@@ -20,6 +18,7 @@ use crate::mqtt::reason::Reason;
 use crate::status::Quorum;
 use crate::store::tables::Retained;
 use crate::trace::{Captured, Selector};
+use crate::{clock, runtime};
 
 /// Well below the lease of a trace, so that a node that hangs does not end the trace on the others.
 const TRACE_PATIENCE: Duration = Duration::from_millis(1_500);
@@ -106,7 +105,7 @@ impl Call {
         let is_stale = !self.catch_up().await;
         let (broker, asked) = (Arc::clone(&self.broker), query.clone());
         let mut listing =
-            Listing { is_stale, ..spawn_blocking(move || rows::stored(&broker, &asked)).await?? };
+            Listing { is_stale, ..runtime::blocking(move || rows::stored(&broker, &asked)).await?? };
         if rows::is_spread(query.kind) {
             let own = self.clone().list_here(query.clone());
             let node = &self.broker.node;
@@ -133,7 +132,7 @@ impl Call {
     }
 
     async fn list_here(self, query: Query) -> Reply<Listing> {
-        Ok(spawn_blocking(move || rows::local(&self.broker, &self.listeners, &query)).await?)
+        Ok(runtime::blocking(move || rows::local(&self.broker, &self.listeners, &query)).await?)
     }
 
     async fn retained(self, topic: String) -> Reply<Message> {

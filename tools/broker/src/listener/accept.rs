@@ -4,9 +4,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tabularaft::transport::{Accept, ByteStream};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
@@ -15,7 +17,6 @@ use super::{tls, websocket};
 use crate::access::rate::RateLimit;
 use crate::broker::Broker;
 use crate::config::ListenerSettings;
-use crate::connection::wire::Stream;
 use crate::connection::{self, Arrival};
 use crate::metrics::{Incident, Party};
 use crate::mqtt::reason::Reason;
@@ -46,11 +47,7 @@ pub(crate) fn bind_all(all: &[ListenerSettings]) -> Result<Vec<(Arc<Listener>, T
         if connections_max > share {
             tracing::warn!(%address, connections_max, share, "clients may use up the file descriptors; raise `ulimit -n`");
         }
-        let (tls, slots) = (
-            settings.tls.as_ref().map(tls::acceptor).transpose()?.into(),
-            Arc::new(Semaphore::new(connections_max)),
-        );
-        Ok((Arc::new(Listener { address, connections_max, settings: settings.clone(), tls, slots }), socket))
+        Ok((Listener::new(settings, address, connections_max)?, socket))
     };
     all.iter().map(bind_one).collect()
 }
@@ -73,7 +70,33 @@ fn descriptors_max() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(1 << 20)
 }
 
+/// A port of the machine that listens.
+pub(crate) struct TcpPort(pub(crate) TcpListener);
+
+impl Accept for TcpPort {
+    fn accept(&self) -> BoxFuture<'_, std::io::Result<(Box<dyn ByteStream>, SocketAddr)>> {
+        Box::pin(async {
+            let (stream, address) = self.0.accept().await?;
+            // A connection works without these options.
+            let _ = stream.set_nodelay(true);
+            // Nothing else finds a vanished client without a keep-alive. The system's long default spares sleeping devices.
+            let _ = socket2::SockRef::from(&stream).set_keepalive(true);
+            Ok((Box::new(stream) as Box<dyn ByteStream>, address))
+        })
+    }
+}
+
 impl Listener {
+    pub(crate) fn new(
+        settings: &ListenerSettings,
+        address: SocketAddr,
+        connections_max: usize,
+    ) -> Result<Arc<Self>, String> {
+        let tls = settings.tls.as_ref().map(tls::acceptor).transpose()?.into();
+        let slots = Arc::new(Semaphore::new(connections_max));
+        Ok(Arc::new(Self { address, connections_max, settings: settings.clone(), tls, slots }))
+    }
+
     pub(crate) fn url(&self) -> String {
         let protocol = if self.settings.websocket { "ws" } else { "mqtt" };
         format!("{protocol}{}://{}", if self.settings.tls.is_some() { "s" } else { "" }, self.address)
@@ -90,7 +113,7 @@ impl Listener {
         self.connections_max - self.slots.available_permits()
     }
 
-    pub(crate) async fn run(self: Arc<Self>, socket: TcpListener, broker: Arc<Broker>) {
+    pub(crate) async fn run(self: Arc<Self>, socket: Box<dyn Accept>, broker: Arc<Broker>) {
         let mut rate = self.settings.connects_per_second_max.map(RateLimit::new);
         let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
         loop {
@@ -140,15 +163,14 @@ impl Listener {
         Ok(slot)
     }
 
-    async fn handshake(&self, stream: TcpStream) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
-        // A connection works without these options.
-        let _ = stream.set_nodelay(true);
-        // Nothing else finds a vanished client without a keep-alive. The system's long default spares sleeping devices.
-        let _ = socket2::SockRef::from(&stream).set_keepalive(true);
+    async fn handshake(
+        &self,
+        stream: Box<dyn ByteStream>,
+    ) -> Result<(Box<dyn ByteStream>, Option<String>), Reason> {
         let acceptor = self.tls.read().clone();
         let (mut stream, user) = match &acceptor {
             Some(acceptor) => tls::accept(acceptor, stream).await?,
-            None => (Box::new(stream) as Box<dyn Stream>, None),
+            None => (stream, None),
         };
         if self.settings.websocket {
             stream = websocket::accept(stream).await?;

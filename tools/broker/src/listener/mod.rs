@@ -5,4 +5,4 @@ mod pieces;
 mod tls;
 mod websocket;
 
-pub(crate) use accept::{Listener, bind_all};
+pub(crate) use accept::{Listener, TcpPort, bind_all};

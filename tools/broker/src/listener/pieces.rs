@@ -9,18 +9,17 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use tabularaft::transport::ByteStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
-
-use crate::connection::wire::Stream;
 
 const READ_BYTES: usize = 16 << 10;
 /// The header of a longer frame is passed on, and the library refuses it.
 const FRAME_BYTES_MAX: u64 = u32::MAX as u64;
 
 pub(super) struct Pieces {
-    stream: Box<dyn Stream>,
+    stream: Box<dyn ByteStream>,
     /// The start of a header.
     input: Vec<u8>,
     output: Bytes,
@@ -33,7 +32,7 @@ pub(super) struct Pieces {
 }
 
 impl Pieces {
-    pub(super) fn new(stream: Box<dyn Stream>) -> Self {
+    pub(super) fn new(stream: Box<dyn ByteStream>) -> Self {
         Self { stream, input: Vec::new(), output: Bytes::new(), left: 0, header: None, is_in_message: false }
     }
 

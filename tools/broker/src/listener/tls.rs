@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use tabularaft::transport::ByteStream;
 use tabularaft_http::toolkit::{certificates, in_file, provider, server_config};
-use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -12,7 +12,6 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
 use crate::config::TlsSettings;
-use crate::connection::wire::Stream;
 use crate::mqtt::reason::Reason;
 
 pub(super) fn acceptor(settings: &TlsSettings) -> Result<TlsAcceptor, String> {
@@ -36,8 +35,8 @@ pub(super) fn acceptor(settings: &TlsSettings) -> Result<TlsAcceptor, String> {
 
 pub(super) async fn accept(
     acceptor: &TlsAcceptor,
-    stream: TcpStream,
-) -> Result<(Box<dyn Stream>, Option<String>), Reason> {
+    stream: Box<dyn ByteStream>,
+) -> Result<(Box<dyn ByteStream>, Option<String>), Reason> {
     let stream = acceptor.accept(stream).await.map_err(|error| {
         tracing::debug!(%error, "a TLS handshake has failed");
         match error.get_ref().and_then(|error| error.downcast_ref()) {

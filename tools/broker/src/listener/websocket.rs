@@ -6,6 +6,7 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use futures::{SinkExt, StreamExt};
+use tabularaft::transport::ByteStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::ProtocolError;
@@ -16,7 +17,6 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::pieces::Pieces;
-use crate::connection::wire::Stream;
 use crate::mqtt::reason::Reason;
 
 /// The largest frame that is sent, and the largest that arrives as a whole.
@@ -28,7 +28,7 @@ struct WebSocket {
     unread: Bytes,
 }
 
-pub(super) async fn accept(stream: Box<dyn Stream>) -> Result<Box<dyn Stream>, Reason> {
+pub(super) async fn accept(stream: Box<dyn ByteStream>) -> Result<Box<dyn ByteStream>, Reason> {
     let bytes_max = Some(FRAME_BYTES);
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)

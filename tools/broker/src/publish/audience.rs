@@ -12,6 +12,7 @@ use crate::mqtt::message::{Message, Options, Terms, from_field, merge_overlappin
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::{Filter, Interest};
 use crate::routing::service::Recipients;
+use crate::runtime;
 use crate::store::routes::Matches;
 use crate::store::tables::{FilterRoute, Subscription};
 
@@ -128,7 +129,7 @@ fn take_groups(
         }
     }
     for members in groups.values_mut() {
-        members.shuffle(&mut rand::rng());
+        members.shuffle(&mut runtime::generator());
         members.sort_by_cached_key(|member| match member {
             Member::Transient(..) => (true, true),
             Member::Durable(row, _, node) => (is_stalled(broker, row.session) == Ok(false), node.is_some()),

@@ -1,9 +1,9 @@
 //! The step before a fan-out: the check of the publisher's claim, and the commit of the retained messages.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use tabularaft::LogIndex;
+use tokio::time::Instant;
 
 use super::fan_out::Publication;
 use super::unsent::UnsentRetained;

@@ -1,9 +1,10 @@
 //! What one other broker has yet to confirm: the messages for it, and the jobs that its clients have.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::call_size::CallSize;
 use super::service::{Delivered, Parcel, Shipment, StampedShipment};

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use proptest::prelude::*;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::backlog::IfUnreachable::{GiveBack, Keep};
 use super::backlog::{Backlog, IfUnreachable, Outcome};

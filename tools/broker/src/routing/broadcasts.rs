@@ -13,8 +13,8 @@ use tokio::sync::watch;
 
 use super::forwarder::Forwarder;
 use super::service::{Peer, SERVICE};
-use crate::clock;
 use crate::store::retained::Broadcast;
+use crate::{clock, runtime};
 
 /// A broker that hangs does not hold up a topic for longer.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -34,7 +34,7 @@ pub(crate) struct OwnBroadcast<'a> {
 impl Broadcasts {
     pub(crate) fn begin(&self, node: &Node) -> OwnBroadcast<'_> {
         let until_ms = clock::after(clock::unix_ms(), BROADCAST_LIFETIME_S);
-        let broadcast = Broadcast { node: node.name().clone(), number: rand::random(), until_ms };
+        let broadcast = Broadcast { node: node.name().clone(), number: runtime::random(), until_ms };
         self.0.lock().insert(broadcast.number, watch::Sender::new(()));
         OwnBroadcast { broadcasts: self, broadcast }
     }

@@ -4,9 +4,8 @@
 //! Nobody waits for a broker that is unreachable. Its messages are kept, up to a limit, until it answers again or its
 //! incarnation has ended. If the limit was exceeded, the next call says so, and that broker disconnects its subscribers.
 
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tabularaft::calls::Target;
@@ -14,12 +13,15 @@ use tabularaft::services::{Availability, Provider};
 use tabularaft::{CallError, Incarnation, Node, NodeName};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
 use super::backlog::{Backlog, IfUnreachable, Outcome, Remains};
 use super::service::{Delivered, Parcel, Peer, SERVICE, StampedShipment};
 use crate::clients::jobs::{Job, Orphans};
 use crate::metrics::Counters;
 use crate::mqtt::reason::Reason;
+use crate::runtime;
+use crate::runtime::IteratedMap;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// A repeated call has the same size, so it must have time on a link that has become slow. No publisher waits that long.
@@ -34,7 +36,7 @@ pub(crate) struct Forwarder {
     node: Node,
     counters: Arc<Counters>,
     orphans: Arc<Orphans>,
-    links: Mutex<HashMap<NodeName, RunningLink>>,
+    links: Mutex<IteratedMap<NodeName, RunningLink>>,
 }
 
 /// A link, and the task that sends its batches.
@@ -186,7 +188,7 @@ impl DeliveryCall {
 
 impl Link {
     async fn run(self: Arc<Self>, peer: Peer) {
-        let link = rand::random();
+        let link = runtime::random();
         let mut number = 0;
         let mut call = DeliveryCall::DeliverStamped;
         loop {

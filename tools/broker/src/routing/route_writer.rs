@@ -1,18 +1,20 @@
 //! Keeps this node's routes in the store equal to its subscriptions, in rounds that all subscribers share.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tabularaft::services::{Availability, Provider};
 use tabularaft::{Node, ReadError, TransactionError};
 use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
 
 use super::service::{Peer, SERVICE};
 use super::subscribers::Subscribers;
 use crate::chunks::chunk_length;
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::Interest;
+use crate::runtime;
 use crate::status::{OBSERVATION_LIFETIME, Status};
 use crate::store::routes::Routes;
 use crate::store::tables::{FilterRoute, Route};
@@ -102,7 +104,9 @@ impl RouteWriter {
     async fn round(&self, node: &Node, routes: &Routes, needs_catch_up: bool) -> Result<(), Reason> {
         if self.is_invalid.swap(false, Ordering::Relaxed) {
             routes.catch_up().await?;
-            let stored = tokio::task::block_in_place(|| stored_routes(node))?;
+            let node = node.clone();
+            let stored =
+                runtime::blocking(move || stored_routes(&node)).await.map_err(|_| Reason::Internal)??;
             self.subscribers.write().invalidate(stored);
         }
         let changes = self.subscribers.write().take_changes();

@@ -1,6 +1,6 @@
 //! The subscriptions of this node that end with their connections, and the routes that they need.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::ops::Bound::{Included, Unbounded};
 use std::sync::Arc;
@@ -8,19 +8,20 @@ use std::sync::Arc;
 use crate::clients::client::Client;
 use crate::mqtt::message::{Message, Options, Terms, merge_overlapping};
 use crate::mqtt::topic::{self, Filter, Interest};
+use crate::runtime::{IteratedMap, IteratedSet};
 
 pub(crate) type Subscriber = (Arc<Client>, Options);
 
 #[derive(Default)]
 pub(crate) struct Subscribers {
     /// By pattern, then by connection. A pattern has one route, however many subscribe to it.
-    by_pattern: HashMap<String, HashMap<u64, Subscriber>>,
+    by_pattern: IteratedMap<String, IteratedMap<u64, Subscriber>>,
     /// Those keys of `by_pattern` that have a wildcard.
     wildcards: BTreeSet<String>,
     /// The members of shared subscriptions, each with a route of its own.
-    members: HashMap<Interest, Subscriber>,
+    members: IteratedMap<Interest, Subscriber>,
     /// The routes that were added or removed since the last write.
-    changed: HashSet<Interest>,
+    changed: IteratedSet<Interest>,
     count: usize,
 }
 
@@ -46,7 +47,7 @@ impl Subscribers {
             None => self.by_pattern.get_mut(&filter.pattern).and_then(|all| all.remove(&client.connection)),
         };
         self.count -= usize::from(removed.is_some());
-        if self.by_pattern.get(&filter.pattern).is_some_and(HashMap::is_empty) {
+        if self.by_pattern.get(&filter.pattern).is_some_and(IteratedMap::is_empty) {
             self.by_pattern.remove(&filter.pattern);
             self.wildcards.remove(&filter.pattern);
         }
@@ -101,7 +102,7 @@ impl Subscribers {
             (route, is_needed)
         };
         let changes = self.changed.iter().cloned().map(with_need).collect();
-        self.changed = HashSet::new();
+        self.changed = IteratedSet::default();
         changes
     }
 

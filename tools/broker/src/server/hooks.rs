@@ -15,7 +15,7 @@ use crate::status::{Quorum, Status};
 /// Below the store's deadline for a hook. What is left then goes with the incarnation.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(9);
 
-pub(super) fn attach(
+pub(crate) fn attach(
     builder: NodeBuilder,
     status: &Arc<Status>,
     running: &Arc<OnceLock<Arc<Broker>>>,

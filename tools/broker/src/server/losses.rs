@@ -11,9 +11,9 @@ use tokio::time::sleep;
 
 use super::monitor::POLL_INTERVAL;
 use crate::broker::Broker;
-use crate::clock;
 use crate::routing::registration::keeps_messages_for;
 use crate::routing::service::SERVICE;
+use crate::runtime;
 use crate::status::Quorum;
 
 /// A backlog counts as lost when its broker has been unreachable for so many seconds.
@@ -54,7 +54,7 @@ fn repair_purge(broker: &Broker) {
 pub(super) async fn announce_backlogs(broker: Arc<Broker>) {
     loop {
         broker.registration.announce_backlogs(&broker.node, &broker.forwarder).await;
-        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
+        sleep(runtime::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
 

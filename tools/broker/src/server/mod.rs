@@ -1,6 +1,6 @@
 //! The broker as a process: its start, and the tasks beside the connections.
 
-mod hooks;
+pub(crate) mod hooks;
 mod http;
 mod losses;
 mod monitor;

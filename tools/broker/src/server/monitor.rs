@@ -1,19 +1,19 @@
 //! The tasks that keep this broker in step with the store.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tabularaft::services::Provider;
 use tabularaft::{ChangeKind, Node, SubscribeError};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::broker::Broker;
-use crate::clock;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
 use crate::publish::{Publication, publish_own};
 use crate::routing::service::SERVICE;
+use crate::runtime;
 use crate::status::{OBSERVATION_LIFETIME, Quorum};
 use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Ban, Queued};
@@ -35,7 +35,7 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
         if caught_up_at.is_none() || Instant::now() >= catch_up_at {
             let asked_at = Instant::now();
             // All brokers ask at the same moments, so that the leader answers them with few rounds among the voters.
-            catch_up_at = asked_at + clock::until_multiple_of(CATCH_UP_INTERVAL);
+            catch_up_at = asked_at + runtime::until_multiple_of(CATCH_UP_INTERVAL);
             let has_caught_up =
                 node.is_ready() && matches!(timeout(lag_max, broker.routes.catch_up()).await, Ok(Ok(())));
             caught_up_at = has_caught_up.then_some(asked_at);
@@ -58,7 +58,7 @@ pub(super) async fn follow_quorum(broker: Arc<Broker>) {
         if quorum == Quorum::Lost {
             apply_partition_policy(&broker);
         }
-        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
+        sleep(runtime::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
 
@@ -75,7 +75,7 @@ fn apply_partition_policy(broker: &Broker) {
 pub(super) async fn detect_stalls(broker: Arc<Broker>) {
     loop {
         broker.stalls.tick(|| broker.inbox.hold());
-        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
+        sleep(runtime::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
 
@@ -91,7 +91,7 @@ pub(super) async fn follow_obstacles(broker: Arc<Broker>) {
             broker.clients.all().iter().for_each(|client| client.mailbox.close(obstacle.reason()));
         }
         logged = obstacle;
-        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
+        sleep(runtime::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
 
@@ -140,7 +140,7 @@ pub(super) async fn follow_restores(broker: Arc<Broker>) {
                 tokio::task::coop::consume_budget().await;
             }
         }
-        sleep(clock::until_multiple_of(POLL_INTERVAL)).await;
+        sleep(runtime::until_multiple_of(POLL_INTERVAL)).await;
     }
 }
 

@@ -2,12 +2,13 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::TryFutureExt;
 use parking_lot::Mutex;
 use tabularaft::services::{CallContext, Service};
 use tabularaft::{LogIndex, NodeName};
+use tokio::time::Instant;
 
 use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::clients::jobs::{Loan, LoanId};

@@ -7,7 +7,9 @@ use tokio::signal::unix::Signal;
 
 use crate::broker::Broker;
 use crate::listener::Listener;
+use crate::runtime;
 
+#[expect(clippy::disallowed_methods, reason = "no simulation sends signals")]
 pub(super) async fn run(mut hangups: Signal, broker: Arc<Broker>, listeners: Vec<Arc<Listener>>) {
     while hangups.recv().await.is_some() {
         let errors: Vec<_> = tokio::task::block_in_place(|| {
@@ -27,7 +29,7 @@ pub(super) async fn renew_certificates(listeners: Vec<Arc<Listener>>) {
         tokio::time::sleep(RENEWAL_INTERVAL).await;
         let listeners = listeners.clone();
         let reload = move || listeners.iter().filter_map(|listener| listener.reload().err()).collect();
-        let errors: Vec<String> = tokio::task::spawn_blocking(reload).await.unwrap_or_default();
+        let errors: Vec<String> = runtime::blocking(reload).await.unwrap_or_default();
         for error in errors.iter().filter(|error| !logged.contains(*error)) {
             tracing::warn!(%error, "a certificate cannot be read again, so its last version stays in use");
         }

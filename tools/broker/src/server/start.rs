@@ -8,6 +8,7 @@ use std::time::Duration;
 use store_admin::toolkit::{LogFormat, attend, check_backups, log_as, say, secret_in};
 use tabularaft::services::Offer;
 use tabularaft::{Node, StopCause};
+use tabularaft_http::Server;
 use tokio::net::TcpSocket;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
@@ -16,15 +17,15 @@ use super::{hooks, http, losses, monitor, peer_service, reload, sweeper};
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::{Config, NodeSettings};
-use crate::control::{self, protocol::CONTROL};
-use crate::listener::{self, Listener};
+use crate::control::protocol::CONTROL;
+use crate::control::{self};
+use crate::listener::{self, Listener, TcpPort};
 use crate::publish::{hand_over, held};
 use crate::routing::registration::register;
 use crate::routing::service::{SERVER_REFERENCE, SERVICE};
 use crate::status::{Quorum, Status};
 use crate::store::session_tables::SessionTables;
 use crate::store::tables::User;
-use tabularaft_http::Server;
 
 /// How often a broker that cannot serve yet says what it waits for.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -72,8 +73,9 @@ pub(crate) async fn run(config: Config, log_format: LogFormat) -> Result<(), Box
         let broker = Arc::new(Broker::new(config, node.clone(), passwords, status)?);
         let listeners = ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
         tasks.spawn(reload::renew_certificates(Vec::clone(&listeners)));
-        tasks.spawn(reload::run(hangups, Arc::clone(&broker), listeners));
-        open(&broker, ports, &mut tasks).await?;
+        tasks.spawn(reload::run(hangups, Arc::clone(&broker), Vec::clone(&listeners)));
+        open(&broker, listeners, &mut tasks).await;
+        listen(&broker, ports, &mut tasks)?;
         warn_if_nobody_can_connect(&broker);
         let _ = running.set(Arc::clone(&broker));
         // The listeners refuse clients meanwhile, and `broker ctl` works.
@@ -141,13 +143,9 @@ pub(crate) async fn wait_for_tables(node: &Node) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The listeners open last: by then other brokers know this one, and it has all subscriptions.
-pub(crate) async fn open(
-    broker: &Arc<Broker>,
-    ports: Vec<(Arc<Listener>, TcpSocket)>,
-    tasks: &mut JoinSet<()>,
-) -> Result<(), String> {
-    let port = ports.first().map_or(0, |(listener, _)| listener.address.port());
+/// The listeners may listen when this returns: by then other brokers know this one, and it has all subscriptions.
+pub(crate) async fn open(broker: &Arc<Broker>, listeners: Vec<Arc<Listener>>, tasks: &mut JoinSet<()>) {
+    let port = listeners.first().map_or(0, |listener| listener.address.port());
     let reference = broker
         .config
         .node
@@ -159,8 +157,7 @@ pub(crate) async fn open(
     tasks.spawn(monitor::detect_stalls(shared()));
     let offer = Offer::group(SERVICE).with(SERVER_REFERENCE, reference);
     broker.registration.register(&broker.node, offer, peer_service::build(broker)).await;
-    let listeners = ports.iter().map(|(listener, _)| Arc::clone(listener)).collect();
-    register(&broker.node, &Offer::group(CONTROL), &control::service(broker, listeners)).await;
+    register(&broker.node, &Offer::group(CONTROL), &control::service(broker, listeners.into())).await;
 
     tasks.spawn(monitor::follow_quorum(shared()));
     tasks.spawn(monitor::follow_obstacles(shared()));
@@ -178,11 +175,18 @@ pub(crate) async fn open(
     let writer = shared();
     tasks.spawn(async move { writer.route_writer.run(&writer.node, &writer.routes, &writer.status).await });
     broker.status.until(Quorum::Present).await;
+}
+
+fn listen(
+    broker: &Arc<Broker>,
+    ports: Vec<(Arc<Listener>, TcpSocket)>,
+    tasks: &mut JoinSet<()>,
+) -> Result<(), String> {
     for (listener, socket) in ports {
         let socket = socket
             .listen(BACKLOG)
             .map_err(|error| format!("cannot listen on {}: {error}", listener.address))?;
-        tasks.spawn(listener.run(socket, shared()));
+        tasks.spawn(listener.run(Box::new(TcpPort(socket)), Arc::clone(broker)));
     }
     Ok(())
 }

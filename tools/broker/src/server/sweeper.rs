@@ -5,15 +5,15 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tabularaft::schema::CompoundKey;
 use tabularaft::{ReadError, ReadView, Record};
+use tokio::time::Instant;
 
 use super::stored_jobs::FoundJobs;
 use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::chunks::CHUNK_RECORDS;
-use crate::clock;
 use crate::connection::session_rules::advance;
 use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
@@ -25,6 +25,7 @@ use crate::store::messages::Write;
 use crate::store::retained;
 use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Ban, Channel, InFlight, Queued, Retained, Session, Subscription};
+use crate::{clock, runtime};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 /// On a busy machine a scan takes long without using a core, and wills must not wait for 20 times that.
@@ -57,7 +58,7 @@ pub(super) async fn run(broker: Arc<Broker>) {
             continue;
         }
         let (node, started) = (broker.node.clone(), Instant::now());
-        let findings = tokio::task::spawn_blocking(move || scan(&node.view()?, clock::unix_ms())).await;
+        let findings = runtime::blocking(move || scan(&node.view()?, clock::unix_ms())).await;
         scan_time = started.elapsed();
         // The next scan finds what has failed.
         if let Ok(Ok(findings)) = findings {

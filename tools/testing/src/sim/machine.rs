@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use tabularaft::transport::Network;
 use tabularaft::{Node, NodeBuilder, NodeName, StartError};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
@@ -122,13 +123,18 @@ impl Machine {
             .data_dir(Path::new("/data"))
             .disk(Arc::new(self.disk.mount(Arc::clone(alive))))
             .threads(Arc::new(threads.clone()))
-            .network(Arc::new(Socket { network: self.network.clone(), host: self.number }))
+            .network(self.network())
             .boot_id(self.boot_id());
         let builder = if self.is_diskless { builder.diskless() } else { builder };
         match self.misadvertised {
             Some(wrong) => builder.advertise(wrong.to_string()),
             None => builder,
         }
+    }
+
+    /// The network as the machine's process sees it.
+    pub fn network(&self) -> Arc<dyn Network> {
+        Arc::new(Socket { network: self.network.clone(), host: self.number })
     }
 
     /// What the kernel would report. It changes with each loss of power.

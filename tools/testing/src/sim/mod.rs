@@ -7,7 +7,7 @@
 //! | `network.rs`, `packet.rs`, `stream.rs`, `pace.rs` | connections, and how fast their links are |
 //! | `disk.rs`, `file.rs` | disks |
 //! | `threads.rs` | the store's workers |
-//! | `polled.rs` | calls that are dropped |
+//! | `polled.rs`, `panics.rs` | calls that are dropped; panics in tasks |
 //! | `random.rs`, `event_counts.rs` | random numbers from a seed; how often each event happened |
 
 pub mod clock;
@@ -18,6 +18,7 @@ pub mod machine;
 pub mod network;
 pub mod pace;
 mod packet;
+pub mod panics;
 pub mod polled;
 pub mod random;
 mod stream;

@@ -1,5 +1,7 @@
 //! Randomness from one seed, in streams that do not disturb each other.
 
+use std::ops::Range;
+
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -33,4 +35,12 @@ impl Random {
     pub fn pick<'a, T>(&mut self, of: &'a [T]) -> Option<&'a T> {
         of.get(self.below(of.len() as u64) as usize)
     }
+}
+
+/// Reads `A..B` from a command line.
+pub fn seed_range(text: &str) -> Result<Range<u64>, &'static str> {
+    let range = text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
+    range
+        .filter(|range: &Range<u64>| !range.is_empty())
+        .ok_or("expected two ascending numbers such as 0..100")
 }

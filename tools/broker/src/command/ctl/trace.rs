@@ -9,6 +9,7 @@ use super::args::Traced;
 use super::output::{note, printable, warn_of};
 use super::remote::Remote;
 use crate::control::protocol::{Answers, Control, Unanswered};
+use crate::runtime;
 use crate::trace::{Event, Selector};
 
 const POLL_PAUSE: Duration = Duration::from_millis(100);
@@ -18,7 +19,7 @@ pub(super) async fn run(remote: &Remote, of: Traced, mut lines_left: usize) -> O
         Traced::Client { id } => Selector::Client(id),
         Traced::Topic { filter } => Selector::Topic(filter),
     };
-    let (trace, mut silent) = ((rand::random(), selector), Unanswered::new());
+    let (trace, mut silent) = ((runtime::random(), selector), Unanswered::new());
     while lines_left > 0 {
         let Answers { brokers, unanswered, .. } = remote.call(Control::TRACE, &trace).await?;
         let mut events = Vec::new();

@@ -1,8 +1,7 @@
 //! The steps of the demo.
 
-use std::time::Instant;
-
 use store_admin::toolkit::{Context, Failure, Outcome, Steps, duration, interrupted, log_tail, print, until};
+use tokio::time::Instant;
 
 use super::client::{DemoClient, Session};
 use super::node::DemoNode;

@@ -114,6 +114,12 @@ impl Wires {
         Poll::Ready(Ok(count))
     }
 
+    /// Whether all that this end has sent was due at the other machine by now.
+    pub fn has_delivered(&mut self, id: u64, number: usize) -> bool {
+        let now_ms = self.now_ms;
+        self.end(id, 1 - number).is_none_or(|other| other.not_before_ms <= now_ms)
+    }
+
     /// Sends no more.
     pub fn shut_down(&mut self, id: u64, number: usize) {
         let Some(end) = self.end(id, number) else { return };
