@@ -5,13 +5,16 @@ use std::ops::Range;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use clap::Parser;
+use clap::{Parser, ValueEnum};
+use tabularaft_broker::simulation::Bug;
 use tabularaft_testing::sim::clock;
 use tabularaft_testing::sim::random::seed_range;
 use tracing_subscriber::fmt::format::Writer;
 
 use crate::oracle::Counts;
 use crate::trial;
+
+const SEEDS_PER_BUG_MAX: usize = 300;
 
 /// Runs three simulated brokers with random clients and faults.
 #[derive(Parser)]
@@ -28,6 +31,10 @@ struct Arguments {
     /// Runs one seed after the other for this long, from a seed that the clock gives
     #[arg(long, conflicts_with = "seeds")]
     minutes: Option<u32>,
+    /// Puts each known bug back in turn, or only the one named, and checks that it is found within 300 seeds, counted from the first
+    /// of --seeds
+    #[arg(long, value_name = "BUG", num_args = 0..=1)]
+    mutations: Option<Vec<Bug>>,
     /// Has no effect: a trial always continues after a seed has failed
     #[arg(long = "keep-going")]
     _keep_going: bool,
@@ -43,7 +50,11 @@ pub(crate) fn run() -> ExitCode {
         tracing_subscriber::fmt().with_env_filter(filter).with_timer(timer).with_ansi(false).init();
     }
 
-    let has_passed = arguments.run_seeds();
+    let has_passed = match arguments.mutations.as_deref() {
+        None => arguments.run_seeds(),
+        Some([]) => arguments.find_bugs(Bug::value_variants()),
+        Some(named) => arguments.find_bugs(named),
+    };
     if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
@@ -61,6 +72,21 @@ impl Arguments {
         }
     }
 
+    fn find_bugs(&self, bugs: &[Bug]) -> bool {
+        let mut are_found = true;
+        for &bug in bugs {
+            let mut seeds = (self.seeds().start..=u64::MAX).take(SEEDS_PER_BUG_MAX);
+            match seeds.find_map(|seed| Some((seed, trial::catch(seed, bug)?))) {
+                Some((seed, failure)) => println!("{bug:?}: found by seed {seed}: {failure}"),
+                None => {
+                    println!("{bug:?}: not found within {SEEDS_PER_BUG_MAX} seeds");
+                    are_found = false;
+                }
+            }
+        }
+        are_found
+    }
+
     fn run_seeds(&self) -> bool {
         let began = Instant::now();
         let time_max = self.minutes.map_or(Duration::MAX, |minutes| Duration::from_secs(60) * minutes);
@@ -70,7 +96,7 @@ impl Arguments {
         let mut failed = 0;
 
         for seed in self.seeds().take_while(|_| began.elapsed() < time_max) {
-            match trial::run(seed) {
+            match trial::run(seed, None) {
                 Ok(report) => {
                     passed += 1;
                     digest ^= report.digest;

@@ -1,5 +1,6 @@
 //! One run: rounds of traffic and faults. After each round the clients come to rest, and the oracle judges the history.
 
+use tabularaft_broker::simulation::{BUG, Bug};
 use tabularaft_testing::sim::panics::{unless_it_panics, without_panic};
 use tabularaft_testing::sim::random::Random;
 
@@ -31,10 +32,16 @@ pub(crate) struct Report {
     pub(crate) counts: Counts,
 }
 
-pub(crate) fn run(seed: u64) -> Result<Report, String> {
+pub(crate) fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
+    BUG.set(bug);
     let mut report = Report::default();
     without_panic(|| unless_it_panics(|| Trial::new(seed).run(&mut report)))?;
     Ok(report)
+}
+
+/// The failure that the bug causes. A seed that fails without the bug shows nothing about the bug.
+pub(crate) fn catch(seed: u64, bug: Bug) -> Option<String> {
+    run(seed, Some(bug)).err().filter(|_| run(seed, None).is_ok())
 }
 
 struct Trial {

@@ -16,6 +16,7 @@ use crate::clients::arrivals::ArrivalLine;
 use crate::clients::client::Client;
 use crate::clients::full_queues::FullQueues;
 use crate::clients::jobs::Orphans;
+use crate::clients::own_changes::OwnChanges;
 use crate::clients::pending_wills::PendingWills;
 use crate::clients::registry::Registry;
 use crate::config::Config;
@@ -55,6 +56,7 @@ pub(crate) struct Broker {
     pub(crate) order: DeliveryOrder,
     pub(crate) stalls: StallDetector,
     pub(crate) arrivals: ArrivalLine,
+    pub(crate) own_changes: OwnChanges,
     pub(crate) clients: Registry,
     pub(crate) passwords: Passwords,
     pub(crate) status: Arc<Status>,
@@ -91,6 +93,7 @@ impl Broker {
             order: DeliveryOrder::default(),
             stalls: StallDetector::new(node.clone()),
             arrivals: ArrivalLine::default(),
+            own_changes: OwnChanges::default(),
             clients: Registry::default(),
             tracer: Tracer::default(),
             opening: Semaphore::new(SESSION_WRITES_MAX),

@@ -24,6 +24,8 @@ pub(crate) struct Config {
     #[serde(rename = "listener")]
     pub(crate) listeners: Vec<ListenerSettings>,
     #[serde(default)]
+    pub(crate) connect: ConnectSettings,
+    #[serde(default)]
     pub(crate) partition: Partition,
     #[serde(default)]
     pub(crate) limits: Limits,
@@ -72,6 +74,24 @@ pub(crate) struct TlsSettings {
     pub(crate) client_ca_file: Option<PathBuf>,
     #[serde(default)]
     pub(crate) require_client_certificate: bool,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ConnectSettings {
+    pub(crate) when_unavailable: WhenUnavailable,
+}
+
+/// How a broker that cannot serve for now answers a CONNECT.
+#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum WhenUnavailable {
+    /// `Close` for MQTT 3.1.1, and `Connack` for MQTT 5.
+    #[default]
+    ByVersion,
+    /// The socket is closed without a CONNACK, as if the broker were killed.
+    Close,
+    Connack,
 }
 
 #[derive(Debug, Deserialize)]

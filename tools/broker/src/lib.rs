@@ -4,6 +4,7 @@
 
 mod access;
 mod broker;
+mod bugs;
 mod chunks;
 mod clients;
 mod clock;

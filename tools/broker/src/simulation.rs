@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
+pub use crate::bugs::{BUG, Bug};
 use crate::config::Config;
 use crate::listener::Listener;
 use crate::server::{self, hooks};

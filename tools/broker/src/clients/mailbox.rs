@@ -10,6 +10,7 @@ use crate::clock;
 use crate::config::{Limits, SlowConsumerPolicy};
 use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::Stamp;
 
 /// The room that an empty mailbox keeps.
 const CAPACITY_KEPT: usize = 16;
@@ -25,12 +26,21 @@ pub(crate) struct Letter {
     pub(crate) delivery: Delivery,
     /// For a durable session: it follows the queued messages below this logical time, and precedes the others.
     pub(crate) after: u64,
-    /// For a retained message that is no job: the log index of its commit.
-    pub(crate) retained_at: Option<u64>,
+    /// A job has none.
+    pub(crate) stamp: Option<Stamp>,
+    /// Set for a durable session, whose letters must have the order of its queue.
+    pub(crate) is_sorted: bool,
+    /// The letter has waited in the inbox.
+    pub(crate) was_held: bool,
     pub(crate) loan: Option<Loan>,
 }
 
 impl Letter {
+    /// The logical time by which the letter is sorted into its mailbox. Other letters go to the end.
+    pub(crate) fn sorted_at(&self) -> Option<u64> {
+        self.stamp.filter(|_| self.is_sorted).map(|stamp| stamp.routed_at)
+    }
+
     pub(crate) fn into_job(self) -> Option<Job> {
         Some(Job { share: self.delivery.share?, message: self.delivery.message, _loan: self.loan })
     }
@@ -80,8 +90,7 @@ impl Mailbox {
         {
             return (false, dropped);
         }
-        let mut wakes = content.letters.is_empty() || dropped.expired > 0;
-        content.add(letter);
+        let mut wakes = content.add(letter) == 0 || dropped.expired > 0;
         while content.exceeds(limits, 0, 0) {
             content.is_slow = true;
             let position = match limits.slow_consumer {
@@ -200,13 +209,31 @@ impl Content {
         before - self.letters.len()
     }
 
-    fn add(&mut self, letter: Letter) {
+    /// Returns the letter's position.
+    fn add(&mut self, letter: Letter) -> usize {
         let Delivery { message, terms, .. } = &letter.delivery;
         self.bytes += message.bytes();
         self.expendable += usize::from(terms.qos == 0);
         self.next_expiry_ms = self.next_expiry_ms.into_iter().chain(message.expires_at_ms).min();
-        self.letters.push_back((self.arrivals, letter));
+
+        let position = letter.sorted_at().map_or(self.letters.len(), |time| self.position_for(time));
+        self.letters.insert(position, (self.arrivals, letter));
         self.arrivals += 1;
+        position
+    }
+
+    /// Before the first letter that was routed later. The search begins at the end, where most letters belong.
+    fn position_for(&self, time: u64) -> usize {
+        let sorted = self
+            .letters
+            .iter()
+            .enumerate()
+            .rev()
+            .filter_map(|(position, (_, letter))| Some((position, letter.sorted_at()?)));
+        sorted
+            .take_while(|(_, other)| *other > time)
+            .last()
+            .map_or(self.letters.len(), |(position, _)| position)
     }
 
     fn remove(&mut self, position: usize) -> Option<Letter> {

@@ -5,5 +5,6 @@ pub(crate) mod client;
 pub(crate) mod full_queues;
 pub(crate) mod jobs;
 pub(crate) mod mailbox;
+pub(crate) mod own_changes;
 pub(crate) mod pending_wills;
 pub(crate) mod registry;

@@ -17,15 +17,18 @@ pub(crate) struct Registry {
 impl Registry {
     /// Closes the connection that has the same client id here, and waits for its end. So however many connections ask
     /// for an id, only one for each node competes in the store.
+    ///
+    /// That connection keeps its entry until its end, so that an eviction from another broker finds it and waits too.
     pub(crate) async fn insert(&self, client: &Arc<Client>) {
-        let previous = self.by_id.write().insert(Arc::clone(&client.id), Arc::clone(client));
-        close(previous.as_slice(), Reason::TakenOver).await;
-    }
-
-    /// False if another connection has the client id here.
-    pub(crate) fn insert_if_free(&self, client: &Arc<Client>) -> bool {
-        let mut by_id = self.by_id.write();
-        Arc::ptr_eq(by_id.entry(Arc::clone(&client.id)).or_insert_with(|| Arc::clone(client)), client)
+        loop {
+            let present = Arc::clone(
+                self.by_id.write().entry(Arc::clone(&client.id)).or_insert_with(|| Arc::clone(client)),
+            );
+            if Arc::ptr_eq(&present, client) {
+                return;
+            }
+            close(&[present], Reason::TakenOver).await;
+        }
     }
 
     pub(crate) fn attach(&self, session: u64, client: &Arc<Client>) {

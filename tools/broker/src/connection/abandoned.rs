@@ -1,117 +1,77 @@
 //! A CONNECT whose socket has ended before its CONNACK.
 //!
 //! The client may have given up and connected again, or it may have sent CONNECT, PUBLISH and DISCONNECT without waiting.
-//! The broker cannot tell which, so such a CONNECT evicts no connection:
+//! The broker cannot tell which. Such a CONNECT is an ordinary connection, unless it is discarded whole for one of these reasons:
 //!
-//! | the broker finds | the CONNECT |
-//! |---|---|
-//! | no packet behind the CONNECT | does nothing |
-//! | that the client id is free, and that the client has changed nothing since | is served as usual |
-//! | anything else | has only those messages published that are not outdated |
+//! * No packet follows the CONNECT.
+//! * A later connection has the client id, and still has it 1 s after the CONNECT's arrival.
+//! * The CONNECT has waited 250 ms, and the client has since changed its durable session, or one of the CONNECT's retained topics, at
+//!   another broker.
+//!
+//! A client closes its socket before it connects again. So each check reads the tables first, and then looks at the socket.
 
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep_until, timeout};
+use tabularaft::Versioned;
+use tokio::time::sleep;
 
 use super::attachment::Attachment;
-use super::inbound::Inbound;
 use super::wire::Wire;
-use crate::access::rate::RateLimit;
-use crate::metrics::{Incident, Party};
-use crate::mqtt::message::Message;
-use crate::mqtt::packet::Incoming;
+use crate::bugs::Bug;
+use crate::mqtt::message::{Will, from_field};
 use crate::mqtt::reason::Reason;
 use crate::stalls::{PAUSE_MIN, STALL_MIN};
 use crate::store::retained;
+use crate::store::tables::Channel;
 
-/// The client's connection before this one may still be handling its last packets.
-const PREDECESSOR_TIMEOUT: Duration = Duration::from_millis(100);
+const RELEASE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 impl Attachment<'_> {
     /// Enters the registry, and waits for the end of the connection that has the client id on this node.
-    pub(super) async fn register(&mut self, wire: &mut Wire<'_>) -> Result<(), Reason> {
+    pub(super) async fn register(&self, wire: &mut Wire<'_>) -> Result<(), Reason> {
         let clients = &self.broker.clients;
-        if wire.read_ahead().is_some()
-            && wire.has_packet()
-            && let Some(predecessor) =
-                clients.get(&self.client.id).filter(|other| other.arrival < self.client.arrival)
-        {
-            let _ = timeout(PREDECESSOR_TIMEOUT, predecessor.ended.wait()).await;
-        }
-
-        if !self.check_abandoned(wire)? {
-            clients.insert(&self.client).await;
-        } else if !clients.insert_if_free(&self.client) {
+        // The line waits only briefly for a socket whose CONNECT has not come.
+        let is_passed = clients.get(&self.client.id).is_some_and(|other| other.arrival > self.client.arrival);
+        if has_ended(wire)? && is_passed {
             return Err(Reason::Abandoned);
         }
+
+        clients.insert(&self.client).await;
         Ok(())
     }
 
-    /// Returns whether the socket has ended. Fails if the CONNECT must not continue; with [`Reason::Abandoned`] if its
-    /// messages are still to be published.
-    ///
-    /// A client closes its socket before it connects again. So this check covers the claims that were read before it.
-    pub(super) fn check_abandoned(&mut self, wire: &mut Wire<'_>) -> Result<bool, Reason> {
-        let Some(end) = wire.read_ahead() else { return Ok(false) };
-        if !wire.has_packet() {
-            return Err(end);
-        }
+    /// The claim that this CONNECT may take over, if there is a claim.
+    pub(super) async fn claim_to_evict(
+        &self,
+        wire: &mut Wire<'_>,
+    ) -> Result<Option<Versioned<Channel>>, Reason> {
+        loop {
+            let holder = self.broker.sessions.channels.get_versioned(&self.channel.client)?;
+            let is_later = holder.as_ref().is_some_and(|holder| {
+                holder.version > self.arrived.version && holder.record.node != self.channel.node
+            });
+            if !(has_ended(wire)? && is_later) {
+                return Ok(holder);
+            }
 
-        let sessions = &self.broker.sessions;
-        let holder = sessions.channels.get(&self.channel.client)?;
-        let session = sessions.stored.get_versioned(&self.channel.client)?;
-        if holder.is_some_and(|holder| holder.node != self.channel.node)
-            || session
-                .is_some_and(|session| session.version > self.arrived.version && session.record.expiry_s > 0)
-        {
-            return Err(Reason::Abandoned);
-        }
-
-        for packet in wire.peek() {
-            if let Incoming::Publish { message, .. } = packet
-                && self.is_superseded(&message)?
-            {
+            if self.has_waited(STALL_MIN) {
                 return Err(Reason::Abandoned);
             }
+            sleep(RELEASE_POLL_INTERVAL).await;
         }
-
-        if self.has_waited(PAUSE_MIN) {
-            // A later connection may have come and gone without a trace, and the will must not follow its messages.
-            self.session.will = None;
-        }
-        Ok(true)
     }
 
-    /// Publishes the messages behind the CONNECT, without the client id and without a session. Nothing is answered.
-    pub(super) async fn publish_unattached(&self, wire: &mut Wire<'_>) -> Result<(), Reason> {
-        let mut inbound = Inbound::default();
-        let mut writes = Vec::new();
-        let mut rate = self.broker.config.limits.messages_per_second_max.map(RateLimit::new);
-        let is_replaced = self.is_replaced()?;
+    /// Fails if the CONNECT would undo what its client has done since. To be called before an eviction, and again after the claim.
+    pub(super) fn check_abandoned(&mut self, wire: &mut Wire<'_>) -> Result<(), Reason> {
+        if !(has_ended(wire)? && self.has_waited(PAUSE_MIN)) {
+            return Ok(());
+        }
 
-        loop {
-            let (id, alias, message) = match wire.receive()? {
-                Some(Incoming::Publish { id, alias, message }) => (id, alias, message),
-                Some(Incoming::Disconnect { .. }) | None => return Ok(()),
-                Some(_) => continue,
-            };
-
-            // A durable session repeats a message of QoS 2, and only the session could recognise the repetition.
-            let is_repeated = message.qos == 2 && self.session.expiry_s > 0;
-            if is_replaced || is_repeated || self.is_superseded(&message)? {
-                self.broker.counters.messages_dropped.add(Reason::Abandoned, 1);
-                let party = Party { topic: Some(&message.topic), ..self.client.party() };
-                self.broker.incidents.log(Incident::PublishRefused, Reason::Abandoned, &party);
-                continue;
-            }
-
-            if let Some(rate) = &mut rate {
-                sleep_until(rate.blocked_until(Instant::now()).unwrap_or_else(Instant::now)).await;
-                rate.count(Instant::now());
-            }
-            inbound.push(self, wire, id, alias, message)?;
-            inbound.flush(self, wire, &mut writes).await?;
-            self.commit(&mut writes).await?;
+        self.session.will.take_if(|_| Bug::LateWillDiscarded.is_back());
+        if self.is_session_changed()? || self.is_topic_changed(wire)? {
+            Err(Reason::Abandoned)
+        } else {
+            Ok(())
         }
     }
 
@@ -120,26 +80,40 @@ impl Attachment<'_> {
         self.arrived.at.elapsed() >= time
     }
 
-    /// Whether a later connection has the client id.
-    fn is_replaced(&self) -> Result<bool, Reason> {
-        let here =
-            self.broker.clients.get(&self.client.id).is_some_and(|other| other.arrival > self.client.arrival);
-        let holder = self.broker.sessions.channels.get_versioned(&self.channel.client)?;
-        let elsewhere = holder.is_some_and(|holder| {
-            holder.version > self.arrived.version && holder.record.node != self.channel.node
-        });
-        Ok(self.has_waited(STALL_MIN) && (here || elsewhere))
+    /// The version after which a record is news. The session and the will of a connection that this broker has evicted are none.
+    fn changes_count_from(&self) -> u64 {
+        self.arrived.version.max(self.broker.own_changes.last_eviction(&self.client.id))
     }
 
-    /// Whether the message would replace what the client has retained at another broker since.
-    fn is_superseded(&self, message: &Message) -> Result<bool, Reason> {
-        Ok(message.retain
-            && self.has_waited(PAUSE_MIN)
-            && retained::is_set_elsewhere(
+    fn is_session_changed(&self) -> Result<bool, Reason> {
+        let session = self.broker.sessions.stored.get_versioned(&self.channel.client)?;
+        Ok(session.is_some_and(|session| {
+            session.record.expiry_s > 0
+                && session.version > self.changes_count_from()
+                && session.version != self.broker.own_changes.last_write(&self.client.id)
+        }))
+    }
+
+    fn is_topic_changed(&self, wire: &Wire<'_>) -> Result<bool, Reason> {
+        let will = self.session.will.as_deref().and_then(from_field::<Will>).map(|will| will.message);
+        for message in wire.peek_messages().chain(will).filter(|message| message.retain) {
+            if retained::is_set_elsewhere(
                 &self.broker.node,
                 &message.topic,
                 &self.client.id,
-                self.arrived.version,
-            )?)
+                self.changes_count_from(),
+            )? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Whether the socket has ended. Fails if it has ended without a further packet.
+fn has_ended(wire: &mut Wire<'_>) -> Result<bool, Reason> {
+    match wire.read_ahead().filter(|_| !Bug::AbandonedConnectServed.is_back()) {
+        Some(_) if !wire.has_packet() => Err(Reason::Abandoned),
+        end => Ok(end.is_some()),
     }
 }

@@ -3,20 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::FutureExt;
+use tabularaft::Versioned;
 use tabularaft::calls::Target;
+use tokio::sync::SemaphorePermit;
+use tokio::time::Instant;
 
 use super::session_rules;
+use super::unfinished::UnfinishedCommit;
 use super::wire::Wire;
 use crate::broker::Broker;
 use crate::clients::client::Client;
 use crate::clock;
 use crate::mqtt::reason::Reason;
 use crate::publish::unconfirmed::UnconfirmedMessages;
-use crate::publish::unsent::UnsentRetained;
-use crate::publish::wills::{Updated, update_session};
+use crate::publish::wills::update_session;
 use crate::routing::service::{Peer, SERVICE};
-use crate::stalls::Moment;
+use crate::stalls::{Moment, STALL_MIN};
 use crate::store::messages::Write;
 use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Channel, Session};
@@ -43,7 +45,7 @@ pub(super) struct Attachment<'a> {
     /// The store has got its session, if that needs a record.
     pub(super) is_stored: bool,
     pub(super) is_open: bool,
-    pub(super) unsent: UnsentRetained,
+    pub(super) unfinished: UnfinishedCommit<'a>,
     pub(super) unconfirmed: UnconfirmedMessages,
 }
 
@@ -72,7 +74,7 @@ impl<'a> Attachment<'a> {
             has_claimed: false,
             is_stored: false,
             is_open: false,
-            unsent: UnsentRetained::default(),
+            unfinished: UnfinishedCommit::default(),
             unconfirmed: UnconfirmedMessages::default(),
         }
     }
@@ -99,18 +101,13 @@ impl<'a> Attachment<'a> {
                 Ok(slot) => Ok(slot),
                 Err(_) => tokio::select! {
                     slot = broker.opening.acquire() => slot,
-                    reason = wire.abandoned() => return Err(reason),
+                    _ = wire.abandoned() => return Err(Reason::Abandoned),
                 },
             };
             broker.status.unless_lost(self.take_over(wire)).await?;
             self.client.claimed_at.get_or_init(|| broker.node.applied().0);
             self.check_abandoned(wire)?;
-            let (is_resumed, updated) = self.store_session(Some(clean_start)).await?;
-            drop(slot);
-            if let Some(updated) = updated {
-                broker.status.unless_lost(updated.publish_will().map(Ok::<_, Reason>)).await?;
-            }
-            is_resumed
+            self.store_session(Some(clean_start), slot.ok()).await?
         } else {
             broker.pending_wills.cancel(&self.client.id)?;
             self.client.set_served_locally(true);
@@ -158,32 +155,40 @@ impl<'a> Attachment<'a> {
     async fn take_over(&mut self, wire: &mut Wire<'_>) -> Result<(), Reason> {
         let mut has_caught_up = false;
         for _ in 0..CLAIM_ATTEMPTS_MAX {
-            let holder = self.broker.sessions.channels.get_versioned(&self.channel.client)?;
+            let holder = self.claim_to_evict(wire).await?;
             self.check_abandoned(wire)?;
             match self.client.mailbox.take_signals().close {
-                // The next connection of this node waits, so the messages behind this CONNECT keep their order.
-                Some(Reason::TakenOver) if wire.has_packet() => {}
                 Some(Reason::TakenOver) => return Err(Reason::Busy),
                 Some(reason) => return Err(reason),
                 None => {}
             }
 
             // A copy that lags may have the holder, and not yet the session that forbids its eviction.
-            if has_caught_up || holder.is_none() {
-                let expected = match holder {
-                    Some(holder) if !self.evict(&holder.record).await => holder.version,
-                    _ => 0,
-                };
-                if self.acquire(expected).await? {
-                    // The claim is applied here, and no other connection changes the session from now on.
-                    return self.check_again();
-                }
+            if (has_caught_up || holder.is_none()) && self.replace(holder).await? {
+                // The claim is applied here, and no other connection changes the session from now on.
+                return self.check_again();
             }
             self.broker.routes.catch_up().await?;
             has_caught_up = true;
             self.check_again()?;
         }
         Err(Reason::Busy)
+    }
+
+    /// Evicts the holder, and claims the client id. False if another claim has won.
+    async fn replace(&mut self, holder: Option<Versioned<Channel>>) -> Result<bool, Reason> {
+        let Some(holder) = holder else { return self.acquire(0).await };
+        if !self.evict(&holder.record).await {
+            return self.acquire(holder.version).await;
+        }
+
+        let released_at = Instant::now();
+        let is_claimed = self.acquire(0).await?;
+        // During a stall, a further connection may have come and gone.
+        if let Some(epoch) = self.epoch.filter(|_| is_claimed && released_at.elapsed() < STALL_MIN) {
+            self.broker.own_changes.note_eviction(&self.client.id, epoch);
+        }
+        Ok(is_claimed)
     }
 
     /// Whether the holder has ended in order.
@@ -212,28 +217,30 @@ impl<'a> Attachment<'a> {
     async fn store_session(
         &mut self,
         clean_start: Option<bool>,
-    ) -> Result<(bool, Option<Updated<'a>>), Reason> {
+        permit: Option<SemaphorePermit<'a>>,
+    ) -> Result<bool, Reason> {
         let broker = self.broker;
         // The claim is applied here, and it fences all others, so this local read is up to date.
         if !session_rules::needs_record(&self.session)
             && !broker.sessions.stored.contains(&self.channel.client)?
         {
             self.is_stored = true;
-            return Ok((false, None));
+            return Ok(false);
         }
-        let open = |slot: &mut Option<Session>| {
-            slot.take_if(|old| old.id == self.session.id || clean_start.is_none());
-            session_rules::open(slot, &self.session, clean_start.unwrap_or(true), clock::unix_ms())
-        };
+
         // Read before the update, so that a restore in between is noticed.
         let tables = SessionTables::of(&broker.node.view()?)?;
-        let updated = broker.status.unless_lost(update_session(broker, self.holder(), false, open)).await?;
-        if updated.session.is_some() {
+        let opening =
+            open_session(broker, self.session.clone(), self.channel.connection, clean_start, permit);
+        let stored = self.unfinished.run(&broker.status, Box::pin(opening)).await?;
+        if stored.is_some() {
             self.remember(tables);
         }
-        let resumed = updated.session.filter(|id| *id != self.session.id);
-        (self.session.id, self.is_stored) = (resumed.unwrap_or(self.session.id), true);
-        Ok((resumed.is_some(), Some(updated)))
+
+        let resumed = stored.filter(|id| *id != self.session.id);
+        self.session.id = resumed.unwrap_or(self.session.id);
+        self.is_stored = true;
+        Ok(resumed.is_some())
     }
 
     /// From now on the monitor closes the connection when a restore replaces these tables. An earlier restore is found here.
@@ -246,19 +253,27 @@ impl<'a> Attachment<'a> {
     /// Commits this connection's writes while it has its client id; those of a durable session only until a restore.
     pub(super) async fn commit(&self, writes: &mut Vec<Write>) -> Result<(), Reason> {
         let holder = self.needs_claim().then_some(&self.channel);
-        let tables = self.durable.and(self.client.session_tables.get().copied());
-        let committed = self.broker.commit(holder, tables, &std::mem::take(writes)).await;
+        let writes = std::mem::take(writes);
+        let committed = self.broker.commit(holder, self.durable_tables(), &writes).await;
 
-        match committed {
-            Err(_) if tables.is_some_and(|tables| tables.are_replaced(&self.broker.node)) => {
-                Err(Reason::Restored)
-            }
-            other => other,
-        }
+        committed.map_err(|reason| self.explain_by_restore(reason)).inspect_err(|reason| {
+            let copies = writes.iter().filter(|write| matches!(write, Write::Enqueue { .. }));
+            self.broker.counters.messages_dropped.add(*reason, copies.count());
+        })
+    }
+
+    pub(super) fn durable_tables(&self) -> Option<SessionTables> {
+        self.durable.and(self.client.session_tables.get().copied())
+    }
+
+    /// For a transaction of the session that has failed.
+    pub(super) fn explain_by_restore(&self, reason: Reason) -> Reason {
+        let is_restored = self.durable_tables().is_some_and(|tables| tables.are_replaced(&self.broker.node));
+        if is_restored { Reason::Restored } else { reason }
     }
 
     /// Fails if the client id is lost: a message that has waited on a hung node must not follow those of a newer
-    /// connection. `None`: the connection has yet to claim its id after a partition, or publishes without the id.
+    /// connection. `None`: the connection has yet to claim its id after a partition.
     pub(super) fn held_channel(&self) -> Result<Option<&Channel>, Reason> {
         if !self.is_open {
             return Ok(None);
@@ -310,10 +325,30 @@ impl<'a> Attachment<'a> {
         if broker.sessions.stored.get(&self.channel.client)?.is_some_and(|other| other.expiry_s > 0) {
             return Err(Reason::TakenOver);
         }
-        self.store_session(None).await.map(drop)
+        self.store_session(None, None).await.map(drop)
     }
 
     pub(super) fn holder(&self) -> (&str, Option<u64>) {
         (&self.channel.client, Some(self.channel.connection))
     }
+}
+
+/// Stores the `new` session, and publishes the will of the connection before. Returns the id of the stored session.
+async fn open_session(
+    broker: &Broker,
+    new: Session,
+    connection: u64,
+    clean_start: Option<bool>,
+    permit: Option<SemaphorePermit<'_>>,
+) -> Result<Option<u64>, Reason> {
+    let updated = update_session(broker, (&new.client, Some(connection)), false, |slot| {
+        slot.take_if(|old| old.id == new.id || clean_start.is_none());
+        session_rules::open(slot, &new, clean_start.unwrap_or(true), clock::unix_ms())
+    })
+    .await?;
+    drop(permit);
+
+    let stored = updated.session;
+    updated.publish_will().await;
+    Ok(stored)
 }

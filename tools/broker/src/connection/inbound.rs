@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tabularaft::LogIndex;
+
 use super::attachment::Attachment;
 use super::wire::Wire;
 use crate::access::acl::Action;
@@ -10,8 +12,9 @@ use crate::metrics::{Incident, Party};
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::Stamp;
 use crate::mqtt::topic;
-use crate::publish::{Publication, fan_out, retain};
+use crate::publish::{Publication, RetainedBatch, fan_out};
 use crate::store::messages::Write;
 use crate::store::tables::InFlight;
 
@@ -100,73 +103,90 @@ impl Inbound {
             broker.incidents.log(Incident::PublishRefused, reason, &party);
         }
         message.publisher = Arc::clone(&of.client.id);
-        self.batch.push(Publication::new(Arc::new(message), refusal));
+        let session = of.durable.filter(|_| message.qos == 2);
+        let mut publication = Publication::new(Arc::new(message), refusal);
+        publication.packet_id = session.map(|session| {
+            Box::new(InFlight { session, is_incoming: true, id, order: self.generation, delivery: None })
+        });
+        self.batch.push(publication);
         self.ids.push(id);
         Ok(())
     }
 
-    /// Publishes the batch, and answers. A packet id is stored with the queued messages, so none is queued twice.
+    /// Publishes the batch, and answers.
     pub(super) async fn flush(
         &mut self,
-        of: &Attachment<'_>,
+        of: &mut Attachment<'_>,
         wire: &mut Wire<'_>,
         writes: &mut Vec<Write>,
     ) -> Result<(), Reason> {
         if self.batch.is_empty() {
             return Ok(());
         }
-        let (mut batch, mut ids) =
-            (std::mem::take(&mut self.batch), std::mem::take(&mut self.ids).into_iter());
+        let mut batch = std::mem::take(&mut self.batch);
+        let mut ids = std::mem::take(&mut self.ids).into_iter();
         self.unacknowledged = 0;
         of.broker.counters.messages_received.add(batch.len());
-        // A message of QoS 0 takes no queue, and must not overtake the copies of earlier ones.
-        if batch.iter().any(|publication| publication.message.qos == 0) {
+
+        // A message of QoS 0 takes no queue, and a retained message has its own commits. Neither may overtake earlier copies.
+        if batch.iter().any(|publication| publication.message.qos == 0 || publication.message.retain) {
             commit_copies(of, wire, writes).await?;
         }
-        // A new subscriber reads a retained message from the store, and must not get an older message afterwards.
-        if batch.iter().any(|publication| publication.message.retain) {
-            Box::pin(of.unconfirmed.until_confirmed()).await;
+        let stamp = stamp(of, writes)
+            .await
+            .inspect_err(|reason| of.broker.counters.messages_dropped.add(*reason, batch.len()))?;
+        batch.iter_mut().for_each(|publication| publication.stamp = stamp);
+
+        let mut is_published = false;
+        match stamp {
+            Some(stamp) if batch.iter().any(Publication::is_to_be_retained) => {
+                // Boxed, since each idle connection would otherwise carry the room for it.
+                batch = Box::pin(publish_retained(of, batch, stamp.has_claim)).await?;
+                is_published = true;
+            }
+            Some(_) => {}
+            None => refuse_retained(of, &mut batch),
         }
-        let (can_write, broadcast) = retain(of.broker, &mut batch, &of.unsent, || of.held_channel()).await?;
+
         loop {
-            let routed =
-                fan_out(of.broker, &mut batch, can_write, of.is_open.then_some(&of.unconfirmed)).await?;
+            let routed = match is_published {
+                true => batch.len(),
+                false => fan_out(of.broker, &mut batch, stamp.is_some(), Some(&of.unconfirmed), None).await?,
+            };
             for (publication, id) in batch.drain(..routed).zip(&mut ids).filter(|(_, id)| *id != 0) {
                 wire.send(&self.answer(of, publication, id, writes)?)?;
             }
-            // The last copies wait for the commit of the round, unless another publisher may be waiting for them.
-            if !batch.is_empty() || broadcast.is_some() {
-                commit_copies(of, wire, writes).await?;
-            }
+
+            // The last copies wait for the commit of the round.
             if batch.is_empty() {
-                of.unsent.clear();
                 return Ok(());
             }
+            commit_copies(of, wire, writes)
+                .await
+                .inspect_err(|reason| of.broker.counters.messages_dropped.add(*reason, batch.len()))?;
         }
     }
 
     fn answer(
         &mut self,
         of: &Attachment<'_>,
-        publication: Publication,
+        mut publication: Publication,
         id: u16,
         writes: &mut Vec<Write>,
     ) -> Result<Outgoing<'static>, Reason> {
-        let Publication { message, refusal, .. } = publication;
-        writes.extend(publication.writes);
-        let code = match (refusal, of.client.version) {
+        let qos = publication.message.qos;
+        let code = match (publication.refusal, of.client.version) {
             (Some(reason), Version::V5) => reason.code(),
             // MQTT 3.1.1 cannot refuse a message. Its client sends this one again, perhaps to another node.
             (Some(Reason::Unavailable), Version::V3) => return Err(Reason::Unavailable),
             _ => 0,
         };
-        if message.qos == 2 && code != 0 {
+        if qos == 2 && code != 0 {
             self.unreleased.remove(&id);
-        } else if let Some(session) = of.durable.filter(|_| message.qos == 2) {
-            let order = self.generation;
-            writes.push(Write::Track(InFlight { session, is_incoming: true, id, order, delivery: None }));
+            publication.packet_id = None;
         }
-        Ok(Outgoing::Ack { kind: if message.qos == 2 { Ack::Pubrec } else { Ack::Puback }, id, code })
+        writes.extend(publication.take_writes());
+        Ok(Outgoing::Ack { kind: if qos == 2 { Ack::Pubrec } else { Ack::Puback }, id, code })
     }
 
     /// The answer to a PUBREL.
@@ -179,6 +199,50 @@ impl Inbound {
         let is_known = self.unreleased.remove(&id);
         writes.extend(durable.filter(|_| is_known).map(|session| Write::Untrack((session, true, id))));
         Outgoing::Ack { kind: Ack::Pubcomp, id, code: if is_known { 0 } else { ID_NOT_FOUND } }
+    }
+}
+
+/// Checks the connection's claim, and returns the place of its next messages; `None` if the broker serves without a quorum.
+async fn stamp(of: &Attachment<'_>, writes: &[Write]) -> Result<Option<Stamp>, Reason> {
+    // QoS 0 waits too: a node that has not caught up cannot know whether the client has connected elsewhere.
+    if !of.broker.status.can_write().await? {
+        return Ok(None);
+    }
+
+    // A message of another topic may reach a mailbox before the copies that wait for the round's commit, so it shares their index.
+    let of_copies = writes.iter().rev().find_map(|write| match write {
+        Write::Enqueue { stamp: Some(stamp), .. } => Some(LogIndex(stamp.index)),
+        _ => None,
+    });
+    // The index is read before the claim, so it is below the claim of any later connection.
+    let index = of_copies.unwrap_or_else(|| of.broker.node.applied());
+    Ok(Some(Stamp::at(index, of.held_channel()?.is_some())))
+}
+
+async fn publish_retained(
+    of: &mut Attachment<'_>,
+    publications: Vec<Publication>,
+    has_claim: bool,
+) -> Result<Vec<Publication>, Reason> {
+    let batch = RetainedBatch {
+        publications,
+        channel: of.channel.clone(),
+        has_claim,
+        session_tables: of.durable_tables(),
+        unconfirmed: std::mem::take(&mut of.unconfirmed),
+    };
+    let published = of.unfinished.run(&of.broker.status, Box::pin(batch.publish(of.broker))).await;
+    let published = published.map_err(|reason| of.explain_by_restore(reason))?;
+
+    of.unconfirmed = published.unconfirmed;
+    Ok(published.publications)
+}
+
+/// Without a quorum nothing is retained. A message of QoS 0 still reaches the subscribers on this node.
+fn refuse_retained(of: &Attachment<'_>, batch: &mut [Publication]) {
+    for publication in batch.iter_mut().filter(|publication| publication.is_to_be_retained()) {
+        of.broker.counters.messages_dropped.add(Reason::Unavailable, 1);
+        publication.refusal = (publication.message.qos > 0).then_some(Reason::Unavailable);
     }
 }
 

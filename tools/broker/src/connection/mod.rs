@@ -14,6 +14,7 @@ mod sources;
 mod stale_ids;
 mod subscriptions;
 mod task;
+mod unfinished;
 mod wire;
 
 pub(crate) use task::{Arrival, serve};

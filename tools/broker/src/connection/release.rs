@@ -27,7 +27,6 @@ impl Attachment<'_> {
         // First, since the will and the next connection follow the messages of this connection.
         self.unconfirmed.until_confirmed().await;
         self.give_up_client_id().await;
-        self.unsent.publish(self.broker, self.durable.is_some()).await;
     }
 
     async fn give_up_client_id(&mut self) {
@@ -46,6 +45,9 @@ impl Attachment<'_> {
             }
         }
         let mut release = std::pin::pin!(async {
+            // The will follows these messages too.
+            self.unfinished.finish().await;
+
             let (began, grace) = (Instant::now(), Duration::from_millis(broker.config.store.owner_grace_ms));
             while self.release(is_served_here).await.is_err_and(|reason| reason != Reason::TakenOver) {
                 tokio::time::sleep(RETRY_PAUSE).await;

@@ -1,7 +1,8 @@
 //! The order of the messages to one client. They come from its mailbox, its queue, and the retained messages.
 //!
 //! A letter says which queued messages it follows. A replay of retained messages follows all that waited when the client
-//! subscribed, and precedes the rest. So no older message of a topic comes after a newer one.
+//! subscribed, and precedes the rest. So no older message of a topic comes after a newer one, unless a broker has stopped
+//! waiting for another broker. The stamps show that case, just before the older message would be sent.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
@@ -10,8 +11,10 @@ use super::attachment::Attachment;
 use super::outbound::Outbound;
 use super::subscriptions::{Mark, Subscriptions};
 use super::wire::{DURABLE_BACKLOG_BYTES, Wire};
+use crate::bugs::Bug;
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::Stamp;
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
 use crate::store::tables::Queued;
@@ -91,11 +94,15 @@ impl Sources {
             let mut waits_for_queue = false;
             let letter = of.client.mailbox.pop_if(|number, letter| {
                 waits_for_queue = letter.after > sent_below;
-                !waits_for_queue && number < letters && (has_room || letter.delivery.terms.qos == 0)
+                let precedes_replay =
+                    number < letters || letter.sorted_at().is_some_and(|time| time <= index);
+                !waits_for_queue && precedes_replay && (has_room || letter.delivery.terms.qos == 0)
             });
             if let Some(letter) = letter {
                 coming = None;
                 if !subscriptions.is_outdated(&letter) {
+                    check_order(of, &letter.delivery, letter.stamp, letter.was_held)
+                        .inspect_err(|_| of.broker.counters.messages_dropped.add(Reason::Overtaken, 1))?;
                     outbound.send(of, wire, letter.delivery, letter.loan, writes);
                 }
             } else if has_room
@@ -104,13 +111,7 @@ impl Sources {
                 && let Some(row) = queue.rows.pop_front()
             {
                 coming = None;
-                if let Some(delivery) = Delivery::from_field(&row.delivery) {
-                    if delivery.share.is_none() {
-                        of.broker.order.note_dequeued(row.session, &delivery.message, row.index);
-                    }
-                    outbound.send(of, wire, delivery, None, writes);
-                }
-                writes.push(Write::Dequeue((row.session, row.index, row.serial)));
+                send_queued(of, wire, outbound, &row, writes)?;
             } else if has_room && replay.is_some() && sent_below >= index {
                 let coming = match &mut coming {
                     Some(messages) => messages,
@@ -148,6 +149,36 @@ impl Sources {
         self.has_queued = !rows.is_empty();
         Ok(Front { empty_below: rows.is_empty().then(|| view.logical_time()), rows: rows.into() })
     }
+}
+
+/// A message that was overtaken stays in the queue, for the next connection.
+fn send_queued(
+    of: &Attachment<'_>,
+    wire: &mut Wire<'_>,
+    outbound: &mut Outbound,
+    row: &Queued,
+    writes: &mut Vec<Write>,
+) -> Result<(), Reason> {
+    if let Some((delivery, stamp)) = Delivery::from_queued_field(&row.delivery) {
+        let cluster_id = of.broker.node.cluster_id()?;
+        check_order(of, &delivery, stamp.and_then(|stamp| stamp.within(cluster_id)), false)?;
+        outbound.send(of, wire, delivery, None, writes);
+    }
+    writes.push(Write::Dequeue((row.session, row.index, row.serial)));
+    Ok(())
+}
+
+/// Ends the connection of a durable session that has got a newer message. Nothing can pass the letters of a transient session.
+fn check_order(
+    of: &Attachment<'_>,
+    delivery: &Delivery,
+    stamp: Option<Stamp>,
+    was_held: bool,
+) -> Result<(), Reason> {
+    let is_overtaken = of.durable.and(stamp).is_some_and(|stamp| {
+        of.broker.order.note_sent(of.client.connection, &delivery.message, stamp, was_held)
+    });
+    if is_overtaken && !Bug::MergedByAcceptance.is_back() { Err(Reason::MessagesMissed) } else { Ok(()) }
 }
 
 /// By topic, the first of the retained messages that have come since a subscription began and still wait. A replay sends

@@ -34,7 +34,7 @@ pub(super) struct Subscriptions {
 pub(super) struct Mark {
     /// The number of its letters.
     pub(super) letters: u64,
-    /// Its queued messages are below this logical time.
+    /// Its queued messages are below this logical time, and its sorted letters are not above.
     pub(super) index: u64,
 }
 
@@ -176,7 +176,8 @@ impl Subscriptions {
     /// Whether the letter is a retained message from before the subscriptions that match it. Such a message has come by the
     /// route of another client, and its successor may have found no route. The replay has the current message.
     pub(super) fn is_outdated(&self, letter: &Letter) -> bool {
-        let Some(retained_at) = letter.retained_at.filter(|at| *at < self.all_routed_from) else {
+        let retained_at = letter.stamp.filter(|_| letter.delivery.message.retain).map(|stamp| stamp.index);
+        let Some(retained_at) = retained_at.filter(|at| *at < self.all_routed_from) else {
             return false;
         };
         !self.filters.iter().any(|(filter, routed_from)| {

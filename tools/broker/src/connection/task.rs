@@ -13,16 +13,18 @@ use super::round::Connection;
 use super::wire::Wire;
 use crate::access::acl::Action;
 use crate::broker::Broker;
+use crate::bugs::Bug;
 use crate::clients::arrivals::ArrivalPlace;
 use crate::clients::client::Client;
+use crate::config::WhenUnavailable;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::{Will, to_field};
 use crate::mqtt::packet::{Accept, Connect, Incoming, Outgoing, Version};
 use crate::mqtt::reason::Reason;
-use crate::mqtt::topic;
+use crate::mqtt::{encode, topic};
+use crate::runtime;
 use crate::store::tables::Session;
 use crate::trace::Tap;
-use crate::{clock, runtime};
 
 /// A connection as a listener hands it over.
 pub(crate) struct Arrival {
@@ -53,7 +55,7 @@ pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
         asked_as = None;
         // The broker may have assigned the client id.
         wire.tap = Tap::new(&broker.tracer, Arc::clone(&admitted.client.id));
-        Box::pin(await_turn(broker, &place, &mut wire)).await;
+        Box::pin(await_turn(&place, &mut wire)).await?;
         let mut connection = Box::pin(accept(attachment.insert(admitted), &mut wire, connect)).await?;
         // A connection whose socket has ended keeps its place until its messages are published.
         let _place = connection.has_ended().then_some(place);
@@ -124,7 +126,7 @@ async fn read_connect(broker: &Broker, wire: &mut Wire<'_>) -> Result<Box<Connec
     Ok(connect)
 }
 
-/// Checks who the client is. Until it has passed, it affects no other connection.
+/// Checks who the client is. Until it has passed, it ends no other connection.
 async fn admit<'a>(
     broker: &'a Broker,
     connect: &mut Connect,
@@ -146,7 +148,7 @@ async fn admit<'a>(
         return Err(Reason::Banned);
     }
     if certified_user.is_none() {
-        client.user = authenticate(broker, connect, &client, wire).await?;
+        client.user = authenticate(broker, connect, wire).await?;
     }
     // A bridge of mosquitto has such a will by default, and works without it.
     connect.will.take_if(|Will { message, .. }| {
@@ -177,28 +179,26 @@ async fn admit<'a>(
 async fn authenticate(
     broker: &Broker,
     connect: &Connect,
-    client: &Client,
     wire: &mut Wire<'_>,
 ) -> Result<Option<String>, Reason> {
-    let user = tokio::select! {
+    tokio::select! {
         biased;
-        user = broker.passwords.authenticate(&broker.node, connect, connect_timeout(broker)) => user?,
-        reason = wire.abandoned() => return Err(reason),
-    };
-    // The newest password is checked first, so this may be an attempt that the client has repeated since.
-    let meanwhile = client.connected_at_ms + 1..=clock::unix_ms();
-    // The messages behind an abandoned CONNECT have rules of their own.
-    let is_outdated = user.is_some()
-        && wire.read_ahead().is_none()
-        && broker.clients.get(&client.id).is_some_and(|other| meanwhile.contains(&other.connected_at_ms));
-    if is_outdated { Err(Reason::Busy) } else { Ok(user) }
+        user = broker.passwords.authenticate(&broker.node, connect, connect_timeout(broker)) => user,
+        reason = wire.abandoned() => Err(reason),
+    }
 }
 
-/// Waits for the earlier connections of the client id, if their messages may still be unread.
-async fn await_turn(broker: &Broker, place: &ArrivalPlace, wire: &mut Wire<'_>) {
-    wire.read_ahead();
-    if wire.has_packet() || broker.stalls.is_recovering() {
-        let _ = tokio::time::timeout(connect_timeout(broker), place.until_first()).await;
+/// Waits for the earlier connections of the client id at this broker.
+async fn await_turn(place: &ArrivalPlace, wire: &mut Wire<'_>) -> Result<(), Reason> {
+    if Bug::LineSkipped.is_back() && !wire.has_packet() {
+        return Ok(());
+    }
+
+    // Both arms only wait.
+    tokio::select! {
+        biased;
+        () = place.until_first() => Ok(()),
+        _ = wire.abandoned() => Err(Reason::Abandoned),
     }
 }
 
@@ -212,12 +212,7 @@ async fn accept<'c, 'a>(
         |most: &u16| wire.encoder.version == Version::V5 && !(1..=*most).contains(&connect.keep_alive_s);
     let keep_alive_s = limits.keep_alive_s_max.filter(is_exceeded);
 
-    let opened = attachment.open(connect.clean_start, wire).await;
-    if opened == Err(Reason::Abandoned) {
-        Box::pin(attachment.publish_unattached(wire)).await?;
-    }
-
-    let session_present = opened?;
+    let session_present = attachment.open(connect.clean_start, wire).await?;
     wire.send(&Outgoing::Accept(Accept {
         session_present,
         assigned_client: connect.client.is_empty().then_some(&attachment.client.id),
@@ -235,7 +230,7 @@ async fn accept<'c, 'a>(
 
 async fn finish(
     broker: &Broker,
-    wire: Wire<'_>,
+    mut wire: Wire<'_>,
     mut attachment: Option<Attachment<'_>>,
     reason: Reason,
     is_accepted: bool,
@@ -247,10 +242,38 @@ async fn finish(
         false => (&broker.counters.connects_refused, Outgoing::Refuse { reason, server_reference }),
     };
     counter.add(reason, 1);
-    let last = (!matches!(reason, Reason::Normal | Reason::ConnectionLost)).then_some(last);
+    if let Some(attachment) =
+        attachment.as_ref().filter(|_| matches!(reason, Reason::Abandoned | Reason::TakenOver))
+    {
+        report_unread(attachment, &mut wire, reason);
+    }
+
+    let is_silent = matches!(reason, Reason::Normal | Reason::ConnectionLost | Reason::Abandoned)
+        || (!is_accepted && closes_unanswered(broker, reason, wire.encoder.version));
+    let last = (!is_silent).then_some(last);
     let release = futures::future::OptionFuture::from(attachment.as_mut().map(Attachment::close));
     let tap = wire.tap.clone();
     futures::future::join(wire.close(last).map(|()| tap.ended(reason)), release).await;
+}
+
+/// Some clients never try again after a CONNACK that refuses them, but all do after a closed socket.
+fn closes_unanswered(broker: &Broker, reason: Reason, version: Version) -> bool {
+    encode::is_unavailable(reason)
+        && match broker.config.connect.when_unavailable {
+            WhenUnavailable::ByVersion => version == Version::V3 && !Bug::UnavailableAnswered.is_back(),
+            WhenUnavailable::Close => true,
+            WhenUnavailable::Connack => false,
+        }
+}
+
+/// Counts and logs the messages that an abandoned or replaced connection leaves in its socket.
+fn report_unread(of: &Attachment<'_>, wire: &mut Wire<'_>, reason: Reason) {
+    wire.read_ahead();
+    for message in wire.peek_messages() {
+        of.broker.counters.messages_dropped.add(reason, 1);
+        let party = Party { topic: Some(&message.topic), ..of.client.party() };
+        of.broker.incidents.log(Incident::PublishRefused, reason, &party);
+    }
 }
 
 fn connect_timeout(broker: &Broker) -> Duration {

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use crate::metrics::Counters;
 use crate::mqtt::decode::Frame;
 use crate::mqtt::encode::Encoder;
+use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Incoming, Outgoing, Version};
 use crate::mqtt::reason::Reason;
 use crate::trace::Tap;
@@ -222,13 +223,17 @@ impl<'a> Wire<'a> {
         self.end.is_some()
     }
 
-    /// The packets that [`Wire::receive`] would return.
-    pub(super) fn peek(&self) -> impl Iterator<Item = Incoming> {
+    /// The messages among the packets that [`Wire::receive`] would return.
+    pub(super) fn peek_messages(&self) -> impl Iterator<Item = Message> {
         let mut position = self.parsed;
         std::iter::from_fn(move || {
             let frame = Frame::first(self.input.get(position..)?, self.packet_bytes_max).ok()??;
             position += frame.bytes;
             frame.decode(self.encoder.version).ok()
+        })
+        .filter_map(|packet| match packet {
+            Incoming::Publish { message, .. } => Some(message),
+            _ => None,
         })
     }
 

@@ -170,6 +170,11 @@ fn v3(packet: &Outgoing<'_>) -> Encoded {
     })
 }
 
+/// Whether MQTT 3.1.1 has only "server unavailable" for this refusal.
+pub(crate) fn is_unavailable(reason: Reason) -> bool {
+    return_code(reason) == Some(ConnectReturnCode::ServerUnavailable)
+}
+
 fn return_code(reason: Reason) -> Option<ConnectReturnCode> {
     Some(match reason {
         Reason::MalformedPacket

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::stamp::QueuedStamp;
 use super::topic::Filter;
 use crate::clock;
 
@@ -92,13 +93,30 @@ pub(crate) struct Delivery {
     pub(crate) share: Option<Arc<Filter>>,
 }
 
+/// Precedes a [`QueuedStamp`]. Brokers up to release 0.1.4 look for a [`Filter`] there, and no filter begins with these bytes.
+const STAMP_MARK: [u8; 2] = [0, 2];
+
 impl Delivery {
+    /// Jobs have no order, and so no stamp.
+    pub(crate) fn to_queued_field(&self, stamp: Option<QueuedStamp>) -> Bytes {
+        match stamp.filter(|_| self.share.is_none()) {
+            Some(stamp) => to_field(&(&self.message, &self.terms, STAMP_MARK, stamp)),
+            None => self.to_field(),
+        }
+    }
+
+    pub(crate) fn from_queued_field(field: &[u8]) -> Option<(Self, Option<QueuedStamp>)> {
+        let ((message, terms), rest) = split_field(field)?;
+        let stamp = rest.strip_prefix(&STAMP_MARK).and_then(|stamp| postcard::from_bytes(stamp).ok());
+        Some((Self { message, terms, share: postcard::from_bytes(rest).ok() }, stamp))
+    }
+
     pub(crate) fn to_field(&self) -> Bytes {
         to_extended_field(&(&self.message, &self.terms), self.share.as_ref())
     }
 
     pub(crate) fn from_field(field: &[u8]) -> Option<Self> {
-        from_extended_field(field).map(|((message, terms), share)| Self { message, terms, share })
+        Self::from_queued_field(field).map(|(delivery, _)| delivery)
     }
 
     pub(crate) fn group(&self) -> Option<&str> {
@@ -148,15 +166,29 @@ pub(crate) fn from_field<T: DeserializeOwned>(field: &[u8]) -> Option<T> {
 pub(crate) fn from_extended_field<T: DeserializeOwned, E: DeserializeOwned>(
     field: &[u8],
 ) -> Option<(T, Option<E>)> {
-    let (value, rest) = postcard::take_from_bytes(field)
+    split_field(field).map(|(value, rest)| (value, postcard::from_bytes(rest).ok()))
+}
+
+fn split_field<T: DeserializeOwned>(field: &[u8]) -> Option<(T, &[u8])> {
+    postcard::take_from_bytes(field)
         .inspect_err(|error| tracing::warn!(%error, "a stored value is unreadable"))
-        .ok()?;
-    Some((value, postcard::from_bytes(rest).ok()))
+        .ok()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_queued_message_ends_with_its_stamp_which_older_brokers_take_for_no_subscription() {
+        let plain = Delivery::default();
+        let stamp = Some(QueuedStamp { cluster: 7, index: 300, has_claim: true });
+        let field = plain.to_queued_field(stamp);
+
+        assert_eq!(field, [&*plain.to_field(), b"\0\x02\x07\xAC\x02\x01"].concat());
+        assert_eq!(from_extended_field::<(Message, Terms), Filter>(&field).unwrap().1, None);
+        assert_eq!(Delivery::from_queued_field(&field), Some((plain, stamp)));
+    }
 
     #[test]
     fn a_job_is_stored_as_a_plain_delivery_with_its_subscription_at_the_end() {

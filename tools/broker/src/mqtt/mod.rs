@@ -7,4 +7,5 @@ pub(crate) mod encode;
 pub(crate) mod message;
 pub(crate) mod packet;
 pub(crate) mod reason;
+pub(crate) mod stamp;
 pub(crate) mod topic;

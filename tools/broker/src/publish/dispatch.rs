@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use crate::broker::Broker;
+use crate::bugs::Bug;
 use crate::clients::client::Client;
 use crate::clients::jobs::Loan;
 use crate::clients::mailbox::{Dropped, Letter};
 use crate::mqtt::message::{Delivery, Terms};
 use crate::mqtt::reason::Reason;
-use crate::routing::service::{Parcel, Recipients, Stamp};
+use crate::mqtt::stamp::Stamp;
+use crate::routing::service::{Parcel, Recipients};
 
 /// False if a member of a shared subscription is gone, has no room, or may not have the message.
 pub(crate) fn dispatch(broker: &Broker, parcel: Parcel, loan: Option<Loan>) -> bool {
@@ -63,10 +65,7 @@ impl Dispatch<'_> {
                 let mut is_taken = false;
                 for (session, terms) in sessions {
                     let Some(client) = broker.clients.of_session(*session) else { continue };
-                    let has_newer = stamp.is_some_and(|stamp| {
-                        broker.order.has_dequeued_newer(*session, message, stamp, was_held)
-                    });
-                    is_taken |= self.deliver(&client, terms.clone(), is_overtaken || has_newer);
+                    is_taken |= self.deliver(&client, terms.clone(), is_overtaken);
                 }
                 is_taken
             }
@@ -102,8 +101,17 @@ impl Dispatch<'_> {
         let must_fit = self.was_held && !client.mailbox.is_slow();
 
         let delivery = Delivery { message: Arc::clone(message), terms, share: parcel.share.clone() };
-        let retained_at = self.stamp().filter(|_| message.retain).map(|stamp| stamp.index);
-        let letter = Letter { delivery, after: parcel.after, retained_at, loan: self.loan.take() };
+        let is_sorted = matches!(parcel.envelope.to, Recipients::Sessions(_))
+            && !Bug::MailboxUnsorted.is_back()
+            && !(self.was_held && Bug::MergedByAcceptance.is_back());
+        let letter = Letter {
+            delivery,
+            after: parcel.after,
+            stamp: self.stamp(),
+            is_sorted,
+            was_held: self.was_held,
+            loan: self.loan.take(),
+        };
         let (is_taken, Dropped { expired, by_policy }) = client.mailbox.push(letter, limits);
         if expired > 0 {
             broker.counters.messages_dropped.add(Reason::Expired, expired);

@@ -11,15 +11,18 @@ use super::dispatch::{dispatch, dispatch_or_hold};
 use super::queues::Queues;
 use super::unconfirmed::UnconfirmedMessages;
 use crate::broker::Broker;
+use crate::bugs::Bug;
 use crate::chunks::CHUNK_RECORDS;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::{Delivery, Message, Terms};
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::Stamp;
 use crate::routing::backlog::{IfUnreachable, Outcome};
 use crate::routing::forwarder::Receipt;
-use crate::routing::service::{Parcel, Recipients, Stamp};
+use crate::routing::service::{Parcel, Recipients};
 use crate::store::messages::{self, Write};
-use crate::store::tables::Subscription;
+use crate::store::owed::OwedMessages;
+use crate::store::tables::{InFlight, Subscription};
 
 pub(crate) struct Publication {
     pub(crate) message: Arc<Message>,
@@ -27,7 +30,9 @@ pub(crate) struct Publication {
     pub(crate) refusal: Option<Reason>,
     /// What goes into queues. The caller must commit it before it acknowledges.
     pub(crate) writes: Vec<Write>,
-    pub(super) stamp: Option<Stamp>,
+    /// A durable publisher's packet id of QoS 2. It is stored with the queued messages, so none is queued twice.
+    pub(crate) packet_id: Option<Box<InFlight>>,
+    pub(crate) stamp: Option<Stamp>,
     /// It has gone to a recipient that needs no queue.
     is_sent: bool,
     scope: Scope,
@@ -39,7 +44,25 @@ impl Publication {
     }
 
     pub(super) fn within(message: Arc<Message>, scope: Scope) -> Self {
-        Self { message, refusal: None, writes: Vec::new(), stamp: None, is_sent: false, scope }
+        Self {
+            message,
+            refusal: None,
+            writes: Vec::new(),
+            packet_id: None,
+            stamp: None,
+            is_sent: false,
+            scope,
+        }
+    }
+
+    pub(crate) fn is_to_be_retained(&self) -> bool {
+        self.message.retain && self.refusal.is_none()
+    }
+
+    pub(crate) fn take_writes(&mut self) -> impl Iterator<Item = Write> + use<> {
+        std::mem::take(&mut self.writes)
+            .into_iter()
+            .chain(self.packet_id.take().map(|packet| Write::Track(*packet)))
     }
 
     pub(super) fn is_taken(&self) -> bool {
@@ -62,7 +85,7 @@ impl Publication {
 /// Publishes messages for which no client waits. It retains none.
 pub(crate) async fn publish_own(broker: &Broker, mut batch: Vec<Publication>) {
     while !batch.is_empty() {
-        let routed = fan_out(broker, &mut batch, true, None).await;
+        let routed = fan_out(broker, &mut batch, true, None, None).await;
         let count = routed.unwrap_or(batch.len());
         let writes: Vec<_> = batch.drain(..count).flat_map(|publication| publication.writes).collect();
         if let Err(reason) = routed.and(broker.commit(None, None, &writes).await) {
@@ -75,18 +98,21 @@ pub(crate) async fn publish_own(broker: &Broker, mut batch: Vec<Publication>) {
 /// them. It stops at about [`CHUNK_RECORDS`] copies for durable sessions, and at a message of QoS 0 that would overtake
 /// such a copy. The caller commits the copies before it continues.
 ///
-/// With `unconfirmed`, messages of QoS 0 are only on their way, as long as their links have room.
+/// With `unconfirmed`, messages of QoS 0 are only on their way, as long as their links have room. With `owed`, the batch is
+/// committed, and a message that is not owed any more gets the refusal [`Reason::TakenOver`].
 pub(crate) async fn fan_out(
     broker: &Broker,
     batch: &mut [Publication],
     can_write: bool,
     unconfirmed: Option<&UnconfirmedMessages>,
+    owed: Option<&OwedMessages<'_>>,
 ) -> Result<usize, Reason> {
     broker.hold_messages_after_stall();
     let mut fan_out = FanOut {
         broker,
         can_write,
         unconfirmed,
+        owed,
         fullest_link: None,
         has_kept: false,
         receipts: VecDeque::new(),
@@ -125,7 +151,7 @@ pub(crate) async fn fan_out(
     }
     broker.inbox.until_room().await;
     if fan_out.has_kept {
-        Box::pin(announce_backlogs(broker)).await?;
+        Box::pin(announce_backlogs(broker, owed.is_some())).await?;
     }
 
     // One abandoned session must not make publishers repeat what all others have.
@@ -137,8 +163,13 @@ pub(crate) async fn fan_out(
 }
 
 /// A message that is only kept is not acknowledged before its subscribers would learn of its loss.
-async fn announce_backlogs(broker: &Broker) -> Result<(), Reason> {
+async fn announce_backlogs(broker: &Broker, is_committed: bool) -> Result<(), Reason> {
     let announced = broker.registration.announce_backlogs(&broker.node, &broker.forwarder);
+    if is_committed {
+        announced.await;
+        return Ok(());
+    }
+
     match broker.status.unless_lost(announced.map(Ok::<_, Reason>)).await {
         Err(_) if broker.status.policy == PartitionPolicy::ServeLocal => Ok(()),
         outcome => outcome,
@@ -169,6 +200,7 @@ struct FanOut<'a> {
     broker: &'a Broker,
     can_write: bool,
     unconfirmed: Option<&'a UnconfirmedMessages>,
+    owed: Option<&'a OwedMessages<'a>>,
     /// With the bytes for which it had room.
     fullest_link: Option<(NodeName, usize)>,
     /// A message waits for an unreachable broker, or has found no room there.
@@ -180,6 +212,13 @@ struct FanOut<'a> {
 impl FanOut<'_> {
     fn route(&mut self, position: usize, publication: &mut Publication) -> Result<(), Reason> {
         let (broker, view) = (self.broker, self.broker.node.view()?);
+        if let Some(owed) = self.owed
+            && !owed.contains(&view, &publication.message)?
+        {
+            publication.refusal = Some(Reason::TakenOver);
+            return Ok(());
+        }
+
         let Audience { here, nodes, sessions, groups } =
             Audience::of(broker, &view, &publication.message, &publication.scope)?;
         if let Some(stamp) = &mut publication.stamp {
@@ -205,7 +244,11 @@ impl FanOut<'_> {
         let (broker, message) = (self.broker, Arc::clone(&publication.message));
         if self.can_write && queues.reserve(row.session, &row.client, &message).await? {
             let share = others.map(|group| group.share);
-            publication.writes.push(queues.write(row.session, Delivery { message, terms, share }));
+            publication.writes.push(queues.write(
+                row.session,
+                Delivery { message, terms, share },
+                publication.stamp,
+            ));
         } else if let Some(others) =
             others.filter(|others| !others.members.is_empty() || others.unreachable.is_some())
         {
@@ -318,7 +361,7 @@ impl FanOut<'_> {
 
     /// Under `serve-local`, QoS 0 stays on this side of a partition. Such a message may ask to be retained, and is not.
     fn if_unreachable(&self, publication: &Publication) -> IfUnreachable {
-        if self.can_write || publication.message.qos > 0 {
+        if (self.can_write && !Bug::BacklogLacksQos0.is_back()) || publication.message.qos > 0 {
             IfUnreachable::Keep
         } else {
             IfUnreachable::GiveBack

@@ -45,7 +45,7 @@ pub(crate) async fn move_stored(
         deletions.push(deletion);
     }
     while !batch.is_empty() {
-        let (routed, mut writes) = (fan_out(broker, &mut batch, true, None).await?, Vec::new());
+        let (routed, mut writes) = (fan_out(broker, &mut batch, true, None, None).await?, Vec::new());
         for (publication, deletion) in batch.drain(..routed).zip(deletions.drain(..routed)) {
             if absent.is_none() || publication.is_taken() {
                 writes.extend(publication.writes.into_iter().chain([deletion]));

@@ -1,6 +1,7 @@
 //! From a publisher to mailboxes, other brokers and queues.
 
 mod audience;
+mod committed;
 mod dispatch;
 mod fan_out;
 pub(crate) mod hand_over;
@@ -8,9 +9,8 @@ pub(crate) mod held;
 mod queues;
 mod retain;
 pub(crate) mod unconfirmed;
-pub(crate) mod unsent;
 pub(crate) mod wills;
 
 pub(crate) use dispatch::{dispatch, dispatch_or_hold};
 pub(crate) use fan_out::{Publication, fan_out, publish_own};
-pub(crate) use retain::retain;
+pub(crate) use retain::RetainedBatch;

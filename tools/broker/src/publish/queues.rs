@@ -16,6 +16,7 @@ use crate::clients::full_queues::FullQueue;
 use crate::clock;
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::{QueuedStamp, Stamp};
 use crate::store::messages::{self, Write};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -64,8 +65,16 @@ impl<'a> Queues<'a> {
         Ok(room.is_left())
     }
 
-    pub(super) fn write(&self, session: u64, delivery: Delivery) -> Write {
-        Write::Enqueue { session, serial: self.broker.serial.fetch_add(1, Ordering::Relaxed), delivery }
+    pub(super) fn write(&self, session: u64, delivery: Delivery, stamp: Option<Stamp>) -> Write {
+        let stamp = stamp
+            .zip(self.broker.node.cluster_id().ok())
+            .map(|(stamp, cluster_id)| QueuedStamp::new(stamp, cluster_id));
+        Write::Enqueue {
+            session,
+            serial: self.broker.serial.fetch_add(1, Ordering::Relaxed),
+            delivery,
+            stamp,
+        }
     }
 
     async fn wait_for_room(&mut self, session: u64, client: &str, publisher: &str) -> Result<Room, Reason> {

@@ -1,115 +1,91 @@
-//! The step before a fan-out: the check of the publisher's claim, and the commit of the retained messages.
+//! A batch with retained messages: it is committed once, and then always handed to the subscribers.
 
 use std::sync::Arc;
 
 use tabularaft::LogIndex;
 use tokio::time::Instant;
 
+use super::committed::fan_out_committed;
 use super::fan_out::Publication;
-use super::unsent::UnsentRetained;
+use super::unconfirmed::UnconfirmedMessages;
 use crate::broker::Broker;
+use crate::bugs::Bug;
 use crate::chunks::chunks;
-use crate::mqtt::message::Message;
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::Stamp;
 use crate::routing::broadcasts::OwnBroadcast;
-use crate::routing::service::Stamp;
 use crate::stalls::STALL_MIN;
+use crate::status::Quorum;
+use crate::store::owed::{Claim, OwedMessages};
 use crate::store::retained;
+use crate::store::session_tables::SessionTables;
 use crate::store::tables::Channel;
 
-/// Returns whether the broker can write, and the broadcast that lasts until all subscribers have the retained messages.
-/// `held_channel` is asked for the publisher's claim on its client id when this node has caught up.
-pub(crate) async fn retain<'b, 'c>(
-    broker: &'b Broker,
-    batch: &mut [Publication],
-    unsent: &UnsentRetained,
-    held_channel: impl Fn() -> Result<Option<&'c Channel>, Reason>,
-) -> Result<(bool, Option<OwnBroadcast<'b>>), Reason> {
-    // QoS 0 waits too: a node that has not caught up cannot know whether the client has connected elsewhere.
-    let can_write = broker.status.can_write().await?;
-    // The index is read first, so it is below the claim of any later connection.
-    let index = broker.node.applied();
-    let holder = if can_write { held_channel()? } else { None };
-    if can_write {
-        stamp(batch, index, holder);
-    }
+/// It borrows nothing from its connection, which may end first.
+pub(crate) struct RetainedBatch {
+    pub(crate) publications: Vec<Publication>,
+    pub(crate) channel: Channel,
+    /// False for a connection that `serve-local` has kept without a claim.
+    pub(crate) has_claim: bool,
+    /// Set for a publisher with a durable session.
+    pub(crate) session_tables: Option<SessionTables>,
+    pub(crate) unconfirmed: UnconfirmedMessages,
+}
 
-    // This comes before the look-up, so a client that subscribes meanwhile gets the message one way or the other.
-    let mut messages = Vec::new();
-    for Publication { message, refusal, .. } in
-        batch.iter_mut().filter(|one| one.message.retain && one.refusal.is_none())
-    {
-        if can_write {
-            messages.push(Arc::clone(message));
-        } else {
-            broker.counters.messages_dropped.add(Reason::Unavailable, 1);
-            *refusal = (message.qos > 0).then_some(Reason::Unavailable);
-        }
-    }
-    if messages.is_empty() {
-        return Ok((can_write, None));
-    }
+impl RetainedBatch {
+    /// Not cancel-safe: messages might be stored that no subscriber has got.
+    pub(crate) async fn publish(mut self, broker: &Broker) -> Result<Self, Reason> {
+        // A new subscriber reads a retained message from the store, and must not get an older message afterwards.
+        self.unconfirmed.until_confirmed().await;
 
-    // Boxed, since each idle connection would otherwise carry the room for it.
-    let committed = Box::pin(async move {
-        let commit = RetainedCommit { broker, holder, messages, unsent };
+        // The commit comes before the look-up, so a client that subscribes meanwhile gets the message one way or the other.
+        let own = broker.broadcasts.begin(&broker.node);
         let began = Instant::now();
-        let (mut index, mut own) = commit.run().await?;
-
-        // Other brokers may have stopped waiting for this broker, so their subscribers may have newer messages. Nothing is
-        // routed or acknowledged yet, so the messages can still be treated as if they had arrived now.
-        if began.elapsed() >= STALL_MIN && broker.status.can_write().await? {
-            held_channel()?;
-            if commit.is_replaced_in_store(&own) {
-                // The newer message may be waiting for this broadcast, and the second commit waits for that message.
-                drop(own);
-                (index, own) = commit.run().await?;
-            }
+        let mut committed = self.commit(broker, &own).await;
+        if Bug::CommittedTwice.is_back() && began.elapsed() >= STALL_MIN {
+            committed = self.commit(broker, &own).await;
         }
 
-        stamp(batch, index, holder);
-        unsent.note_fan_out();
-        Ok((true, Some(own)))
-    });
-    committed.await
-}
+        let (stamp, claim) = match committed {
+            Ok(index) if self.has_claim => (Stamp::at(index, true), Claim::HeldBy(self.channel.connection)),
+            Ok(index) => (Stamp::at(index, false), Claim::Waived),
+            Err(_) => (Stamp::at(catch_up(broker).await, false), Claim::Lost),
+        };
+        self.publications.iter_mut().for_each(|publication| publication.stamp = Some(stamp));
 
-fn stamp(batch: &mut [Publication], index: LogIndex, holder: Option<&Channel>) {
-    batch.iter_mut().for_each(|publication| publication.stamp = Some(Stamp::at(index, holder.is_some())));
-}
+        let owed = OwedMessages {
+            client: &self.channel.client,
+            claim,
+            broadcast: Some(&own.broadcast),
+            session_tables: self.session_tables,
+        };
+        let sent = fan_out_committed(broker, &mut self.publications, &owed, Some(&self.unconfirmed)).await;
+        self.unconfirmed.until_confirmed().await;
+        committed.and(sent).map(|()| self)
+    }
 
-struct RetainedCommit<'b, 'c> {
-    broker: &'b Broker,
-    holder: Option<&'c Channel>,
-    messages: Vec<Arc<Message>>,
-    unsent: &'c UnsentRetained,
-}
-
-impl<'b> RetainedCommit<'b, '_> {
-    /// Commits, and waits for the broadcasts of the messages that are replaced.
-    async fn run(&self) -> Result<(LogIndex, OwnBroadcast<'b>), Reason> {
-        let Broker { node, status, broadcasts, forwarder, .. } = self.broker;
-        let own = broadcasts.begin(node);
-        // This comes first, since a commit may happen although it fails here.
-        self.unsent.note_commit(&own.broadcast, &self.messages);
+    /// Commits, and waits for the broadcasts of the messages that are replaced. After an error some messages may be stored.
+    async fn commit(&self, broker: &Broker, own: &OwnBroadcast<'_>) -> Result<LogIndex, Reason> {
+        let to_retain = self.publications.iter().filter(|publication| publication.is_to_be_retained());
+        let messages: Vec<_> = to_retain.map(|publication| Arc::clone(&publication.message)).collect();
+        let holder = self.has_claim.then_some(&self.channel);
 
         let mut index = LogIndex(0);
         let mut replaced = Vec::new();
-        for chunk in chunks(&self.messages, |message| message.bytes() + 2 * message.topic.len()) {
-            let mut committed =
-                status.unless_lost(retained::commit(node, self.holder, chunk, &own.broadcast)).await?;
+        for chunk in chunks(&messages, |message| message.bytes() + 2 * message.topic.len()) {
+            let mut committed = retained::commit(&broker.node, holder, chunk, &own.broadcast).await?;
             replaced.append(&mut committed.value);
             index = committed.index;
         }
 
-        own.follow(replaced, node, forwarder).await;
-        Ok((index, own))
+        own.follow(replaced, &broker.node, &broker.forwarder).await;
+        Ok(index)
     }
+}
 
-    fn is_replaced_in_store(&self, own: &OwnBroadcast<'_>) -> bool {
-        let node = &self.broker.node;
-        self.messages
-            .iter()
-            .any(|message| retained::is_current(node, &message.topic, &own.broadcast) == Ok(false))
-    }
+/// Returns an index that has each earlier commit of this node.
+async fn catch_up(broker: &Broker) -> LogIndex {
+    broker.status.until(Quorum::Present).await;
+    let _ = broker.routes.catch_up().await;
+    broker.node.applied()
 }

@@ -8,18 +8,21 @@ use std::sync::Arc;
 use tabularaft::{LogIndex, Transacted, TransactionError};
 
 use super::audience::{Audience, Member, Scope, Served};
-use super::fan_out::{Publication, publish_own};
+use super::committed::fan_out_committed;
+use super::fan_out::Publication;
 use super::queues::Queues;
 use crate::broker::Broker;
+use crate::bugs::Bug;
 use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::Stamp;
 use crate::routing::broadcasts::OwnBroadcast;
-use crate::routing::service::Stamp;
 use crate::status::Quorum;
 use crate::store::messages::Write;
+use crate::store::owed::{Claim, OwedMessages};
 use crate::store::retained;
-use crate::store::sessions::{TakenWill, WillPlan};
+use crate::store::sessions::{SessionUpdate, TakenWill, WillPlan};
 use crate::store::tables::Session;
 
 /// A change of a session that is committed.
@@ -48,13 +51,26 @@ pub(crate) async fn update_session<'a>(
         expected,
         copies: Vec::new(),
         broadcast: broadcast.as_ref().map(|own| own.broadcast.clone()),
+        followed: None,
     };
     if let Some(will) = &plan.expected {
+        if let Some(own) = broadcast.as_ref().filter(|_| !Bug::WillPassesBroadcast.is_back()) {
+            plan.followed = retained::last_broadcast(&broker.node, &will.topic).unwrap_or_default();
+            Box::pin(own.follow(plan.followed.iter().cloned().collect(), &broker.node, &broker.forwarder))
+                .await;
+        }
         // The fan-out serves all who have no copy.
         plan.copies = Box::pin(queue_copies(broker, will)).await.unwrap_or_default();
     }
-    let Transacted { value: (session, will), index, .. } =
+    let Transacted { value: SessionUpdate { session, is_changed, mut will }, index, .. } =
         broker.sessions.update((client, holder), releases, change, &plan).await?;
+    if let Some(session) = session.as_ref().filter(|_| is_changed) {
+        broker.own_changes.note_written(&broker.sessions, session);
+    }
+    if let Some(will) = &mut will {
+        will.replaced.take_if(|replaced| plan.followed.as_ref() == Some(replaced));
+    }
+
     let mut served = Served::default();
     for copy in plan.copies.into_iter().filter(|_| will.as_ref().is_some_and(|will| will.is_queued)) {
         match copy {
@@ -66,7 +82,7 @@ pub(crate) async fn update_session<'a>(
         };
     }
     broker.counters.wills_published.add(usize::from(will.is_some()));
-    Ok(Updated { session, broker, holder, index, will, served, broadcast })
+    Ok(Updated { session: session.map(|session| session.id), broker, holder, index, will, served, broadcast })
 }
 
 impl Updated<'_> {
@@ -86,18 +102,16 @@ impl Updated<'_> {
             own.follow(replaced.into_iter().collect(), &broker.node, &broker.forwarder).await;
         }
 
-        // A will that stays retained is owed in any case. The next message of its topic waits for this broadcast.
-        let stays_retained = broadcast.as_ref().is_some_and(|own| {
-            retained::is_current(&broker.node, &message.topic, &own.broadcast) == Ok(true)
-        });
-        let current = broker.sessions.channels.get(&*message.publisher).ok().flatten();
-        if !stays_retained && current.is_some_and(|current| Some(current.connection) != holder) {
-            return broker.counters.messages_dropped.add(Reason::TakenOver, 1);
-        }
-
-        let publication =
-            Publication::within(message, Scope::Rest(Box::new(served))).stamped(Stamp::at(index, true));
-        Box::pin(publish_own(broker, vec![publication])).await;
+        let owed = OwedMessages {
+            client: &message.publisher,
+            claim: Claim::Uncontested(holder),
+            broadcast: broadcast.as_ref().map(|own| &own.broadcast),
+            session_tables: None,
+        };
+        let publication = Publication::within(Arc::clone(&message), Scope::Rest(Box::new(served)))
+            .stamped(Stamp::at(index, true));
+        // No publisher waits for the outcome, and the fan-out counts what it drops.
+        let _ = Box::pin(fan_out_committed(broker, &mut [publication], &owed, None)).await;
     }
 }
 
@@ -109,6 +123,8 @@ async fn queue_copies(broker: &Broker, will: &Arc<Message>) -> Result<Vec<Write>
         Member::Transient(..) => None,
     });
     let wanted: Vec<_> = sessions.into_iter().map(|(row, terms)| (row, terms, None)).chain(members).collect();
+    // The index of the commit is not known yet. It is above the indexes of all messages that the will follows.
+    let stamp = Stamp::at(LogIndex(broker.node.applied().0 + 1), true);
     // The transaction also has the session, and the retained copy.
     let (mut queues, mut copies, mut bytes) = (Queues::new(broker), Vec::new(), 0);
     for (row, terms, share) in wanted {
@@ -118,7 +134,7 @@ async fn queue_copies(broker: &Broker, will: &Arc<Message>) -> Result<Vec<Write>
         }
         if delivery.terms.qos > 0 && queues.reserve(row.session, &row.client, will).await? {
             bytes += delivery.bytes();
-            copies.push(queues.write(row.session, delivery));
+            copies.push(queues.write(row.session, delivery, Some(stamp)));
         }
     }
     Ok(copies)

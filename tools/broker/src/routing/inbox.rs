@@ -4,11 +4,11 @@
 //! after this broker was unreachable, backlogs arrive in any order:
 //!
 //! ```text
-//! b1 has kept:  "offline", the will of a device    stamp 41
-//! b2 has kept:  "online", from its next connection stamp 45    arrives first
+//! b1 has kept:  "offline", the will of a device    routed at 41
+//! b2 has kept:  "online", from its next connection routed at 45    arrives first
 //! ```
 //!
-//! So the inbox holds all messages until each broker has sent its backlog, and then releases them by their stamps.
+//! So the inbox holds all messages until each broker has sent its backlog, and then releases them in the order of their routing.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,6 +18,7 @@ use tokio::sync::{Notify, watch};
 
 use super::backlog::BACKLOG_BYTES_MAX;
 use super::service::Parcel;
+use crate::bugs::Bug;
 use crate::clients::jobs::Loan;
 
 const HELD_BYTES_MAX: usize = 2 * BACKLOG_BYTES_MAX;
@@ -34,8 +35,8 @@ pub(crate) struct Inbox {
 
 #[derive(Default)]
 struct HeldParcels {
-    /// By log index, and then by arrival.
-    parcels: BTreeMap<(u64, u64), (Parcel, Option<Loan>)>,
+    /// By routing time, which also orders the queues; then by log index, and then by arrival.
+    parcels: BTreeMap<((u64, u64), u64), (Parcel, Option<Loan>)>,
     arrivals: u64,
     bytes: usize,
 }
@@ -100,11 +101,15 @@ impl Inbox {
 impl HeldParcels {
     /// A parcel without a stamp follows all others.
     fn add(&mut self, parcel: Parcel, loan: Option<Loan>) {
-        let last = self.parcels.last_key_value().map_or(0, |((index, _), _)| *index);
-        let index = parcel.stamp.map_or(last, |stamp| stamp.index);
+        let last = self.parcels.last_key_value().map_or((0, 0), |((place, _), _)| *place);
+        let place = match parcel.stamp {
+            Some(stamp) if Bug::MergedByAcceptance.is_back() => (0, stamp.index),
+            Some(stamp) => (stamp.routed_at, stamp.index),
+            None => last,
+        };
 
         self.arrivals += 1;
         self.bytes += parcel.bytes();
-        self.parcels.insert((index, self.arrivals), (parcel, loan));
+        self.parcels.insert((place, self.arrivals), (parcel, loan));
     }
 }

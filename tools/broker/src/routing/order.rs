@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use parking_lot::Mutex;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::service::Stamp;
 use crate::mqtt::message::Message;
+use crate::mqtt::stamp::Stamp;
 
 /// Each has a lock of its own.
 const SHARDS: u64 = 64;
@@ -20,47 +20,24 @@ const GENERATION_KEYS_MAX: usize = 1_792;
 pub(crate) struct DeliveryOrder {
     /// What has gone into any mailbox, by log index.
     dispatched: NewestTimes,
-    /// What each durable session has taken from its queue, by logical time.
-    dequeued: NewestTimes,
+    /// What each connection of a durable session has been sent, from its mailbox or from its queue.
+    sent: NewestTimes,
 }
 
 impl DeliveryOrder {
     /// Notes a message on its way into mailboxes. Returns whether a newer message has gone there already.
     pub(crate) fn note_dispatched(&self, message: &Message, stamp: Stamp, was_held: bool) -> bool {
-        let mut is_overtaken = false;
-        for key in order_keys(message, 0, stamp.has_claim) {
-            let mut shard = self.dispatched.shard(key).lock();
-            is_overtaken |=
-                shard.note(key, stamp.index) > stamp.index || (was_held && shard.forgotten > stamp.index);
-        }
-        is_overtaken
+        self.dispatched.note(order_keys(message, 0, stamp.has_claim), stamp.index, was_held)
     }
 
-    /// `queued_at` is the logical time in the key of the queued message.
-    pub(crate) fn note_dequeued(&self, session: u64, message: &Message, queued_at: u64) {
-        for key in order_keys(message, session, true) {
-            // A later message is routed in a view that has the queued message, and so has a greater time.
-            self.dequeued.shard(key).lock().note(key, queued_at.saturating_add(1));
-        }
-    }
-
-    /// Whether the session has taken a newer message from its queue.
-    pub(crate) fn has_dequeued_newer(
-        &self,
-        session: u64,
-        message: &Message,
-        stamp: Stamp,
-        was_held: bool,
-    ) -> bool {
-        order_keys(message, session, stamp.has_claim).any(|key| {
-            let shard = self.dequeued.shard(key).lock();
-            shard.newest(key) > stamp.routed_at || (was_held && shard.forgotten > stamp.routed_at)
-        })
+    /// Notes a message on its way to the connection of a durable session. Returns whether that connection has got a newer message.
+    pub(crate) fn note_sent(&self, connection: u64, message: &Message, stamp: Stamp, was_held: bool) -> bool {
+        self.sent.note(order_keys(message, connection, stamp.has_claim), stamp.index, was_held)
     }
 
     /// Log indexes begin again in another cluster.
     pub(crate) fn clear(&self) {
-        for shard in self.dispatched.0.iter().chain(&self.dequeued.0) {
+        for shard in self.dispatched.0.iter().chain(&self.sent.0) {
             *shard.lock() = TimesShard::default();
         }
     }
@@ -92,16 +69,22 @@ impl Default for NewestTimes {
 }
 
 impl NewestTimes {
+    /// Returns whether one of the keys has had a newer time.
+    fn note(&self, keys: impl Iterator<Item = u64>, time: u64, was_held: bool) -> bool {
+        let mut is_overtaken = false;
+        for key in keys {
+            let mut shard = self.shard(key).lock();
+            is_overtaken |= shard.note(key, time) > time || (was_held && shard.forgotten > time);
+        }
+        is_overtaken
+    }
+
     fn shard(&self, key: u64) -> &Mutex<TimesShard> {
         self.0.get((key % SHARDS) as usize).expect("it is below the number of shards")
     }
 }
 
 impl TimesShard {
-    fn newest(&self, key: u64) -> u64 {
-        self.recent.get(&key).or_else(|| self.former.get(&key)).copied().unwrap_or(0)
-    }
-
     /// Returns the newest time of the key.
     fn note(&mut self, key: u64, time: u64) -> u64 {
         if self.recent.len() >= GENERATION_KEYS_MAX {
@@ -168,12 +151,10 @@ mod tests {
     }
 
     #[test]
-    fn a_queue_overtakes_what_was_routed_to_its_session_without_seeing_the_queued_message() {
+    fn only_the_connection_that_has_got_a_newer_message_is_overtaken() {
         let order = DeliveryOrder::default();
-        let message = message(0, 0, false);
-        order.note_dequeued(7, &message, 5);
-        let overtaken = [(7, 5), (7, 6), (8, 5)]
-            .map(|(session, time)| order.has_dequeued_newer(session, &message, stamp(time), false));
-        assert_eq!(overtaken, [true, false, false]);
+        let overtaken = [(7, 5), (7, 5), (7, 4), (8, 4)]
+            .map(|(connection, time)| order.note_sent(connection, &message(0, 0, false), stamp(time), false));
+        assert_eq!(overtaken, [false, false, true, false]);
     }
 }

@@ -7,6 +7,7 @@ use tabularaft::{LogIndex, NodeName};
 
 use crate::clients::jobs::{Job, LoanId};
 use crate::mqtt::message::{Message, Terms};
+use crate::mqtt::stamp::Stamp;
 use crate::mqtt::topic::{Filter, Interest};
 use crate::store::tables::Channel;
 
@@ -44,17 +45,6 @@ pub(crate) struct StampedShipment {
     pub(crate) is_late: bool,
     /// How often this link has dropped messages.
     pub(crate) gaps: u64,
-}
-
-/// The place of a message in the log, which orders the messages of different brokers.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(crate) struct Stamp {
-    /// The log index at which the broker has accepted the message. For a retained message or a will, that of the commit.
-    pub(crate) index: u64,
-    /// Whether the publisher had its client id at that index. Only then does the index order the publisher's messages.
-    pub(crate) has_claim: bool,
-    /// The logical time of the view in which the message was routed.
-    pub(crate) routed_at: u64,
 }
 
 /// A link has one batch in flight, so its `number` is enough to recognise one that is sent again.
@@ -107,13 +97,6 @@ pub(crate) enum Recipients {
     Member(Interest),
     /// Durable sessions, at QoS 0.
     Sessions(Vec<(u64, Terms)>),
-}
-
-impl Stamp {
-    /// For a message that is not routed yet.
-    pub(crate) fn at(index: LogIndex, has_claim: bool) -> Self {
-        Self { index: index.0, has_claim, routed_at: 0 }
-    }
 }
 
 impl Parcel {

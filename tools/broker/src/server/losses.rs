@@ -26,6 +26,7 @@ pub(super) async fn follow_lifecycle(broker: Arc<Broker>) {
         match events.recv().await {
             Ok(Lifecycle::Running { .. }) => {
                 broker.order.clear();
+                broker.own_changes.clear();
                 broker.route_writer.invalidate();
             }
             Ok(Lifecycle::OwnedRecordsDeleted { .. }) => repair_purge(&broker),
@@ -35,6 +36,7 @@ pub(super) async fn follow_lifecycle(broker: Arc<Broker>) {
             // Both events may be among those that this task has missed.
             Err(RecvError::Lagged(_)) => {
                 broker.order.clear();
+                broker.own_changes.clear();
                 repair_purge(&broker);
             }
         }

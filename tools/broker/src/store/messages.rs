@@ -1,16 +1,23 @@
 //! Queues and packets in flight.
 
-use tabularaft::{Node, ReadError, ReadView, TransactionError, Tx, TxError};
+use std::time::Duration;
+
+use tabularaft::{Node, ReadError, ReadView, TransactionError, TransactionOptions, Tx, TxError};
 
 use super::session_tables::{SessionTables, may_be_restored};
 use super::tables::{Channel, InFlight, Queued, Subscription};
 use crate::mqtt::message::Delivery;
+use crate::mqtt::stamp::QueuedStamp;
+
+/// For a transaction that waits out the loss of a quorum. If its outcome were unknown, nobody would send what it has stored.
+pub(super) const UNTIL_OUTCOME: TransactionOptions =
+    TransactionOptions { attempts_max: None, timeout: Some(Duration::from_secs(86_400)) };
 
 /// A change that is committed before a client learns of it.
 pub(crate) enum Write {
     Subscribe(Subscription),
     Unsubscribe((String, u64, Option<String>)),
-    Enqueue { session: u64, serial: u64, delivery: Delivery },
+    Enqueue { session: u64, serial: u64, delivery: Delivery, stamp: Option<QueuedStamp> },
     Dequeue((u64, u64, u64)),
     Track(InFlight),
     Untrack((u64, bool, u16)),
@@ -66,11 +73,11 @@ pub(super) fn apply(tx: &Tx, write: &Write) -> Result<(), TxError> {
         Write::Unsubscribe(key) => tx.table::<Subscription>()?.delete(key),
         // The key needs no counter in the table, so publishers never conflict. A log index would begin again in a
         // restored cluster, and new messages would overtake the restored ones.
-        &Write::Enqueue { session, serial, ref delivery } => tx.table()?.insert(&Queued {
+        &Write::Enqueue { session, serial, ref delivery, stamp } => tx.table()?.insert(&Queued {
             session,
             index: tx.logical_time(),
             serial,
-            delivery: delivery.to_field(),
+            delivery: delivery.to_queued_field(stamp),
         }),
         Write::Dequeue(key) => tx.table::<Queued>()?.delete(key),
         Write::Track(packet) => tx.table()?.insert(packet),

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod messages;
+pub(crate) mod owed;
 pub(crate) mod retained;
 pub(crate) mod routes;
 pub(crate) mod session_tables;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tabularaft::{
-    Node, NodeName, ReadError, ReadView, Rejection, Transacted, TransactionError, TransactionOptions, Tx,
-    TxError, WriteError,
+    Node, NodeName, ReadError, ReadTable, ReadView, Rejection, Transacted, TransactionError, Tx, TxError,
+    WriteError,
 };
 
-use super::messages::fence;
+use super::messages::{UNTIL_OUTCOME, fence};
 use super::tables::{Channel, Retained};
 use crate::mqtt::message::{Message, from_extended_field, to_extended_field};
 
@@ -34,7 +34,7 @@ pub(crate) async fn commit(
     broadcast: &Broadcast,
 ) -> Result<Transacted<Vec<Broadcast>>, TransactionError> {
     let run = |broadcast| {
-        node.transaction_with(TransactionOptions::default(), move |tx| {
+        node.transaction_with(UNTIL_OUTCOME, move |tx| {
             holder.map_or(Ok(()), |holder| fence(tx, &holder.client, Some(holder.connection)))?;
             messages.iter().filter_map(|message| put(tx, message, broadcast).transpose()).collect()
         })
@@ -75,10 +75,20 @@ fn broadcast_of(row: &Retained) -> Option<Broadcast> {
     from_extended_field::<Message, Broadcast>(&row.message)?.1
 }
 
-/// Whether the topic's retained message is still the message of this broadcast.
-pub(crate) fn is_current(node: &Node, topic: &str, broadcast: &Broadcast) -> Result<bool, ReadError> {
-    let row = node.table::<Retained>()?.get(topic)?;
-    Ok(row.as_ref().and_then(broadcast_of).is_some_and(|current| current == *broadcast))
+/// Whether the topic's retained message is still this message of this broadcast.
+pub(super) fn is_stored(
+    table: &ReadTable<'_, Retained>,
+    message: &Message,
+    broadcast: &Broadcast,
+) -> Result<bool, ReadError> {
+    let stored =
+        table.get(&message.topic)?.and_then(|row| from_extended_field::<Message, Broadcast>(&row.message));
+    Ok(stored.is_some_and(|(stored, of)| of.as_ref() == Some(broadcast) && stored.payload == message.payload))
+}
+
+/// The broadcast of the topic's retained message.
+pub(crate) fn last_broadcast(node: &Node, topic: &str) -> Result<Option<Broadcast>, ReadError> {
+    Ok(node.table::<Retained>()?.get(topic)?.as_ref().and_then(broadcast_of))
 }
 
 /// Whether the client has set the topic's retained message at another broker, after `version`. A tombstone names no

@@ -4,6 +4,7 @@ use tabularaft::schema::CompoundKey;
 use tabularaft::{Node, ReadError, ReadTable, ReadView, Record, Table, TransactionError, TxError, TxTable};
 
 use super::tables::{FilterRoute, Route, Subscription};
+use crate::bugs::Bug;
 use crate::mqtt::topic::{self, Interest, hash};
 
 pub(crate) struct Routes {
@@ -63,6 +64,12 @@ impl Routes {
 /// A leader of a release up to 0.1.3 writes nothing for a record that a bag has already, and then deletes the record
 /// with its former owner. So the route is deleted first.
 fn take_over(table: &TxTable<'_, Route>, route: &Route) -> Result<(), TxError> {
+    if Bug::RouteNotRewritten.is_back()
+        && exact_routes(table, &route.topic)?.iter().any(|old| old.node == route.node)
+    {
+        return Ok(());
+    }
+
     table.delete_object(route)?;
     table.insert(route)
 }

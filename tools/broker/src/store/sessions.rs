@@ -1,21 +1,14 @@
 //! Who holds a client id, and the session under it.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use tabularaft::{
-    Node, ReadError, Rejection, Table, Transacted, TransactionError, TransactionOptions, Tx, TxError,
-    WriteError,
-};
+use tabularaft::{Node, ReadError, Rejection, Table, Transacted, TransactionError, Tx, TxError, WriteError};
 
-use super::messages::{Write, apply, fence};
+use super::messages::{UNTIL_OUTCOME, Write, apply, fence};
 use super::retained::{self, Broadcast};
 use super::tables::{Channel, InFlight, Session, Subscription};
+use crate::bugs::Bug;
 use crate::mqtt::message::Message;
-
-/// An update waits out the loss of a quorum. If its outcome were unknown, nobody would send the will that it takes to the
-/// subscribers without a queue.
-const UPDATE_TIMEOUT: Duration = Duration::from_secs(86_400);
 
 pub(crate) struct Sessions {
     node: Node,
@@ -31,6 +24,16 @@ pub(crate) struct WillPlan {
     /// For the queues of durable sessions.
     pub(crate) copies: Vec<Write>,
     pub(crate) broadcast: Option<Broadcast>,
+    /// The broadcast of the topic that has ended before. If the will replaces another message, the copies could pass that message's
+    /// copies, and are left to the fan-out.
+    pub(crate) followed: Option<Broadcast>,
+}
+
+pub(crate) struct SessionUpdate {
+    /// As it is stored now.
+    pub(crate) session: Option<Session>,
+    pub(crate) is_changed: bool,
+    pub(crate) will: Option<TakenWill>,
 }
 
 /// A will that has left its session.
@@ -50,14 +53,17 @@ impl WillPlan {
         retains: bool,
         queues: bool,
     ) -> Result<TakenWill, TxError> {
-        let timeless = |will: &Message| Message { expires_at_ms: None, ..will.clone() };
-        let is_queued = queues && self.expected.as_deref().map(timeless) == Some(timeless(&message));
-        self.copies.iter().filter(|_| is_queued).try_for_each(|copy| apply(tx, copy))?;
         let replaced = if retains && message.retain {
             retained::put(tx, &message, self.broadcast.as_ref())?
         } else {
             None
         };
+
+        let is_in_turn = replaced == self.followed || Bug::WillPassesBroadcast.is_back();
+        let timeless = |will: &Message| Message { expires_at_ms: None, ..will.clone() };
+        let is_queued =
+            queues && is_in_turn && self.expected.as_deref().map(timeless) == Some(timeless(&message));
+        self.copies.iter().filter(|_| is_queued).try_for_each(|copy| apply(tx, copy))?;
         Ok(TakenWill { message, is_queued, replaced })
     }
 }
@@ -76,32 +82,33 @@ impl Sessions {
     }
 
     /// Changes a session while `holder` (`None`: nobody) has its client id, and `releases` the id with it.
-    /// Returns the session's id, and the will that `change` has taken out. That is retained and queued at the same index.
+    /// The will that `change` takes out is retained and queued at the same index.
     pub(crate) async fn update(
         &self,
         (client, holder): (&str, Option<u64>),
         releases: bool,
         change: impl Fn(&mut Option<Session>) -> Option<Arc<Message>>,
         plan: &WillPlan,
-    ) -> Result<Transacted<(Option<u64>, Option<TakenWill>)>, TransactionError> {
+    ) -> Result<Transacted<SessionUpdate>, TransactionError> {
         let update = |tx: &Tx, (retains, queues)| {
             fence(tx, client, holder)?;
             if releases {
                 tx.open(&self.channels)?.delete(client)?;
             }
             let sessions = tx.open(&self.stored)?;
-            let mut session = sessions.get(client)?;
-            let (existed, will) = (session.is_some(), change(&mut session));
+            let before = sessions.get(client)?;
+            let mut session = before.clone();
+            let will = change(&mut session);
+            let is_changed = session != before;
             match &session {
+                _ if !is_changed => {}
                 Some(session) => sessions.insert(session)?,
-                None if existed => sessions.delete(client)?,
-                None => {}
+                None => sessions.delete(client)?,
             }
             let will = will.map(|will| plan.write(tx, will, retains, queues)).transpose()?;
-            Ok((session.map(|session| session.id), will))
+            Ok(SessionUpdate { session, is_changed, will })
         };
-        let options = TransactionOptions { timeout: Some(UPDATE_TIMEOUT), ..TransactionOptions::default() };
-        let run = |parts| self.node.transaction_with(options, move |tx| update(tx, parts));
+        let run = |parts| self.node.transaction_with(UNTIL_OUTCOME, move |tx| update(tx, parts));
         let mut committed = run((true, true)).await;
         // A full table must not keep the session from ending.
         for parts in [(false, true), (true, false), (false, false)] {

@@ -1,0 +1,50 @@
+//! Bugs that the simulation puts back, to show that it finds them. Without the feature `test-hooks` the compiler removes each.
+
+/// A bug that the broker has had.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[cfg_attr(feature = "test-hooks", derive(clap::ValueEnum), value(rename_all = "verbatim"))]
+#[cfg_attr(not(feature = "test-hooks"), expect(unreachable_pub, reason = "the simulation names the bugs"))]
+pub enum Bug {
+    /// A client of MQTT 3.1.1 gets the return code 3.
+    UnavailableAnswered,
+    /// A retained message that has waited is committed again.
+    CommittedTwice,
+    /// A CONNECT without a packet behind it passes the earlier connections of its client id.
+    LineSkipped,
+    /// Backlogs are merged by the time of acceptance, and nothing checks the order at the exit.
+    MergedByAcceptance,
+    /// A stored message is not sent if its connection has lost its client id.
+    StoredNotSent,
+    /// A late CONNECT has its messages published, and its will discarded.
+    LateWillDiscarded,
+    /// A durable session's letters keep the order of their arrival.
+    MailboxUnsorted,
+    /// A restarted broker does not write a route that its former incarnation has left behind.
+    RouteNotRewritten,
+    /// Messages of QoS 0 are not kept for an unreachable broker.
+    BacklogLacksQos0,
+    /// A CONNECT whose socket has ended takes its client id from a later connection.
+    AbandonedConnectServed,
+    /// Each broker stamps and expires by its own clock.
+    OwnClockTrusted,
+    /// A retained will is queued before the message that it replaces.
+    WillPassesBroadcast,
+}
+
+#[cfg(feature = "test-hooks")]
+thread_local! {
+    /// The bug that the brokers on this thread have.
+    pub static BUG: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+}
+
+impl Bug {
+    #[cfg(feature = "test-hooks")]
+    pub(crate) fn is_back(self) -> bool {
+        BUG.get() == Some(self)
+    }
+
+    #[cfg(not(feature = "test-hooks"))]
+    pub(crate) fn is_back(self) -> bool {
+        false
+    }
+}
