@@ -19,6 +19,7 @@ use crate::clients::jobs::Orphans;
 use crate::clients::own_changes::OwnChanges;
 use crate::clients::pending_wills::PendingWills;
 use crate::clients::registry::Registry;
+use crate::clock::ExpiryClock;
 use crate::config::Config;
 use crate::metrics::{Counters, Incident, Incidents, Party, Snapshot};
 use crate::mqtt::message::Message;
@@ -38,7 +39,7 @@ use crate::store::session_tables::SessionTables;
 use crate::store::sessions::Sessions;
 use crate::store::tables::{Channel, FilterRoute, Queued, Route, Session, Subscription};
 use crate::trace::Tracer;
-use crate::{clock, runtime, store};
+use crate::{runtime, store};
 
 /// How many sessions begin at once, and how many end. The store puts their writes into common log entries, and no
 /// other write waits behind more than these.
@@ -47,6 +48,7 @@ pub(crate) const SESSION_WRITES_MAX: usize = 512;
 pub(crate) struct Broker {
     pub(crate) config: Config,
     pub(crate) node: Node,
+    pub(crate) clock: ExpiryClock,
     pub(crate) routes: Routes,
     pub(crate) sessions: Sessions,
     pub(crate) route_writer: RouteWriter,
@@ -84,6 +86,7 @@ impl Broker {
     ) -> Result<Self, ReadError> {
         let (counters, orphans) = (Arc::<Counters>::default(), Arc::<Orphans>::default());
         Ok(Self {
+            clock: ExpiryClock::default(),
             routes: Routes::open(&node)?,
             sessions: Sessions::open(&node)?,
             route_writer: RouteWriter::default(),
@@ -168,7 +171,8 @@ impl Broker {
     }
 
     pub(crate) fn is_banned(&self, client: &Client) -> Result<bool, ReadError> {
-        let is_banned = |subject: String| store::access::is_banned(&self.node, &subject, clock::unix_ms());
+        let is_banned =
+            |subject: String| store::access::is_banned(&self.node, &subject, self.clock.now().earliest_ms);
         client.ban_subjects().try_fold(false, |any, subject| Ok(any || is_banned(subject)?))
     }
 

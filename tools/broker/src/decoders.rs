@@ -9,6 +9,7 @@ use tokio::runtime::Runtime;
 use crate::access::acl::Action;
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
+use crate::clock::ExpiryClock;
 use crate::config::Config;
 use crate::connection::{Arrival, serve};
 use crate::mqtt::decode::Frame;
@@ -51,7 +52,7 @@ pub fn packets(mut bytes: &[u8]) {
     let _ = Frame::version(bytes);
     while let Ok(Some(frame)) = Frame::first(bytes, u32::MAX) {
         for version in [Version::V3, Version::V5] {
-            let message = match frame.decode(version) {
+            let message = match frame.decode(version, &ExpiryClock::default()) {
                 Ok(Incoming::Publish { message, .. }) => Some(message),
                 Ok(Incoming::Connect(connect)) => connect.will.map(|will| will.message),
                 _ => None,
@@ -70,9 +71,11 @@ fn pass_on(message: &Message, version: Version) {
     let delivery =
         Delivery { message: from_field(&to_field(message)).expect("it is readable"), terms, share: None };
     let packet = Outgoing::Publish { id: message.qos.into(), dup: false, delivery: &delivery };
-    let bytes = Encoder::new(version).encode(&packet).expect("it can be encoded");
+    let bytes = Encoder::new(version, &ExpiryClock::default()).encode(&packet).expect("it can be encoded");
     let frame = Frame::first(&bytes, u32::MAX).ok().flatten().filter(|frame| frame.bytes == bytes.len());
-    let Some(Ok(Incoming::Publish { message: again, .. })) = frame.map(|frame| frame.decode(version)) else {
+    let Some(Ok(Incoming::Publish { message: again, .. })) =
+        frame.map(|frame| frame.decode(version, &ExpiryClock::default()))
+    else {
         panic!("{message:?} has become {bytes:02X?}");
     };
     // The clock continues between the two.

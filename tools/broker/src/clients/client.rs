@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use tokio::sync::SetOnce;
+use tokio::time::Instant;
 
 use super::mailbox::Mailbox;
-use crate::clock;
 use crate::metrics::Party;
 use crate::mqtt::packet::Version;
 use crate::store::session_tables::SessionTables;
@@ -19,7 +19,7 @@ pub(crate) struct Client {
     pub(crate) user: Option<String>,
     pub(crate) address: SocketAddr,
     pub(crate) version: Version,
-    pub(crate) connected_at_ms: u64,
+    pub(crate) connected_at: Instant,
     /// Its number in the order in which this node has accepted its connections.
     pub(crate) arrival: u64,
     /// A log index between its claim and its CONNACK. It stays unset if the connection began without a quorum.
@@ -47,7 +47,7 @@ impl Client {
             user: None,
             address,
             version,
-            connected_at_ms: clock::unix_ms(),
+            connected_at: Instant::now(),
             arrival,
             claimed_at: OnceLock::new(),
             is_served_locally: AtomicBool::new(false),

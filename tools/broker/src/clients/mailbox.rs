@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::jobs::{Job, Loan};
-use crate::clock;
+use crate::clock::ExpiryClock;
 use crate::config::{Limits, SlowConsumerPolicy};
 use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
@@ -82,9 +82,9 @@ pub(crate) struct Signals {
 
 impl Mailbox {
     /// Returns whether the letter was taken. A job is only taken by a client that stays and has room for it. Another member takes it otherwise.
-    pub(crate) fn push(&self, letter: Letter, limits: &Limits) -> (bool, Dropped) {
+    pub(crate) fn push(&self, letter: Letter, limits: &Limits, clock: &ExpiryClock) -> (bool, Dropped) {
         let (mut content, mut dropped) = (self.content.lock(), Dropped::default());
-        dropped.expired = content.remove_expired_if_full(letter.delivery.message.bytes(), limits);
+        dropped.expired = content.remove_expired_if_full(letter.delivery.message.bytes(), limits, clock);
         if letter.delivery.share.is_some()
             && (content.signals.close.is_some() || content.exceeds(limits, 1, 0))
         {
@@ -189,15 +189,15 @@ impl Content {
     }
 
     /// Returns how many letters have expired.
-    fn remove_expired_if_full(&mut self, more_bytes: usize, limits: &Limits) -> usize {
+    fn remove_expired_if_full(&mut self, more_bytes: usize, limits: &Limits, clock: &ExpiryClock) -> usize {
         if !self.exceeds(limits, 1, more_bytes)
-            || self.next_expiry_ms.is_none_or(|at_ms| at_ms >= clock::unix_ms())
+            || self.next_expiry_ms.is_none_or(|at_ms| at_ms >= clock.now().earliest_ms)
         {
             return 0;
         }
         let (before, Self { letters, bytes, expendable, .. }) = (self.letters.len(), &mut *self);
         letters.retain(|(_, Letter { delivery, .. })| {
-            let has_expired = delivery.message.has_expired();
+            let has_expired = delivery.message.has_expired(clock);
             if has_expired {
                 *bytes -= delivery.message.bytes();
                 *expendable -= usize::from(delivery.terms.qos == 0);

@@ -13,7 +13,6 @@ use super::unfinished::UnfinishedCommit;
 use super::wire::Wire;
 use crate::broker::Broker;
 use crate::clients::client::Client;
-use crate::clock;
 use crate::mqtt::reason::Reason;
 use crate::publish::unconfirmed::UnconfirmedMessages;
 use crate::publish::wills::update_session;
@@ -343,7 +342,7 @@ async fn open_session(
 ) -> Result<Option<u64>, Reason> {
     let updated = update_session(broker, (&new.client, Some(connection)), false, |slot| {
         slot.take_if(|old| old.id == new.id || clean_start.is_none());
-        session_rules::open(slot, &new, clean_start.unwrap_or(true), clock::unix_ms())
+        session_rules::open(slot, &new, clean_start.unwrap_or(true), broker.clock.now())
     })
     .await?;
     drop(permit);

@@ -124,7 +124,7 @@ impl Outbound {
         loan: Option<Loan>,
         writes: &mut Vec<Write>,
     ) {
-        if delivery.message.has_expired() {
+        if delivery.message.has_expired(&of.broker.clock) {
             return of.broker.counters.messages_dropped.add(Reason::Expired, 1);
         }
         let id = if delivery.terms.qos == 0 { 0 } else { self.free_id() };

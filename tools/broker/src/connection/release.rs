@@ -7,7 +7,6 @@ use tokio::time::Instant;
 
 use super::attachment::Attachment;
 use super::session_rules;
-use crate::clock;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::{Will, from_field};
 use crate::mqtt::reason::Reason;
@@ -39,7 +38,7 @@ impl Attachment<'_> {
             if is_served_here {
                 dispatch(
                     broker,
-                    Parcel::new(&will.into_message(clock::unix_ms()), Recipients::Subscribers),
+                    Parcel::new(&will.into_message(broker.clock.now()), Recipients::Subscribers),
                     None,
                 );
             }
@@ -89,7 +88,7 @@ impl Attachment<'_> {
             {
                 stored.clone_from(&self.session);
             }
-            session_rules::advance(slot, clock::unix_ms())
+            session_rules::advance(slot, broker.clock.now())
         };
         // The client id is held until all have the will, so the next connection waits for that.
         let holds_on = self.session.will.is_some();

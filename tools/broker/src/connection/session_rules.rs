@@ -3,17 +3,28 @@
 
 use std::sync::Arc;
 
-use crate::clock;
+use crate::clock::ExpiryTime;
 use crate::mqtt::message::{Message, Will, from_field};
 use crate::mqtt::packet::NEVER;
 use crate::store::tables::Session;
 
 /// For a session without a connection: starts its clock, takes its will when that is due, and ends it when it has expired.
-pub(crate) fn advance(slot: &mut Option<Session>, now_ms: u64) -> Option<Arc<Message>> {
+pub(crate) fn advance(slot: &mut Option<Session>, now: ExpiryTime) -> Option<Arc<Message>> {
+    advance_by(slot, now, 0)
+}
+
+/// As [`advance`], for a session that is known to have been offline for `offline_ms_min`.
+pub(crate) fn advance_by(
+    slot: &mut Option<Session>,
+    now: ExpiryTime,
+    offline_ms_min: u64,
+) -> Option<Arc<Message>> {
     let session = slot.as_mut()?;
-    let since_ms = *session.offline_since_ms.get_or_insert(now_ms);
-    let has_passed =
-        |seconds| seconds == 0 || (seconds != NEVER && clock::after(since_ms, seconds) <= now_ms);
+    session.offline_since_ms.take_if(|since_ms| now.is_void(*since_ms));
+    let since_ms = *session.offline_since_ms.get_or_insert(now.latest_ms);
+    let offline_ms = now.earliest_ms.saturating_sub(since_ms).max(offline_ms_min);
+
+    let has_passed = |seconds| seconds != NEVER && u64::from(seconds) * 1_000 <= offline_ms;
     let has_expired = has_passed(session.expiry_s);
     let will = session
         .will
@@ -22,7 +33,7 @@ pub(crate) fn advance(slot: &mut Option<Session>, now_ms: u64) -> Option<Arc<Mes
         .filter(|will| has_expired || has_passed(will.delay_s));
     session.will.take_if(|_| will.is_some());
     slot.take_if(|_| has_expired);
-    will.map(|will| will.into_message(now_ms))
+    will.map(|will| will.into_message(now))
 }
 
 /// A session that is resumed keeps its id. Returns the will of the connection before if that is due.
@@ -31,12 +42,12 @@ pub(super) fn open(
     slot: &mut Option<Session>,
     new: &Session,
     clean_start: bool,
-    now_ms: u64,
+    now: ExpiryTime,
 ) -> Option<Arc<Message>> {
     if let Some(old) = slot.as_mut().filter(|old| clean_start || old.user != new.user) {
         old.expiry_s = 0;
     }
-    let will = advance(slot, now_ms);
+    let will = advance(slot, now);
     let resumed = slot.as_ref().map(|old| old.id);
     *slot = (resumed.is_some() || needs_record(new))
         .then(|| Session { id: resumed.unwrap_or(new.id), ..new.clone() });
@@ -68,7 +79,7 @@ mod tests {
         for (expiry_s, delay_s) in [(5, 2), (2, 5), (NEVER, 2)] {
             let mut slot = offline(expiry_s, delay_s);
             assert_eq!(
-                [1_999, 2_000, 2_001].map(|now| advance(&mut slot, now).is_some()),
+                [1_999, 2_000, 2_001].map(|now| advance(&mut slot, ExpiryTime::exactly(now)).is_some()),
                 [false, true, false]
             );
             assert_eq!(slot.is_some(), expiry_s > 2);
@@ -80,7 +91,7 @@ mod tests {
         let open = |user: Option<&str>, clean_start, now_ms| {
             let new = Session { id: 2, user: user.map(str::to_owned), ..Session::default() };
             let mut slot = offline(5, 2);
-            let will = open(&mut slot, &new, clean_start, now_ms);
+            let will = open(&mut slot, &new, clean_start, ExpiryTime::exactly(now_ms));
             (slot.map(|session| session.id), will.is_some())
         };
         assert_eq!(open(None, false, 1_999), (Some(1), false));

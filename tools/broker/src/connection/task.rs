@@ -40,7 +40,7 @@ pub(crate) struct Arrival {
 /// The beginning and the end are boxed, so that an idle connection does not carry their state.
 pub(crate) async fn serve(broker: &Broker, arrival: Arrival) {
     let Arrival { stream, address, mut place, certified_user, refusal } = arrival;
-    let mut wire = Wire::new(stream, broker.config.limits.packet_bytes_max, &broker.counters);
+    let mut wire = Wire::new(stream, broker.config.limits.packet_bytes_max, &broker.counters, &broker.clock);
     let (mut attachment, mut is_accepted, mut asked_as) = (None, false, None);
     let connection = async {
         let mut connect = Box::pin(read_connect(broker, &mut wire)).await?;

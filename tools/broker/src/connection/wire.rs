@@ -11,6 +11,7 @@ use tabularaft::transport::ByteStream;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::time::Instant;
 
+use crate::clock::ExpiryClock;
 use crate::metrics::Counters;
 use crate::mqtt::decode::Frame;
 use crate::mqtt::encode::Encoder;
@@ -31,7 +32,7 @@ const LINGER: Duration = Duration::from_secs(2);
 
 pub(super) struct Wire<'a> {
     stream: Box<dyn ByteStream>,
-    pub(super) encoder: Encoder,
+    pub(super) encoder: Encoder<'a>,
     pub(super) tap: Tap<'a>,
     counters: &'a Counters,
     packet_bytes_max: u32,
@@ -52,12 +53,17 @@ pub(super) struct Wire<'a> {
 }
 
 impl<'a> Wire<'a> {
-    pub(super) fn new(stream: Box<dyn ByteStream>, packet_bytes_max: u32, counters: &'a Counters) -> Self {
+    pub(super) fn new(
+        stream: Box<dyn ByteStream>,
+        packet_bytes_max: u32,
+        counters: &'a Counters,
+        clock: &'a ExpiryClock,
+    ) -> Self {
         Self {
             stream,
             counters,
             packet_bytes_max,
-            encoder: Encoder::new(Version::V3),
+            encoder: Encoder::new(Version::V3, clock),
             has_connect: false,
             is_durable: false,
             tap: Tap::default(),
@@ -89,7 +95,10 @@ impl<'a> Wire<'a> {
         }
         self.parsed += frame.bytes;
         self.reading_since = None;
-        frame.decode(self.encoder.version).inspect(|packet| self.tap.received(packet)).map(Some)
+        frame
+            .decode(self.encoder.version, self.encoder.clock)
+            .inspect(|packet| self.tap.received(packet))
+            .map(Some)
     }
 
     /// Frees what has been parsed, and starts the clock of an incomplete packet.
@@ -229,7 +238,7 @@ impl<'a> Wire<'a> {
         std::iter::from_fn(move || {
             let frame = Frame::first(self.input.get(position..)?, self.packet_bytes_max).ok()??;
             position += frame.bytes;
-            frame.decode(self.encoder.version).ok()
+            frame.decode(self.encoder.version, self.encoder.clock).ok()
         })
         .filter_map(|packet| match packet {
             Incoming::Publish { message, .. } => Some(message),

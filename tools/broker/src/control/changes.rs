@@ -9,7 +9,6 @@ use super::gather::{Reply, gather};
 use super::protocol::{Answers, CONTROL, Change, Control, Unanswered};
 use crate::broker::Broker;
 use crate::clients::registry;
-use crate::clock;
 use crate::connection::session_rules::advance;
 use crate::mqtt::reason::Reason;
 use crate::publish::wills::update_session;
@@ -55,7 +54,7 @@ async fn write(broker: Arc<Broker>, change: Change, patience: Duration) -> Reply
         }
         Change::DeleteUser(name) => require(delete::<User>(&broker, &name).await?, || no_user(&name)),
         Change::Ban { subject, seconds } => {
-            let until_ms = seconds.map(|seconds| clock::after(clock::unix_ms(), seconds));
+            let until_ms = seconds.map(|seconds| broker.clock.now().deadline_in(seconds));
             Ok(broker.node.table()?.insert(&Ban { subject, until_ms }).await.map(drop)?)
         }
         Change::Unban(subject) => require(delete::<Ban>(&broker, &subject).await?, || {
@@ -110,7 +109,7 @@ async fn discard(broker: &Broker, client: String, patience: Duration) -> Reply<(
     kick(broker, client.clone(), patience).await?;
     let expire = |slot: &mut Option<Session>| {
         slot.as_mut().filter(|session| session.id == id)?.expiry_s = 0;
-        advance(slot, clock::unix_ms())
+        advance(slot, broker.clock.now())
     };
     for _ in 0..DISCARD_ATTEMPTS_MAX {
         broker.routes.catch_up().await?;

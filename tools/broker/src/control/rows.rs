@@ -6,7 +6,6 @@ use tabularaft::{NodeName, ReadError, ReadView, Record};
 
 use super::listing::{Cell, Kind, Listing, Query};
 use crate::broker::Broker;
-use crate::clock;
 use crate::listener::Listener;
 use crate::mqtt::message::{Message, Options, from_field};
 use crate::mqtt::packet::{NEVER, Version};
@@ -35,7 +34,7 @@ pub(super) fn local(broker: &Broker, listeners: &[Arc<Listener>], query: &Query)
         Kind::Clients => broker.clients.all().iter().for_each(|client| {
             let version = if client.version == Version::V5 { "5" } else { "3.1.1" };
             row!(listing, query; &client.id, node, client.user.as_deref(), &*client.address.to_string(), version,
-                seconds_since(client.connected_at_ms), client.mailbox.len() as u64);
+                client.connected_at.elapsed().as_secs(), client.mailbox.len() as u64);
         }),
         Kind::Subscriptions => {
             for (pattern, group, (client, options)) in broker.route_writer.subscribers().all() {
@@ -52,7 +51,12 @@ pub(super) fn local(broker: &Broker, listeners: &[Arc<Listener>], query: &Query)
 
 /// What the tables have.
 pub(super) fn stored(broker: &Broker, query: &Query) -> Result<Listing, ReadError> {
-    let mut scan = Scan { view: broker.node.view()?, query, listing: Listing::default() };
+    let mut scan = Scan {
+        view: broker.node.view()?,
+        now_ms: broker.clock.now().earliest_ms,
+        query,
+        listing: Listing::default(),
+    };
     match query.kind {
         Kind::Clients | Kind::Listeners => {}
         Kind::Sessions => scan.sessions()?,
@@ -68,17 +72,18 @@ pub(super) fn stored(broker: &Broker, query: &Query) -> Result<Listing, ReadErro
 
 struct Scan<'a> {
     view: ReadView,
+    now_ms: u64,
     query: &'a Query,
     listing: Listing,
 }
 
 impl Scan<'_> {
     fn sessions(&mut self) -> Result<(), ReadError> {
-        let Self { view, query, listing } = self;
+        let Self { view, now_ms, query, listing } = self;
         each(view, |Session { client, id, user, expiry_s, will, offline_since_ms, .. }| {
             row!(listing, query; &client, node_of(view, &client)?, user.as_deref(),
                 (expiry_s != NEVER).then_some(u64::from(expiry_s)),
-                offline_since_ms.map(seconds_since),
+                offline_since_ms.map(|since_ms| now_ms.saturating_sub(since_ms) / 1_000),
                 view.table::<Subscription>()?.index("session").value(id).count()?,
                 view.table::<Queued>()?.scan().leading(id..=id).count()?,
                 count_in_flight_of(view, id)?,
@@ -88,7 +93,7 @@ impl Scan<'_> {
     }
 
     fn subscriptions(&mut self) -> Result<(), ReadError> {
-        let Self { view, query, listing } = self;
+        let Self { view, query, listing, .. } = self;
         each(view, |Subscription { pattern, session, group, client, options, .. }| {
             // Those of a session that has ended stay until the next sweep.
             if view.table::<Session>()?.get(&client)?.is_some_and(|current| current.id == session) {
@@ -100,7 +105,7 @@ impl Scan<'_> {
     }
 
     fn routes(&mut self) -> Result<(), ReadError> {
-        let Self { view, query, listing } = self;
+        let Self { view, query, listing, .. } = self;
         each(view, |Route { topic, node, .. }| {
             row!(listing, query; &topic, view.member_name(node).map(NodeName::as_str), Cell::Empty, Cell::Empty);
             Ok(())
@@ -112,7 +117,7 @@ impl Scan<'_> {
     }
 
     fn topics(&mut self) -> Result<(), ReadError> {
-        let Self { view, query, listing } = self;
+        let Self { view, query, listing, .. } = self;
         let mut last = String::new();
         // The records of a topic follow each other, so it is counted once for each table at most.
         let mut add = |topic: String| {
@@ -133,7 +138,7 @@ impl Scan<'_> {
 
     fn retained(&mut self) -> Result<(), ReadError> {
         each(&self.view, |Retained { topic, message, expires_at_ms }| {
-            let left = expires_at_ms.map(seconds_until);
+            let left = expires_at_ms.map(|until_ms| seconds_until(until_ms, self.now_ms));
             if left != Some(0)
                 && let Some(Message { qos, payload, publisher, .. }) = from_field(&message)
             {
@@ -155,7 +160,7 @@ impl Scan<'_> {
 
     fn bans(&mut self) -> Result<(), ReadError> {
         each(&self.view, |ban: Ban| {
-            let left = ban.until_ms.map(seconds_until);
+            let left = ban.until_ms.map(|until_ms| seconds_until(until_ms, self.now_ms));
             if left != Some(0)
                 && let Some((kind, value)) = ban.subject.split_once(':')
             {
@@ -177,10 +182,6 @@ fn node_of(view: &ReadView, client: &str) -> Result<Cell, ReadError> {
     Ok(view.table::<Channel>()?.get(client)?.as_ref().map(|channel| channel.node.as_str()).into())
 }
 
-fn seconds_since(unix_ms: u64) -> u64 {
-    clock::unix_ms().saturating_sub(unix_ms) / 1_000
-}
-
-fn seconds_until(unix_ms: u64) -> u64 {
-    unix_ms.saturating_sub(clock::unix_ms()).div_ceil(1_000)
+fn seconds_until(unix_ms: u64, now_ms: u64) -> u64 {
+    unix_ms.saturating_sub(now_ms).div_ceil(1_000)
 }

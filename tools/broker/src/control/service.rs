@@ -15,10 +15,10 @@ use crate::config::PartitionPolicy;
 use crate::listener::Listener;
 use crate::mqtt::message::{Message, from_field};
 use crate::mqtt::reason::Reason;
+use crate::runtime;
 use crate::status::Quorum;
 use crate::store::tables::Retained;
 use crate::trace::{Captured, Selector};
-use crate::{clock, runtime};
 
 /// Well below the lease of a trace, so that a node that hangs does not end the trace on the others.
 const TRACE_PATIENCE: Duration = Duration::from_millis(1_500);
@@ -138,7 +138,8 @@ impl Call {
     async fn retained(self, topic: String) -> Reply<Message> {
         self.catch_up().await;
         let row = self.broker.node.table::<Retained>()?.get(&topic)?;
-        let row = row.filter(|row| row.expires_at_ms.is_none_or(|at_ms| clock::unix_ms() < at_ms));
+        let row = row
+            .filter(|row| row.expires_at_ms.is_none_or(|at_ms| self.broker.clock.now().earliest_ms < at_ms));
         Ok(row.and_then(|row| from_field(&row.message)).ok_or_else(|| changes::not_retained(&topic))?)
     }
 

@@ -9,7 +9,7 @@ use mqtt_protocol_core::mqtt::result_code::MqttError;
 use super::message::{Message, Options, Will};
 use super::packet::{Ack, Connect, Incoming, NEVER, Password, SendRetained, SubscribeRequest, Version};
 use super::topic;
-use crate::clock;
+use crate::clock::ExpiryClock;
 use crate::mqtt::reason::Reason::{self, MalformedPacket, ProtocolError};
 
 const CONNECT: u8 = 0x10;
@@ -61,10 +61,10 @@ impl<'a> Frame<'a> {
         self.first_byte == CONNECT
     }
 
-    pub(crate) fn decode(&self, version: Version) -> Result<Incoming, Reason> {
+    pub(crate) fn decode(&self, version: Version, clock: &ExpiryClock) -> Result<Incoming, Reason> {
         match self.first_byte {
             CONNECT => self.connect(version).map(Box::new).map(Incoming::Connect),
-            0x30..=0x3F => self.publish(version),
+            0x30..=0x3F => self.publish(version, clock),
             0x40 => self.ack(version, Ack::Puback),
             0x50 => self.ack(version, Ack::Pubrec),
             0x62 => self.ack(version, Ack::Pubrel),
@@ -126,7 +126,7 @@ impl<'a> Frame<'a> {
         with_properties(fields!(packet, packet.will_props()), packet.props())
     }
 
-    fn publish(&self, version: Version) -> Result<Incoming, Reason> {
+    fn publish(&self, version: Version, clock: &ExpiryClock) -> Result<Incoming, Reason> {
         let flags = self.first_byte & 0x0F;
         let (dup, qos, retain) = (flags & 8 != 0, flags >> 1 & 3, flags & 1 != 0);
         require(!dup || qos > 0, MalformedPacket)?;
@@ -136,7 +136,7 @@ impl<'a> Frame<'a> {
                 match property {
                     Property::TopicAlias(number) => alias = Some(number.val()),
                     Property::MessageExpiryInterval(seconds) => {
-                        message.expires_at_ms = Some(clock::after(clock::unix_ms(), seconds.val()));
+                        message.expires_at_ms = Some(clock.now().deadline_in(seconds.val()));
                     }
                     _ => {}
                 }

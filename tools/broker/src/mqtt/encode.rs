@@ -9,7 +9,7 @@ use mqtt_protocol_core::mqtt::result_code::{
 
 use super::message::Delivery;
 use super::packet::{Accept, Ack, Outgoing, Version};
-use crate::clock;
+use crate::clock::ExpiryClock;
 use crate::mqtt::reason::Reason;
 
 /// The reason code that each answer of both versions allows.
@@ -18,7 +18,8 @@ const PUBLISH: u8 = 0x30;
 
 type Encoded = Result<Vec<u8>, MqttError>;
 
-pub(crate) struct Encoder {
+pub(crate) struct Encoder<'a> {
+    pub(crate) clock: &'a ExpiryClock,
     pub(crate) version: Version,
     pub(crate) packet_bytes_max: usize,
     pub(crate) aliases_max: u16,
@@ -26,9 +27,9 @@ pub(crate) struct Encoder {
     aliases: HashMap<String, u16>,
 }
 
-impl Encoder {
-    pub(crate) fn new(version: Version) -> Self {
-        Self { version, packet_bytes_max: usize::MAX, aliases_max: 0, aliases: HashMap::new() }
+impl<'a> Encoder<'a> {
+    pub(crate) fn new(version: Version, clock: &'a ExpiryClock) -> Self {
+        Self { clock, version, packet_bytes_max: usize::MAX, aliases_max: 0, aliases: HashMap::new() }
     }
 
     /// Nothing, where MQTT 3.1.1 closes the connection without a packet.
@@ -108,7 +109,7 @@ impl Encoder {
         let known = self.aliases.get(&message.topic).copied().filter(|_| with_alias);
         let has_room = with_alias && self.aliases.len() < usize::from(self.aliases_max);
         let new = (known.is_none() && has_room).then(|| self.aliases.len() as u16 + 1);
-        let mut properties = publish_properties(delivery)?;
+        let mut properties = publish_properties(delivery, self.clock)?;
         if let Some(alias) = known.or(new) {
             properties.extend(packet::TopicAlias::new(alias)?.to_continuous_buffer());
         }
@@ -241,10 +242,11 @@ fn length_of(parts: &[&[u8]]) -> Result<VariableByteInteger, MqttError> {
     bytes.try_into().ok().and_then(VariableByteInteger::from_u32).ok_or(MqttError::PacketTooLarge)
 }
 
-fn publish_properties(Delivery { message, terms, .. }: &Delivery) -> Encoded {
+fn publish_properties(Delivery { message, terms, .. }: &Delivery, clock: &ExpiryClock) -> Encoded {
     let mut properties = message.properties.to_vec();
     if let Some(at_ms) = message.expires_at_ms {
-        let seconds = at_ms.saturating_sub(clock::unix_ms()).div_ceil(1_000).try_into().unwrap_or(u32::MAX);
+        let seconds =
+            at_ms.saturating_sub(clock.now().latest_ms).div_ceil(1_000).try_into().unwrap_or(u32::MAX);
         properties.extend(packet::MessageExpiryInterval::new(seconds)?.to_continuous_buffer());
     }
     for identifier in &terms.identifiers {

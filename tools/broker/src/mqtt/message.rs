@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::stamp::QueuedStamp;
 use super::topic::Filter;
-use crate::clock;
+use crate::clock::{ExpiryClock, ExpiryTime};
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Message {
@@ -36,8 +36,8 @@ impl Message {
             + self.publisher.len()
     }
 
-    pub(crate) fn has_expired(&self) -> bool {
-        self.expires_at_ms.is_some_and(|at_ms| at_ms < clock::unix_ms())
+    pub(crate) fn has_expired(&self, clock: &ExpiryClock) -> bool {
+        self.expires_at_ms.is_some_and(|at_ms| at_ms < clock.now().earliest_ms)
     }
 }
 
@@ -140,9 +140,9 @@ pub(crate) struct Will {
 }
 
 impl Will {
-    pub(crate) fn into_message(self, now_ms: u64) -> Arc<Message> {
+    pub(crate) fn into_message(self, now: ExpiryTime) -> Arc<Message> {
         Arc::new(Message {
-            expires_at_ms: self.expiry_s.map(|seconds| clock::after(now_ms, seconds)),
+            expires_at_ms: self.expiry_s.map(|seconds| now.deadline_in(seconds)),
             ..self.message
         })
     }

@@ -112,7 +112,7 @@ impl Dispatch<'_> {
             was_held: self.was_held,
             loan: self.loan.take(),
         };
-        let (is_taken, Dropped { expired, by_policy }) = client.mailbox.push(letter, limits);
+        let (is_taken, Dropped { expired, by_policy }) = client.mailbox.push(letter, limits, &broker.clock);
         if expired > 0 {
             broker.counters.messages_dropped.add(Reason::Expired, expired);
         }

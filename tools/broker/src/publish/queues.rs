@@ -13,7 +13,6 @@ use tokio::time::Instant;
 use crate::broker::Broker;
 use crate::chunks::CHUNK_RECORDS;
 use crate::clients::full_queues::FullQueue;
-use crate::clock;
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::stamp::{QueuedStamp, Stamp};
@@ -81,7 +80,9 @@ impl<'a> Queues<'a> {
         let Broker { node, sessions, config, full_queues, .. } = self.broker;
         let is_stalled = is_stalled(self.broker, session)?;
         if is_stalled
-            && full_queues.get(session).is_some_and(|full| !needs_search(&full, SEARCH_PAUSE_MAX_MS))
+            && full_queues
+                .get(session)
+                .is_some_and(|full| !needs_search(self.broker, &full, SEARCH_PAUSE_MAX_MS))
         {
             return Ok(Room::default());
         }
@@ -103,7 +104,9 @@ impl<'a> Queues<'a> {
             }
             let (full, now) = (full_queues.update(session, |_| {}), Instant::now());
             let gives_up = !is_connected || is_stalled || now >= deadline || full.debt(now) >= patience;
-            if needs_search(&full, SEARCH_PAUSE_MOVING_MS) && delete_expired(self.broker, session).await? {
+            if needs_search(self.broker, &full, SEARCH_PAUSE_MOVING_MS)
+                && delete_expired(self.broker, session).await?
+            {
                 continue;
             }
             // A client cannot take messages while it waits as a publisher. Others keep its queue full, so it gets as much again.
@@ -138,14 +141,15 @@ fn oldest(broker: &Broker, session: u64) -> Result<Option<u64>, ReadError> {
     Ok(messages::queued(&broker.node.view()?, session, 1, 0)?.first().map(|row| row.serial))
 }
 
-fn needs_search(full: &FullQueue, pause_ms: u64) -> bool {
+fn needs_search(broker: &Broker, full: &FullQueue, pause_ms: u64) -> bool {
     let (earliest, latest) = (full.searched_at_ms + SEARCH_PAUSE_MIN_MS, full.searched_at_ms + pause_ms);
-    !(full.searched_at_ms..full.next_expiry_ms.clamp(earliest, latest)).contains(&clock::unix_ms())
+    !(full.searched_at_ms..full.next_expiry_ms.clamp(earliest, latest))
+        .contains(&broker.clock.now().earliest_ms)
 }
 
 /// Returns whether there were any. The sweeper finds only those at the front of a queue.
 async fn delete_expired(broker: &Broker, session: u64) -> Result<bool, Reason> {
-    let (now_ms, mut expired, mut next_expiry_ms) = (clock::unix_ms(), Vec::new(), u64::MAX);
+    let (now_ms, mut expired, mut next_expiry_ms) = (broker.clock.now().earliest_ms, Vec::new(), u64::MAX);
     messages::each_queued(&broker.node.view()?, session, usize::MAX, |key, delivery| {
         match delivery.message.expires_at_ms {
             Some(at_ms) if at_ms < now_ms => expired.push(Write::Dequeue(key)),

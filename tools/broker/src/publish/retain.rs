@@ -39,7 +39,7 @@ impl RetainedBatch {
         self.unconfirmed.until_confirmed().await;
 
         // The commit comes before the look-up, so a client that subscribes meanwhile gets the message one way or the other.
-        let own = broker.broadcasts.begin(&broker.node);
+        let own = broker.broadcasts.begin(&broker.node, &broker.clock);
         let began = Instant::now();
         let mut committed = self.commit(broker, &own).await;
         if Bug::CommittedTwice.is_back() && began.elapsed() >= STALL_MIN {

@@ -45,8 +45,10 @@ pub(crate) async fn update_session<'a>(
     change: impl Fn(&mut Option<Session>) -> Option<Arc<Message>>,
 ) -> Result<Updated<'a>, TransactionError> {
     let expected = broker.sessions.stored.get(client).ok().and_then(|mut session| change(&mut session));
-    let broadcast =
-        expected.as_ref().filter(|will| will.retain).map(|_| broker.broadcasts.begin(&broker.node));
+    let broadcast = expected
+        .as_ref()
+        .filter(|will| will.retain)
+        .map(|_| broker.broadcasts.begin(&broker.node, &broker.clock));
     let mut plan = WillPlan {
         expected,
         copies: Vec::new(),

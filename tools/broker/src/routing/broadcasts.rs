@@ -13,8 +13,9 @@ use tokio::sync::watch;
 
 use super::forwarder::Forwarder;
 use super::service::{Peer, SERVICE};
+use crate::clock::ExpiryClock;
+use crate::runtime;
 use crate::store::retained::Broadcast;
-use crate::{clock, runtime};
 
 /// A broker that hangs does not hold up a topic for longer.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -28,15 +29,16 @@ pub(crate) struct Broadcasts(Mutex<HashMap<u64, watch::Sender<()>>>);
 /// Dropping it ends the broadcast.
 pub(crate) struct OwnBroadcast<'a> {
     broadcasts: &'a Broadcasts,
+    clock: &'a ExpiryClock,
     pub(crate) broadcast: Broadcast,
 }
 
 impl Broadcasts {
-    pub(crate) fn begin(&self, node: &Node) -> OwnBroadcast<'_> {
-        let until_ms = clock::after(clock::unix_ms(), BROADCAST_LIFETIME_S);
+    pub(crate) fn begin<'a>(&'a self, node: &Node, clock: &'a ExpiryClock) -> OwnBroadcast<'a> {
+        let until_ms = clock.now().deadline_in(BROADCAST_LIFETIME_S);
         let broadcast = Broadcast { node: node.name().clone(), number: runtime::random(), until_ms };
         self.0.lock().insert(broadcast.number, watch::Sender::new(()));
-        OwnBroadcast { broadcasts: self, broadcast }
+        OwnBroadcast { broadcasts: self, clock, broadcast }
     }
 
     pub(crate) async fn until_ended(&self, numbers: &[u64]) {
@@ -52,7 +54,7 @@ impl Broadcasts {
 impl OwnBroadcast<'_> {
     /// Waits for the broadcasts of the messages that this one has replaced, and until this node has what they have queued.
     pub(crate) async fn follow(&self, mut replaced: Vec<Broadcast>, node: &Node, forwarder: &Forwarder) {
-        let now_ms = clock::unix_ms();
+        let now_ms = self.clock.now().earliest_ms;
         replaced.retain(|broadcast| {
             *broadcast != self.broadcast && now_ms < broadcast.until_ms && forwarder.reaches(&broadcast.node)
         });

@@ -1,5 +1,6 @@
 //! The broker as a process: its start, and the tasks beside the connections.
 
+mod absences;
 pub(crate) mod hooks;
 mod http;
 mod losses;
@@ -9,6 +10,7 @@ mod reload;
 mod start;
 mod stored_jobs;
 mod sweeper;
+mod voters_clocks;
 
 pub(crate) use start::run;
 #[cfg(feature = "test-hooks")]

@@ -13,7 +13,7 @@ use tokio::net::TcpSocket;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
-use super::{hooks, http, losses, monitor, peer_service, reload, sweeper};
+use super::{hooks, http, losses, monitor, peer_service, reload, sweeper, voters_clocks};
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::{Config, NodeSettings};
@@ -157,8 +157,10 @@ pub(crate) async fn open(broker: &Arc<Broker>, listeners: Vec<Arc<Listener>>, ta
     tasks.spawn(monitor::detect_stalls(shared()));
     let offer = Offer::group(SERVICE).with(SERVER_REFERENCE, reference);
     broker.registration.register(&broker.node, offer, peer_service::build(broker)).await;
+    voters_clocks::read_first(broker).await;
     register(&broker.node, &Offer::group(CONTROL), &control::service(broker, listeners.into())).await;
 
+    tasks.spawn(voters_clocks::follow(shared()));
     tasks.spawn(monitor::follow_quorum(shared()));
     tasks.spawn(monitor::follow_obstacles(shared()));
     tasks.spawn(monitor::follow_queues(shared()));

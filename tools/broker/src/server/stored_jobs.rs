@@ -52,7 +52,8 @@ impl FoundJobs {
             };
             if view.table::<Channel>()?.contains(&client)? {
                 served.push(Filter { pattern, group });
-            } else if stored.offline_since_ms.is_some_and(|since_ms| since_ms + ABSENCE_MS <= now_ms) {
+            } else if stored.offline_since_ms.is_some_and(|since_ms| since_ms.abs_diff(now_ms) >= ABSENCE_MS)
+            {
                 away.push((Filter { pattern, group }, session, client));
             }
         }

@@ -11,21 +11,22 @@ use tabularaft::schema::CompoundKey;
 use tabularaft::{ReadError, ReadView, Record};
 use tokio::time::Instant;
 
+use super::absences::SeenAbsences;
 use super::stored_jobs::FoundJobs;
 use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::chunks::CHUNK_RECORDS;
-use crate::connection::session_rules::advance;
+use crate::clock::ExpiryClock;
 use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
 use crate::publish::hand_over::move_stored;
 use crate::publish::wills::update_session;
 use crate::routing::service::SERVICE;
+use crate::runtime;
 use crate::status::Quorum;
 use crate::store::messages::Write;
 use crate::store::retained;
 use crate::store::session_tables::SessionTables;
 use crate::store::tables::{Ban, Channel, InFlight, Queued, Retained, Session, Subscription};
-use crate::{clock, runtime};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 /// On a busy machine a scan takes long without using a core, and wills must not wait for 20 times that.
@@ -39,6 +40,7 @@ struct Findings {
     tables: Option<SessionTables>,
     /// The client ids of sessions that have to change.
     due: Vec<String>,
+    absences: Arc<SeenAbsences>,
     /// Only a restore uses their keys again, so these need no condition but `tables`.
     deletions: Vec<Write>,
     /// How many of the deletions are of messages that have expired, and of jobs that were sent with QoS 2.
@@ -51,28 +53,37 @@ struct Findings {
 
 pub(super) async fn run(broker: Arc<Broker>) {
     let mut scan_time = Duration::ZERO;
+    let mut absences = Arc::default();
     loop {
         tokio::time::sleep((scan_time * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         broker.status.until(Quorum::Present).await;
         if !matches!(broker.node.resolve(SERVICE), Ok(Some(first)) if first.node == *broker.node.name()) {
             continue;
         }
-        let (node, started) = (broker.node.clone(), Instant::now());
-        let findings = runtime::blocking(move || scan(&node.view()?, clock::unix_ms())).await;
+
+        let started = Instant::now();
+        let scanning = Arc::clone(&broker);
+        let former = Arc::clone(&absences);
+        let findings =
+            runtime::blocking(move || scan(&scanning.node.view()?, &scanning.clock, &former)).await;
         scan_time = started.elapsed();
         // The next scan finds what has failed.
         if let Ok(Ok(findings)) = findings {
+            absences = Arc::clone(&findings.absences);
             let _ = sweep(&broker, findings).await;
         }
     }
 }
 
-fn scan(view: &ReadView, now_ms: u64) -> Result<Findings, ReadError> {
+fn scan(view: &ReadView, clock: &ExpiryClock, former: &SeenAbsences) -> Result<Findings, ReadError> {
+    let now = clock.now();
+    let mut absences = SeenAbsences::default();
     let (channels, mut due, mut live) = (view.table::<Channel>()?, Vec::new(), HashSet::new());
     view.table::<Session>()?.scan().fold((), |(), session| {
         live.insert(session.id);
         let mut advanced = Some(session.clone());
-        advance(&mut advanced, now_ms);
+        absences.note(&session, now, former);
+        absences.advance(&mut advanced, now);
         if advanced.as_ref() != Some(&session) && channels.contains(&session.client) == Ok(false) {
             due.push(session.client);
         }
@@ -80,11 +91,12 @@ fn scan(view: &ReadView, now_ms: u64) -> Result<Findings, ReadError> {
     let mut findings = Findings {
         tables: Some(SessionTables::of(view)?),
         due,
-        retained: retained::obsolete(view, now_ms, CHUNK_RECORDS)?,
-        bans: select(view, |ban: &Ban| ban.until_ms.is_some_and(|until_ms| until_ms <= now_ms))?,
+        absences: Arc::new(absences),
+        retained: retained::obsolete(view, now.earliest_ms, CHUNK_RECORDS)?,
+        bans: select(view, |ban: &Ban| ban.until_ms.is_some_and(|until_ms| until_ms <= now.earliest_ms))?,
         ..Findings::default()
     };
-    find_obsolete_messages(view, &live, &mut findings)?;
+    find_obsolete_messages(view, &live, clock, &mut findings)?;
     let (members, ended): (Vec<_>, Vec<_>) =
         select(view, |row: &Subscription| !live.contains(&row.session) || row.group.is_some())?
             .into_iter()
@@ -92,7 +104,7 @@ fn scan(view: &ReadView, now_ms: u64) -> Result<Findings, ReadError> {
     findings
         .deletions
         .extend(ended.into_iter().map(|row| Write::Unsubscribe((row.pattern, row.session, row.group))));
-    findings.jobs.add_spare(view, members, now_ms)?;
+    findings.jobs.add_spare(view, members, now.latest_ms)?;
     Ok(findings)
 }
 
@@ -106,6 +118,7 @@ fn select<R: Record>(view: &ReadView, is_wanted: impl Fn(&R) -> bool) -> Result<
 fn find_obsolete_messages(
     view: &ReadView,
     live: &HashSet<u64>,
+    clock: &ExpiryClock,
     findings: &mut Findings,
 ) -> Result<(), ReadError> {
     let Findings { deletions, expired, jobs_lost, jobs, .. } = findings;
@@ -129,7 +142,7 @@ fn find_obsolete_messages(
         },
     )?;
     let has_expired = |row: &Queued| {
-        Delivery::from_field(&row.delivery).is_some_and(|delivery| delivery.message.has_expired())
+        Delivery::from_field(&row.delivery).is_some_and(|delivery| delivery.message.has_expired(clock))
     };
     walk(
         view,
@@ -137,7 +150,7 @@ fn find_obsolete_messages(
         |row| {
             let deletion = Write::Dequeue((row.session, row.index, row.serial));
             match Delivery::from_field(&row.delivery) {
-                Some(delivery) if delivery.message.has_expired() => {
+                Some(delivery) if delivery.message.has_expired(clock) => {
                     *expired += 1;
                     deletions.push(deletion);
                 }
@@ -175,7 +188,8 @@ where
 
 async fn sweep(broker: &Broker, findings: Findings) -> Result<(), Reason> {
     for clients in findings.due.chunks(SESSION_WRITES_MAX) {
-        futures::future::join_all(clients.iter().map(|client| attend(broker, client))).await;
+        futures::future::join_all(clients.iter().map(|client| attend(broker, client, &findings.absences)))
+            .await;
     }
     for chunk in findings.deletions.chunks(2 * SESSION_WRITES_MAX) {
         broker.commit(None, findings.tables, chunk).await?;
@@ -190,9 +204,9 @@ async fn sweep(broker: &Broker, findings: Findings) -> Result<(), Reason> {
     delete(broker, &findings.retained).await
 }
 
-async fn attend(broker: &Broker, client: &str) {
+async fn attend(broker: &Broker, client: &str, absences: &SeenAbsences) {
     if let Ok(updated) =
-        update_session(broker, (client, None), false, |slot| advance(slot, clock::unix_ms())).await
+        update_session(broker, (client, None), false, |slot| absences.advance(slot, broker.clock.now())).await
     {
         updated.publish_will().await;
     }

@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use super::tracer::{Event, Tracer};
-use crate::clock;
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, Connect, Incoming, Outgoing};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::SHARE;
+use crate::runtime;
 
 const PAYLOAD_BYTES_SHOWN: usize = 64;
 const LINE_CHARS_MAX: usize = 1_024;
@@ -100,7 +100,7 @@ impl<'a> Tap<'a> {
     ) {
         if let Some((tracer, client)) = self.0.as_ref().filter(|(tracer, _)| tracer.is_on()) {
             tracer.record(client, &topics(), || Event {
-                at_ms: clock::unix_ms(),
+                at_ms: runtime::own_unix_ms(),
                 client: client.to_string(),
                 direction: direction.into(),
                 packet: packet().chars().take(LINE_CHARS_MAX).collect(),

@@ -1,0 +1,46 @@
+//! Keeps the broker's [clock](crate::clock) at the time of the voters' majority.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::monitor::POLL_INTERVAL;
+use crate::broker::Broker;
+use crate::clock::TOLERANCE_MS;
+use crate::runtime;
+
+const READING_INTERVAL: Duration = Duration::from_secs(1);
+/// Below this feature level, a voter may be of a release that does not tell its time.
+const ALL_TELL_THEIR_TIME: u32 = 3;
+
+/// Nothing may be stamped or expired before this returns.
+pub(super) async fn read_first(broker: &Broker) {
+    while !read(broker).await && !broker.node.feature_level().is_ok_and(|level| level < ALL_TELL_THEIR_TIME) {
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+pub(super) async fn follow(broker: Arc<Broker>) {
+    let mut was_wrong = false;
+    loop {
+        let ahead_ms = runtime::own_unix_ms().wrapping_sub(broker.clock.now().earliest_ms) as i64;
+        let is_wrong = ahead_ms.unsigned_abs() >= TOLERANCE_MS;
+        if is_wrong && !was_wrong {
+            tracing::warn!(
+                ahead_ms,
+                "this machine's clock differs from the voters' time, by which sessions expire; check NTP"
+            );
+        }
+        was_wrong = is_wrong;
+
+        sleep(READING_INTERVAL).await;
+        read(&broker).await;
+    }
+}
+
+/// Returns whether a majority has answered.
+async fn read(broker: &Broker) -> bool {
+    let time = broker.node.majority_time().await;
+    time.map(|time| broker.clock.adjust(time.earliest_unix_ms, time.latest_unix_ms)).is_ok()
+}
