@@ -111,10 +111,9 @@ impl Trial {
         self.machine.history.faults.extend(&faults);
         self.machine.history.rounds_ms.push(now_ms);
 
-        // Later messages would repair a stale subscriber, so the traffic often ends during the fault.
         let first = faults.first();
         let until_ms = from_ms + self.random.below(first.map_or(0, |fault| fault.lasts_ms) + 600);
-        self.traffic = Traffic::draw(&mut self.machine, until_ms, first.map(|fault| fault.broker));
+        self.traffic = Traffic::draw(&mut self.machine, from_ms, until_ms, first.map(|fault| fault.broker));
         tracing::debug!("a round begins: {:?}", self.traffic);
         self.devices.iter_mut().for_each(|device| device.begin_round(&mut self.machine, &self.traffic));
 

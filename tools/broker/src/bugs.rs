@@ -29,6 +29,8 @@ pub enum Bug {
     OwnClockTrusted,
     /// A retained will is queued before the message that it replaces.
     WillPassesBroadcast,
+    /// A retained message that is queued after a replay stays the last message, although the replay had a newer message.
+    QueueFollowsReplay,
 }
 
 #[cfg(feature = "test-hooks")]

@@ -10,11 +10,19 @@ use crate::faults::BROKERS;
 use crate::history::{ConnectionId, Identity, Message, Role, TOPICS};
 
 const REDIAL_MS: u64 = 100;
+/// Below the broker's `receive_maximum`.
+const UNFINISHED_MAX: usize = 100;
+/// About two commits.
+const CLIMAX_LEAD_MS: u64 = 20;
 
 /// How the devices behave in one round. Rounds differ widely, so that each kind of race has rounds in which it is frequent.
 #[derive(Debug, Default)]
 pub(crate) struct Traffic {
     pub(crate) until_ms: u64,
+    /// Later messages would repair a stale subscriber, so from this time on the devices only reconnect.
+    silent_from_ms: u64,
+    /// All devices publish just before this time, so that the round's fault meets commits that are under way.
+    climax_ms: u64,
     /// Devices connect elsewhere, so that a fault of this broker meets only subscribers.
     avoided: Option<Host>,
     topics: usize,
@@ -28,10 +36,18 @@ pub(crate) struct Traffic {
 }
 
 impl Traffic {
-    pub(crate) fn draw(machine: &mut ClientMachine, until_ms: u64, faulty: Option<Host>) -> Self {
+    pub(crate) fn draw(
+        machine: &mut ClientMachine,
+        climax_ms: u64,
+        until_ms: u64,
+        faulty: Option<Host>,
+    ) -> Self {
         let batches = machine.pick(&[3, 8, 20]);
-        Self {
+        let meanwhile_ms = machine.random.between(climax_ms, until_ms);
+        let mixed = Self {
             until_ms,
+            silent_from_ms: machine.pick(&[climax_ms + 1, meanwhile_ms, until_ms]),
+            climax_ms,
             avoided: faulty.filter(|_| machine.random.once_in(3)),
             topics: machine.pick(&[1, 2, TOPICS.len()]),
             batch_max: machine.pick(&[1, 2, 4]),
@@ -41,7 +57,20 @@ impl Traffic {
             will_percent: machine.pick(&[0, 50, 100]),
             one_shot_percent: machine.pick(&[0, 30, 80]),
             roaming_percent: machine.pick(&[0, 20, 80]),
+        };
+
+        // Letters and queued messages of different brokers cross only in a flood.
+        if faulty.is_none() && machine.random.once_in(5) {
+            return Self {
+                topics: 1,
+                pause_ms_max: 10,
+                batches_per_connection: 1_000,
+                retained_percent: 0,
+                one_shot_percent: 0,
+                ..mixed
+            };
         }
+        mixed
     }
 }
 
@@ -50,6 +79,7 @@ pub(crate) struct Device {
     broker: Host,
     connection: Option<ConnectionId>,
     acts_at_ms: u64,
+    climax_ms: u64,
     last_packet_id: u16,
     /// By packet id. Without a message, the device waits for the PUBCOMP.
     unfinished: BTreeMap<u16, Option<Message>>,
@@ -62,6 +92,7 @@ impl Device {
             broker: machine.random.below(BROKERS as u64) as Host,
             connection: None,
             acts_at_ms: 0,
+            climax_ms: 0,
             last_packet_id: 0,
             unfinished: BTreeMap::new(),
         }
@@ -73,6 +104,7 @@ impl Device {
 
     pub(crate) fn begin_round(&mut self, machine: &mut ClientMachine, traffic: &Traffic) {
         self.acts_at_ms = 0;
+        self.climax_ms = traffic.climax_ms - machine.random.below(CLIMAX_LEAD_MS);
         if let Some(id) = self.connection.take_if(|_| traffic.avoided == Some(self.broker)) {
             machine.leave(id, Farewell::Disconnect);
         }
@@ -86,6 +118,8 @@ impl Device {
             if !machine.connection(id).is_open() {
                 self.forget_connection();
                 self.acts_at_ms = machine.now_ms + REDIAL_MS;
+            } else if machine.now_ms == self.climax_ms && machine.connection(id).is_accepted() {
+                self.publish_batch(machine, id, traffic);
             }
         }
         if machine.now_ms < self.acts_at_ms {
@@ -111,12 +145,13 @@ impl Device {
             self.broker = machine.random.below(BROKERS as u64) as Host;
         }
         let id = machine.dial(self.client, self.broker);
-        let has_will = machine.random.below(100) < traffic.will_percent;
+        let is_silent = machine.now_ms >= traffic.silent_from_ms;
+        let has_will = !is_silent && machine.random.below(100) < traffic.will_percent;
         let will = has_will.then(|| Message { is_will: true, ..draw_message(machine, id, traffic) });
         machine.send_connect(id, EXPIRY_S, None, will);
         self.connection = Some(id);
 
-        if self.unfinished.is_empty() && machine.random.below(100) < traffic.one_shot_percent {
+        if !is_silent && self.unfinished.is_empty() && machine.random.below(100) < traffic.one_shot_percent {
             self.publish_batch(machine, id, traffic);
             self.leave(machine, id, &[Farewell::Disconnect, Farewell::Close]);
         }
@@ -125,12 +160,19 @@ impl Device {
     fn act(&mut self, machine: &mut ClientMachine, id: ConnectionId, traffic: &Traffic) {
         let leaves = machine.random.once_in(traffic.batches_per_connection);
         match (machine.connection(id).is_accepted(), leaves) {
-            (true, false) => self.publish_batch(machine, id, traffic),
+            // The device gives up on a broker that does not acknowledge.
+            (true, _) if machine.now_ms >= traffic.silent_from_ms && !self.unfinished.is_empty() => {
+                self.leave(machine, id, &[Farewell::Close, Farewell::Vanish]);
+                self.broker = (self.broker + 1) % BROKERS;
+            }
+            (true, false) if machine.now_ms < traffic.silent_from_ms => {
+                self.publish_batch(machine, id, traffic)
+            }
             (true, true) => {
                 self.leave(machine, id, &[Farewell::Disconnect, Farewell::Close, Farewell::Vanish])
             }
             (false, true) => self.leave(machine, id, &[Farewell::Close]),
-            (false, false) => {}
+            (_, false) => {}
         }
     }
 
@@ -147,6 +189,9 @@ impl Device {
 
     fn publish_batch(&mut self, machine: &mut ClientMachine, id: ConnectionId, traffic: &Traffic) {
         for _ in 0..machine.random.between(1, traffic.batch_max) {
+            if self.unfinished.len() >= UNFINISHED_MAX {
+                return;
+            }
             let message = draw_message(machine, id, traffic);
             self.last_packet_id += 1;
             self.unfinished.extend((message.qos > 0).then_some((self.last_packet_id, Some(message))));

@@ -130,12 +130,12 @@ impl<'h> Excuses<'h> {
 
     /// Any broker may publish a will.
     fn is_killed_with(&self, message: &Message) -> bool {
-        let broker = self.history.publisher(message).broker;
+        let publisher = self.history.publisher(message);
         !message.is_acknowledged
             && self.faults.iter().any(|fault| {
                 fault.kind == Kill
-                    && message.sent_ms <= fault.from_ms
-                    && (fault.broker == broker || message.is_will)
+                    && publisher.dialed_ms <= fault.from_ms
+                    && (fault.broker == publisher.broker || message.is_will)
             })
     }
 

@@ -6,7 +6,7 @@
 //! * No packet follows the CONNECT.
 //! * A later connection has the client id, and still has it 1 s after the CONNECT's arrival.
 //! * The CONNECT has waited 250 ms, and the client has since changed its durable session, or one of the CONNECT's retained topics, at
-//!   another broker.
+//!   another broker. For a durable session with a message of QoS 2, any wait counts.
 //!
 //! A client closes its socket before it connects again. So each check reads the tables first, and then looks at the socket.
 
@@ -63,7 +63,7 @@ impl Attachment<'_> {
 
     /// Fails if the CONNECT would undo what its client has done since. To be called before an eviction, and again after the claim.
     pub(super) fn check_abandoned(&mut self, wire: &mut Wire<'_>) -> Result<(), Reason> {
-        if !(has_ended(wire)? && self.has_waited(PAUSE_MIN)) {
+        if !(has_ended(wire)? && (self.has_waited(PAUSE_MIN) || self.may_be_repeated(wire))) {
             return Ok(());
         }
 
@@ -78,6 +78,11 @@ impl Attachment<'_> {
     /// Two connections that begin at about the same time have no order, so neither outdates the other.
     fn has_waited(&self, time: Duration) -> bool {
         self.arrived.at.elapsed() >= time
+    }
+
+    /// A durable session repeats a message of QoS 2. Once the repetition is complete, nothing recognises the first attempt.
+    fn may_be_repeated(&self, wire: &Wire<'_>) -> bool {
+        self.session.expiry_s > 0 && wire.peek_messages().any(|message| message.qos == 2)
     }
 
     /// The version after which a record is news. The session and the will of a connection that this broker has evicted are none.

@@ -111,7 +111,7 @@ impl Sources {
                 && let Some(row) = queue.rows.pop_front()
             {
                 coming = None;
-                send_queued(of, wire, outbound, &row, writes)?;
+                send_queued(of, wire, outbound, subscriptions, &row, writes)?;
             } else if has_room && replay.is_some() && sent_below >= index {
                 let coming = match &mut coming {
                     Some(messages) => messages,
@@ -156,12 +156,16 @@ fn send_queued(
     of: &Attachment<'_>,
     wire: &mut Wire<'_>,
     outbound: &mut Outbound,
+    subscriptions: &mut Subscriptions,
     row: &Queued,
     writes: &mut Vec<Write>,
 ) -> Result<(), Reason> {
     if let Some((delivery, stamp)) = Delivery::from_queued_field(&row.delivery) {
         let cluster_id = of.broker.node.cluster_id()?;
-        check_order(of, &delivery, stamp.and_then(|stamp| stamp.within(cluster_id)), false)?;
+        if let Some(stamp) = stamp.and_then(|stamp| stamp.within(cluster_id, row.index)) {
+            check_order(of, &delivery, Some(stamp), false)?;
+            subscriptions.replay_if_outdated(of, &delivery.message, stamp)?;
+        }
         outbound.send(of, wire, delivery, None, writes);
     }
     writes.push(Write::Dequeue((row.session, row.index, row.serial)));

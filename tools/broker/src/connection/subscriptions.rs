@@ -6,11 +6,13 @@ use std::sync::Arc;
 use tabularaft::ReadError;
 
 use super::attachment::Attachment;
+use crate::bugs::Bug;
 use crate::clients::mailbox::Letter;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
 use crate::mqtt::packet::{SendRetained, SubscribeRequest};
 use crate::mqtt::reason::Reason;
+use crate::mqtt::stamp::Stamp;
 use crate::mqtt::topic::{self, Filter};
 use crate::runtime::IteratedMap;
 use crate::store::messages::Write;
@@ -21,12 +23,26 @@ const NO_SUBSCRIPTION_EXISTED: u8 = 0x11;
 const UNSPECIFIED_ERROR: u8 = 0x80;
 
 pub(super) struct Subscriptions {
-    /// Each with the log index from which all brokers route to it; `None` until its SUBACK.
-    filters: IteratedMap<Filter, Option<u64>>,
-    /// The highest of those indexes.
+    filters: IteratedMap<Filter, FilterState>,
+    /// The log index of the last SUBACK.
     all_routed_from: u64,
-    /// One for each filter at most.
+    /// One for each filter at most, and one for each topic that is replayed again.
     replays: VecDeque<Replay>,
+}
+
+struct FilterState {
+    /// The log index from which all brokers route to the filter; `None` until its SUBACK.
+    routed_from: Option<u64>,
+    /// Only for a durable session.
+    last_replay: Option<Box<LastReplay>>,
+}
+
+/// Finds the messages that a replay has passed: they were committed before its SUBACK, and queued after its mark.
+struct LastReplay {
+    options: Options,
+    mark: Mark,
+    /// A log index; `None` until the SUBACK.
+    acknowledged_at: Option<u64>,
 }
 
 /// What had come for a client when it subscribed.
@@ -60,7 +76,7 @@ impl Subscriptions {
                     ..Replay::new(of, filter.clone(), options, from)
                 });
             }
-            filters.insert(filter, Some(0));
+            filters.insert(filter, FilterState { routed_from: Some(0), last_replay: None });
         }
         Self { filters, all_routed_from: 0, replays }
     }
@@ -101,7 +117,10 @@ impl Subscriptions {
             (options.no_local, options.retain_as_published) = (filter.group.is_none(), true);
         }
         let is_new = !self.filters.contains_key(&filter);
-        self.filters.entry(filter.clone()).or_insert((!can_write).then_some(0));
+        let state = self
+            .filters
+            .entry(filter.clone())
+            .or_insert(FilterState { routed_from: (!can_write).then_some(0), last_replay: None });
         let wants_retained = request.send_retained == SendRetained::Always
             || (request.send_retained == SendRetained::IfNew && is_new);
         let under_way =
@@ -112,6 +131,9 @@ impl Subscriptions {
         };
         let mut replay = replay_from.map(|from| Replay::new(of, filter.clone(), options, from));
         if of.durable.is_some() {
+            if let Some(Replay { mark, .. }) = replay {
+                state.last_replay = Some(Box::new(LastReplay { options, mark, acknowledged_at: None }));
+            }
             // Most filters have no retained messages. They need no second write that ends their replay.
             let stored = replay.as_mut().filter(|replay| !matches!(replay.first(of), Ok(None)));
             writes.extend(subscribe(of, &filter, options, stored.map(Replay::store)));
@@ -167,8 +189,11 @@ impl Subscriptions {
 
     /// To be called when the new subscriptions are routed, and before their replays begin.
     pub(super) fn note_routed(&mut self, log_index: u64) {
-        for routed_from in self.filters.values_mut() {
+        for FilterState { routed_from, last_replay } in self.filters.values_mut() {
             routed_from.get_or_insert(log_index);
+            if let Some(replay) = last_replay {
+                replay.acknowledged_at.get_or_insert(log_index);
+            }
         }
         self.all_routed_from = log_index;
     }
@@ -180,11 +205,38 @@ impl Subscriptions {
         let Some(retained_at) = retained_at.filter(|at| *at < self.all_routed_from) else {
             return false;
         };
-        !self.filters.iter().any(|(filter, routed_from)| {
+        !self.filters.iter().any(|(filter, FilterState { routed_from, .. })| {
             routed_from.is_some_and(|from| from <= retained_at)
                 && filter.group.is_none()
                 && topic::covers(&filter.pattern, &letter.delivery.message.topic)
         })
+    }
+
+    /// The same case for a queued message, which must not be dropped. Its topic is replayed again, so the stored message comes last.
+    pub(super) fn replay_if_outdated(
+        &mut self,
+        of: &Attachment<'_>,
+        message: &Message,
+        stamp: Stamp,
+    ) -> Result<(), ReadError> {
+        if !message.retain || stamp.index > self.all_routed_from || Bug::QueueFollowsReplay.is_back() {
+            return Ok(());
+        }
+
+        let passed_by = self.filters.iter().find_map(|(filter, state)| {
+            let replay = state.last_replay.as_ref()?;
+            let is_passed =
+                Some(stamp.index) <= replay.acknowledged_at && stamp.routed_at > replay.mark.index;
+            (is_passed && topic::covers(&filter.pattern, &message.topic)).then_some((filter, replay.options))
+        });
+        if let Some((filter, options)) = passed_by
+            && self.replays.iter().all(|replay| replay.to != message.topic)
+            && !retained::has_value(&of.broker.node, message)?
+        {
+            let replay = Replay::new(of, filter.clone(), options, message.topic.clone());
+            self.replays.push_back(Replay { to: message.topic.clone(), ..replay });
+        }
+        Ok(())
     }
 
     pub(super) fn is_empty(&self) -> bool {

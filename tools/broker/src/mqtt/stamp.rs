@@ -35,8 +35,14 @@ impl QueuedStamp {
         Self { cluster: cluster_id as u32, index, has_claim }
     }
 
-    /// `None` if the message has come from a backup of another cluster.
-    pub(crate) fn within(self, cluster_id: u128) -> Option<Stamp> {
-        (self.cluster == cluster_id as u32).then(|| Stamp::at(LogIndex(self.index), self.has_claim))
+    /// `None` if the message has come from a backup of another cluster. `queued_at` is the logical time in the message's key.
+    pub(crate) fn within(self, cluster_id: u128, queued_at: u64) -> Option<Stamp> {
+        // A later letter is routed in a view that has the queued message, and so has a greater time.
+        let routed_at = queued_at.saturating_add(1);
+        (self.cluster == cluster_id as u32).then_some(Stamp {
+            index: self.index,
+            has_claim: self.has_claim,
+            routed_at,
+        })
     }
 }

@@ -13,8 +13,11 @@ use crate::mqtt::stamp::Stamp;
 
 /// Each has a lock of its own.
 const SHARDS: u64 = 64;
-/// So about the newest 100,000 keys are known, in 4 MB. A map of this length has just filled its table.
+/// So about the newest 100,000 keys are known, in 6 MB. A map of this length has just filled its table.
 const GENERATION_KEYS_MAX: usize = 1_792;
+
+/// A log index, and then the routing time, which orders the letters and the queued messages of one batch.
+type Time = (u64, u64);
 
 #[derive(Default)]
 pub(crate) struct DeliveryOrder {
@@ -27,12 +30,16 @@ pub(crate) struct DeliveryOrder {
 impl DeliveryOrder {
     /// Notes a message on its way into mailboxes. Returns whether a newer message has gone there already.
     pub(crate) fn note_dispatched(&self, message: &Message, stamp: Stamp, was_held: bool) -> bool {
-        self.dispatched.note(order_keys(message, 0, stamp.has_claim), stamp.index, was_held)
+        self.dispatched.note(order_keys(message, 0, stamp.has_claim), (stamp.index, 0), was_held)
     }
 
     /// Notes a message on its way to the connection of a durable session. Returns whether that connection has got a newer message.
     pub(crate) fn note_sent(&self, connection: u64, message: &Message, stamp: Stamp, was_held: bool) -> bool {
-        self.sent.note(order_keys(message, connection, stamp.has_claim), stamp.index, was_held)
+        self.sent.note(
+            order_keys(message, connection, stamp.has_claim),
+            (stamp.index, stamp.routed_at),
+            was_held,
+        )
     }
 
     /// Log indexes begin again in another cluster.
@@ -55,11 +62,11 @@ struct NewestTimes(Box<[Mutex<TimesShard>]>);
 
 #[derive(Default)]
 struct TimesShard {
-    recent: HashMap<u64, u64>,
+    recent: HashMap<u64, Time>,
     /// It is forgotten when `recent` is full.
-    former: HashMap<u64, u64>,
+    former: HashMap<u64, Time>,
     /// The highest time that was forgotten. A message of a backlog counts as overtaken if it is older.
-    forgotten: u64,
+    forgotten: Time,
 }
 
 impl Default for NewestTimes {
@@ -70,7 +77,7 @@ impl Default for NewestTimes {
 
 impl NewestTimes {
     /// Returns whether one of the keys has had a newer time.
-    fn note(&self, keys: impl Iterator<Item = u64>, time: u64, was_held: bool) -> bool {
+    fn note(&self, keys: impl Iterator<Item = u64>, time: Time, was_held: bool) -> bool {
         let mut is_overtaken = false;
         for key in keys {
             let mut shard = self.shard(key).lock();
@@ -86,13 +93,13 @@ impl NewestTimes {
 
 impl TimesShard {
     /// Returns the newest time of the key.
-    fn note(&mut self, key: u64, time: u64) -> u64 {
+    fn note(&mut self, key: u64, time: Time) -> Time {
         if self.recent.len() >= GENERATION_KEYS_MAX {
-            self.forgotten = self.former.drain().map(|(_, time)| time).fold(self.forgotten, u64::max);
+            self.forgotten = self.former.drain().map(|(_, time)| time).fold(self.forgotten, Time::max);
             std::mem::swap(&mut self.recent, &mut self.former);
         }
 
-        let newest = self.recent.entry(key).or_insert_with(|| self.former.remove(&key).unwrap_or(0));
+        let newest = self.recent.entry(key).or_insert_with(|| self.former.remove(&key).unwrap_or_default());
         *newest = time.max(*newest);
         *newest
     }

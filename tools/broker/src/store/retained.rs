@@ -10,7 +10,7 @@ use tabularaft::{
 
 use super::messages::{UNTIL_OUTCOME, fence};
 use super::tables::{Channel, Retained};
-use crate::mqtt::message::{Message, from_extended_field, to_extended_field};
+use crate::mqtt::message::{Message, from_extended_field, from_field, to_extended_field};
 
 /// A deletion has a broadcast too, so it leaves a tombstone: an empty message that has this time of expiry.
 const TOMBSTONE: u64 = 0;
@@ -84,6 +84,13 @@ pub(super) fn is_stored(
     let stored =
         table.get(&message.topic)?.and_then(|row| from_extended_field::<Message, Broadcast>(&row.message));
     Ok(stored.is_some_and(|(stored, of)| of.as_ref() == Some(broadcast) && stored.payload == message.payload))
+}
+
+/// Whether the topic's retained message has the payload of this message.
+pub(crate) fn has_value(node: &Node, message: &Message) -> Result<bool, ReadError> {
+    let stored =
+        node.table::<Retained>()?.get(&message.topic)?.and_then(|row| from_field::<Message>(&row.message));
+    Ok(stored.is_some_and(|stored| stored.payload == message.payload))
 }
 
 /// The broadcast of the topic's retained message.

@@ -1,0 +1,28 @@
+//! Fixed seeds.
+
+use clap::ValueEnum;
+use tabularaft_broker::simulation::Bug;
+
+use crate::trial;
+
+#[test]
+fn a_seed_repeats_exactly() {
+    let [first, again, other] = [2, 2, 7].map(|seed| trial::run(seed, None).unwrap().digest);
+    assert_eq!(first, again);
+    assert_ne!(first, other);
+}
+
+#[test]
+fn brokers_keep_their_five_promises() {
+    for seed in 0..10 {
+        trial::run(seed, None).unwrap_or_else(|why| panic!("seed {seed}: {why}"));
+    }
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn each_former_bug_of_the_broker_is_found() {
+    for &bug in Bug::value_variants() {
+        assert!((0..300).any(|seed| trial::catch(seed, bug).is_some()), "{bug:?}");
+    }
+}
