@@ -37,7 +37,10 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         None => table::plain(&rows),
     };
     println!("{table}");
-    println!("The profile of each row is below {}, for `callgrind_annotate FILE`.", folder().display());
+    println!(
+        "The profile of each row is below {}, for `callgrind_annotate --threshold=100 FILE`.",
+        folder().display()
+    );
     Ok(())
 }
 
