@@ -11,4 +11,5 @@ mod printed_blocks;
 mod recipes;
 mod rows;
 mod shell;
+mod small_broker;
 mod tutorial;

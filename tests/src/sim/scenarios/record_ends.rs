@@ -7,6 +7,7 @@ use tabularaft::Record;
 
 use super::basics::form_of;
 use super::dropped_calls::{in_time, node};
+use super::last_copies::details_of;
 use crate::sim::world::World;
 
 const DAY_MS: i64 = 86_400_000;
@@ -78,4 +79,31 @@ fn a_record_that_is_renewed_while_the_leader_deletes_it_stays() {
     put(&mut world, 200, Some(ended_ms));
     assert!(world.wait(1_000, |world| !has(world, 200)));
     assert!((0..200).all(|id| has(&world, id)));
+}
+
+#[test]
+fn each_node_tells_the_true_time_and_names_the_one_wrong_clock() {
+    let mut world = cluster();
+    assert_eq!(in_time(&mut world, 0, details_of).coded_warnings, []);
+
+    for (skew_ms, direction) in [(DAY_MS, "ahead of"), (-DAY_MS, "behind")] {
+        world.skews_ms.insert(2, skew_ms);
+        for host in 0..3 {
+            let time = in_time(&mut world, host, |node| async move { node.majority_time().await }).unwrap();
+            assert!(
+                [time.earliest_unix_ms, time.latest_unix_ms]
+                    .iter()
+                    .all(|ms| ms.abs_diff(world.unix_ms()) < 100),
+                "{time:?}"
+            );
+
+            let warnings = in_time(&mut world, host, details_of).coded_warnings;
+            let [warning] = warnings.as_slice() else { panic!("{warnings:?}") };
+            assert_eq!(warning.code, "clocks-differ");
+            assert!(
+                warning.text.starts_with("the clock of n3@") && warning.text.contains(direction),
+                "{warning:?}"
+            );
+        }
+    }
 }

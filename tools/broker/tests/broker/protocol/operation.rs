@@ -99,3 +99,21 @@ async fn the_section_http_serves_the_store_and_leaves_the_port_of_the_metrics_as
         assert_eq!(broker.try_get(path).await.unwrap().0, status, "{path}");
     }
 }
+
+#[tokio::test]
+async fn a_setting_chooses_which_versions_get_a_connack_from_a_broker_that_cannot_serve() {
+    for (choice, answers) in
+        [(None, [None, Some(0x97)]), (Some("close"), [None, None]), (Some("connack"), [Some(3), Some(0x97)])]
+    {
+        let setting =
+            choice.map(|choice| format!("connect.when_unavailable = '{choice}'")).unwrap_or_default();
+        let broker = Broker::start(&format!("limits.sessions_max = 0\n{setting}")).await;
+
+        for (connect, answer) in ["10 ('MQTT' 04 00 0000 'c')", "10 ('MQTT' 05 00 0000 (11 0000003C) 'c')"]
+            .into_iter()
+            .zip(answers)
+        {
+            assert_eq!(Peer::open(broker.mqtt).await.connect(connect).await, answer, "{choice:?}");
+        }
+    }
+}

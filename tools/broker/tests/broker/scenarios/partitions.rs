@@ -41,11 +41,7 @@ async fn assert_refuses_all(broker: &Broker) {
         1,
     );
     let refusal = events.poll().await;
-    let code_3 = rumqttc::ConnectReturnCode::ServiceUnavailable;
-    assert!(
-        matches!(refusal, Err(rumqttc::ConnectionError::ConnectionRefused(code)) if code == code_3),
-        "{refusal:?}"
-    );
+    assert!(matches!(refusal, Err(rumqttc::ConnectionError::MqttState(_))), "{refusal:?}");
 }
 
 #[tokio::test]

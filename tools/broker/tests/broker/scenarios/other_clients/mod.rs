@@ -1,6 +1,6 @@
 //! Clients of other projects hold one conversation across three nodes, in each version and on each transport.
 //!
-//! The scripts beside this file take the options of `mosquitto_pub` and `mosquitto_sub`: with `-m` they publish, and
+//! The scripts `client.*` take the options of `mosquitto_pub` and `mosquitto_sub`: with `-m` they publish, and
 //! else they print QoS, retain flag and payload of each message.
 
 use std::path::Path;
@@ -11,6 +11,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
+use crate::commands::shell::ctl;
 use crate::harness::{Cluster, PATIENCE, QoS};
 
 /// In the order of the listeners.
@@ -34,6 +35,34 @@ async fn paho_for_python_works_across_nodes() {
 async fn mqtt_for_javascript_works_across_nodes() {
     let program = ["node", "-e", include_str!("client.js"), "--"];
     converse_on(&SCHEMES, &program, &program).await;
+}
+
+#[tokio::test]
+#[ignore = "`cargo xtask broker` installs the package and runs it"]
+async fn clients_of_mqtt_for_javascript_all_return_after_a_rolling_restart() {
+    let mut cluster = Cluster::start("").await;
+    let urls = cluster.iter().map(|broker| format!("mqtt://{}", broker.mqtt));
+    let _fleet = Command::new("node")
+        .args(["-e", include_str!("fleet.js")])
+        .args(urls)
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap();
+    cluster.until_metric("cluster_connections", 20).await;
+
+    for broker in cluster.iter_mut() {
+        let clients = broker.metric("connections").await;
+        ctl(broker, "store node drain").await.done();
+        broker
+            .until("its clients have tried again", async || {
+                broker.metric("connects_refused").await >= clients
+            })
+            .await;
+        broker.stop().await;
+        broker.restart().await;
+        broker.until_metric("connections", clients).await;
+    }
+    cluster.until_metric("cluster_connections", 20).await;
 }
 
 async fn converse_on(schemes: &[&str], publisher: &[&str], subscriber: &[&str]) {
