@@ -1,7 +1,9 @@
 //! Sessions under wrong clocks. A long session outlasts each test, and a short session must still expire.
 
+use rumqttc::v5::mqttbytes::v5::{Filter, Packet, Publish, PublishProperties, Subscribe};
+
 use crate::brokers::Brokers;
-use crate::clients::machine::{ClientMachine, EXPIRY_S, Farewell};
+use crate::clients::machine::{ClientMachine, EXPIRY_S, Farewell, qos};
 use crate::history::{Identity, Role};
 
 const DAY_MS: i64 = 86_400_000;
@@ -114,4 +116,27 @@ fn one_wrong_clock_changes_nothing_while_a_voter_with_a_right_clock_is_down() {
         test.brokers.start(2);
         assert_eq!(test.sessions_later(2), [true, false], "{ahead_ms} ms ahead at {wrong}");
     }
+}
+
+#[test]
+fn a_message_that_is_published_right_after_the_clock_was_set_keeps_its_whole_lifetime() {
+    let mut test = ClockTest::new(1);
+    test.reboot(0, i64::MIN);
+    test.advance(3_000);
+    let id = test.machine.dial(Identity { role: Role::Device, number: 0, is_durable: false, qos: 0 }, 0);
+    test.machine.send_connect(id, 0, None, None);
+    test.advance(130);
+
+    test.set_clock(0, 0);
+    let properties = PublishProperties { message_expiry_interval: Some(EXPIRY_S), ..Default::default() };
+    let message = Publish { retain: true, ..Publish::new("lamp", qos(0), "on", Some(properties)) };
+    test.machine.send(id, &Packet::Publish(message));
+    test.advance(3_000);
+
+    test.machine.send(
+        id,
+        &Packet::Subscribe(Subscribe { pkid: 1, ..Subscribe::new(Filter::new("lamp", qos(0)), None) }),
+    );
+    test.advance(200);
+    assert!(matches!(test.machine.receive(id).last(), Some(Packet::Publish(_))));
 }

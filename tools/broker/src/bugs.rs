@@ -19,18 +19,16 @@ pub enum Bug {
     LateWillDiscarded,
     /// A durable session's letters keep the order of their arrival.
     MailboxUnsorted,
-    /// A restarted broker does not write a route that its former incarnation has left behind.
-    RouteNotRewritten,
+    /// The routes of exact topics that a restarted broker writes are lost.
+    RouteLostAtRestart,
     /// Messages of QoS 0 are not kept for an unreachable broker.
     BacklogLacksQos0,
     /// A CONNECT whose socket has ended takes its client id from a later connection.
     AbandonedConnectServed,
     /// Each broker stamps and expires by its own clock.
     OwnClockTrusted,
-    /// A retained will is queued before the message that it replaces.
-    WillPassesBroadcast,
-    /// A retained message that is queued after a replay stays the last message, although the replay had a newer message.
-    QueueFollowsReplay,
+    /// A durable session keeps a retained message that a will or a replay has passed.
+    StaleTopicKept,
 }
 
 #[cfg(feature = "test-hooks")]

@@ -19,7 +19,21 @@ const FIRST_TRUE_MS: u64 = 1_767_225_600_000;
 
 /// Until its first [adjustment](Self::adjust) it shows this machine's time.
 #[derive(Default)]
-pub(crate) struct ExpiryClock(RwLock<Option<(Instant, ExpiryTime)>>);
+pub(crate) struct ExpiryClock(RwLock<Option<Adjustment>>);
+
+#[derive(Clone, Copy)]
+struct Adjustment {
+    at: Instant,
+    time: ExpiryTime,
+    own: OwnClockReading,
+}
+
+/// What this machine's clock has shown at one moment.
+#[derive(Clone, Copy)]
+pub(crate) struct OwnClockReading {
+    at: Instant,
+    unix_ms: u64,
+}
 
 /// One reading of the clock, in milliseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,26 +46,62 @@ pub(crate) struct ExpiryTime {
 
 impl ExpiryClock {
     pub(crate) fn now(&self) -> ExpiryTime {
-        match *self.0.read() {
-            Some((at, time)) if !Bug::OwnClockTrusted.is_back() => {
-                time.later_by(at.elapsed().as_millis() as u64)
-            }
-            _ => ExpiryTime::exactly(runtime::own_unix_ms()),
+        let Some(adjustment) = self.0.read().filter(|_| !Bug::OwnClockTrusted.is_back()) else {
+            return ExpiryTime::exactly(runtime::own_unix_ms());
+        };
+        let time = adjustment.continued();
+
+        // Until the voters are asked again, the new time of this machine may be their time too.
+        if adjustment.own.is_set_since() {
+            ExpiryTime { latest_ms: time.latest_ms.max(runtime::own_unix_ms()), ..time }
+        } else {
+            time
         }
     }
 
     /// Moves the clock only as far as the voters' bounds demand. So the clock stays right when a voter with a right clock goes down.
-    pub(crate) fn adjust(&self, earliest_ms: u64, latest_ms: u64) {
+    /// `own` is from before the voters were asked.
+    pub(crate) fn adjust(&self, earliest_ms: u64, latest_ms: u64, own: OwnClockReading) {
         let mut adjusted = self.0.write();
-        let (at, time) = adjusted
-            .get_or_insert_with(|| (Instant::now(), ExpiryTime { earliest_ms, latest_ms, void_below_ms: 0 }));
-        let before = time.later_by(at.elapsed().as_millis() as u64);
+        let first = Adjustment {
+            at: Instant::now(),
+            time: ExpiryTime { earliest_ms, latest_ms, void_below_ms: 0 },
+            own,
+        };
+        let adjustment = adjusted.get_or_insert(first);
+        adjustment.own = own;
 
         // Each change rounds to a millisecond, which must not add up.
-        let after = before.within(earliest_ms, latest_ms);
-        if after != before {
-            *adjusted = Some((Instant::now(), after));
+        let before = adjustment.continued();
+        let time = before.within(earliest_ms, latest_ms);
+        if time != before {
+            *adjustment = Adjustment { time, ..first };
         }
+        drop(adjusted);
+
+        if time.earliest_ms.abs_diff(before.earliest_ms) >= TOLERANCE_MS {
+            tracing::warn!(
+                from_unix_ms = before.earliest_ms,
+                to_unix_ms = time.earliest_ms,
+                "the time by which messages and bans expire has jumped"
+            );
+        }
+    }
+}
+
+impl Adjustment {
+    fn continued(&self) -> ExpiryTime {
+        self.time.later_by(self.at.elapsed().as_millis() as u64)
+    }
+}
+
+impl OwnClockReading {
+    pub(crate) fn now() -> Self {
+        Self { at: Instant::now(), unix_ms: runtime::own_unix_ms() }
+    }
+
+    pub(crate) fn is_set_since(self) -> bool {
+        runtime::own_unix_ms().abs_diff(self.unix_ms + self.at.elapsed().as_millis() as u64) >= TOLERANCE_MS
     }
 }
 
@@ -62,6 +112,11 @@ impl ExpiryTime {
 
     pub(crate) fn deadline_in(self, seconds: u32) -> u64 {
         self.latest_ms.saturating_add(u64::from(seconds) * 1_000)
+    }
+
+    /// In milliseconds. A deadline between the two bounds has not passed, so it has time left.
+    pub(crate) fn left_until(self, deadline_ms: u64) -> u64 {
+        deadline_ms.checked_sub(self.latest_ms).unwrap_or(deadline_ms.saturating_sub(self.earliest_ms))
     }
 
     /// Whether the time since the stamp is unknown, because the clocks have been set forward meanwhile.

@@ -48,6 +48,7 @@ impl SimulatedBroker {
         let passwords = Passwords::new(&self.config.auth)?;
         let broker = Arc::new(Broker::new(self.config, node, passwords, self.status)?);
 
+        let _freed = FreedWithProcess(Arc::clone(&broker));
         let mut tasks = JoinSet::new();
         server::open(&broker, vec![Arc::clone(&listener)], &mut tasks).await;
         let socket = network.listen(listener.address)?;
@@ -56,5 +57,14 @@ impl SimulatedBroker {
 
         tasks.join_next().await;
         Ok(())
+    }
+}
+
+/// A simulation ends thousands of processes, and no operating system takes their memory back.
+struct FreedWithProcess(Arc<Broker>);
+
+impl Drop for FreedWithProcess {
+    fn drop(&mut self) {
+        self.0.registration.forget();
     }
 }

@@ -11,6 +11,8 @@ const GIVEN_UP_MS: u64 = 700;
 const QUORUM_LOST_MS: u64 = 3_000;
 /// A connection keeps its client id for some commits after the end of its socket.
 const RELEASE_MS: u64 = 250;
+/// An election, and the second after a stall in which a broker takes each CONNECT for an old CONNECT.
+const RECOVERY_MS: u64 = 3_000;
 
 const MESSAGES_MISSED: u8 = 0x80;
 const USE_ANOTHER_SERVER: u8 = 0x9C;
@@ -65,11 +67,11 @@ impl<'h> Excuses<'h> {
     pub(super) fn for_full_queue(&self, subscriber: &Connection, message: &Message) -> Excuse {
         let is_queued = subscriber.client.is_durable && subscriber.client.qos > 0 && message.qos > 0;
         // A queue's debt lasts for a minute, so the faults of earlier rounds count too.
-        let was_busy = self
-            .history
-            .faults
-            .iter()
-            .any(|fault| fault.kind == FullQueue && fault.broker == subscriber.client.number);
+        let was_busy = self.history.faults.iter().any(|fault| {
+            fault.kind == FullQueue
+                && fault.broker == subscriber.client.number
+                && self.history.round(fault.from_ms) <= self.round
+        });
         (is_queued && was_busy).then_some("excused: a full queue")
     }
 
@@ -97,7 +99,8 @@ impl<'h> Excuses<'h> {
             return Some("excused: a CONNECT at a broker that is away");
         }
 
-        let release_ms = if self.faults.is_empty() { RELEASE_MS } else { u64::MAX };
+        let release_ms =
+            RELEASE_MS + self.faults.iter().map(|fault| fault.lasts_ms + RECOVERY_MS).sum::<u64>();
         let is_raced = self.elsewhere(connection).any(|other| {
             Some(other.dialed_ms) <= connection.ended_ms
                 && other.ended_ms.is_none_or(|at_ms| at_ms.saturating_add(release_ms) >= connection.dialed_ms)

@@ -126,7 +126,11 @@ impl<'h> Oracle<'h> {
             let suback_ms = if is_queued { first_suback_ms } else { subscriber.subscribed_ms };
             if self.published_after_ms(message) > suback_ms {
                 let excuses = self.excuses_for(message);
-                let excuse = excuses.for_gap(message).or(excuses.for_full_queue(subscriber, message));
+                // A will is queued in the commit that takes the will.
+                let excuse = excuses
+                    .for_gap(message)
+                    .filter(|_| !(is_queued && message.is_will))
+                    .or(excuses.for_full_queue(subscriber, message));
                 let kind = if message.is_will { "Whole, a will is missing" } else { "No gap" };
                 self.report(kind, excuse, format!("{subscriber} lacks {message}"));
             }

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tabularaft::CallError::{BadRequest, Remote, TooLarge, WrongVersion};
 use tabularaft::calls::Target;
 use tabularaft::services::{Offer, Service};
-use tabularaft::{CallError, Lifecycle, LogIndex, Node, NodeName, Record};
+use tabularaft::{Lifecycle, LogIndex, Node, NodeName, Record, Rejection, WriteError};
 use tokio::sync::{broadcast, mpsc};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -98,11 +99,16 @@ impl Broker {
 
     /// Send the CONNACK afterwards.
     pub async fn connect(&self, client: &str) -> Outcome<Connection> {
-        let claims = self.node.table::<Claim>()?;
-        claims.linearize().await?;
-        let former = claims.get_versioned(client)?.map_or(0, |claim| claim.version);
         let claim = Claim { client: client.into(), node: self.node.name().clone() };
-        let epoch = claims.compare_and_swap(former, &claim).await?;
+        let claims = self.node.table::<Claim>()?;
+        let epoch = loop {
+            let former = claims.get_versioned(client)?.map_or(0, |claim| claim.version);
+            match claims.compare_and_swap(former, &claim).await {
+                // The former connection has just ended, or this node's copy lags.
+                Err(WriteError::Rejected(Rejection::VersionDiffers { .. })) => claims.linearize().await?,
+                claimed => break claimed?,
+            };
+        };
 
         let (sender, mailbox) = mpsc::channel(MAILBOX_MESSAGES_MAX);
         self.local.lock().mailboxes.insert(epoch, (client.into(), sender));
@@ -168,9 +174,14 @@ impl Broker {
         while self.node.table::<Route>()?.get_all(&message.topic)?.iter().any(|route| route.node == *to) {
             match self.peer(to).deliver(message).await {
                 Ok(()) => break,
-                Err(CallError::Remote(why)) => return Err(why.into()),
+                // No repetition cures these errors.
+                Err(error @ (Remote(_) | TooLarge { .. } | WrongVersion { .. } | BadRequest(_))) => {
+                    return Err(error.to_string().into());
+                }
                 Err(_) => sleep(PAUSE).await,
             }
+            // This node may be the node that is cut off.
+            self.catch_up().await?;
         }
         Ok(())
     }
@@ -220,8 +231,11 @@ impl Broker {
                 .mailboxes
                 .retain(|epoch, (client, _)| keeps_clients && self.has_claim(client, *epoch));
 
-            if let Ok(Err(broadcast::error::RecvError::Closed)) = event {
-                return;
+            match event {
+                // The node may have joined a cluster with lower versions.
+                Ok(Ok(Lifecycle::Running { .. })) => self.local.lock().delivered.clear(),
+                Ok(Err(broadcast::error::RecvError::Closed)) => return,
+                _ => {}
             }
         }
     }

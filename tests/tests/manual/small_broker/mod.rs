@@ -121,6 +121,17 @@ fn a_broker_that_missed_a_subscription_catches_up_before_it_publishes() {
 }
 
 #[test]
+fn a_client_connects_while_its_former_connection_releases_the_claim() {
+    let mut site = ThreeBrokers::start(5);
+    let broker = Arc::clone(&site.brokers[1]);
+    site.cluster.run(1, async move |_| {
+        let former = broker.connect("script").await.unwrap();
+        tokio::try_join!(broker.disconnect(&former), broker.connect("script")).unwrap();
+    });
+    assert_eq!(site.routes_and_claims(1), [0, 1]);
+}
+
+#[test]
 fn a_take_over_and_a_purge_close_the_connection_and_leave_the_later_claim() {
     let mut site = ThreeBrokers::start(4);
     let former = site.connect(1, "lamp", "lamp");

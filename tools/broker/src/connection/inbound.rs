@@ -226,6 +226,7 @@ async fn publish_retained(
 ) -> Result<Vec<Publication>, Reason> {
     let batch = RetainedBatch {
         publications,
+        client: Arc::clone(&of.client),
         channel: of.channel.clone(),
         has_claim,
         session_tables: of.durable_tables(),

@@ -5,6 +5,7 @@
 
 mod abandoned;
 mod attachment;
+mod exit_check;
 mod inbound;
 mod outbound;
 mod release;

@@ -2,19 +2,18 @@
 //!
 //! A letter says which queued messages it follows. A replay of retained messages follows all that waited when the client
 //! subscribed, and precedes the rest. So no older message of a topic comes after a newer one, unless a broker has stopped
-//! waiting for another broker. The stamps show that case, just before the older message would be sent.
+//! waiting for another broker. The [`ExitCheck`] finds that case.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
 use super::attachment::Attachment;
+use super::exit_check::ExitCheck;
 use super::outbound::Outbound;
 use super::subscriptions::{Mark, Subscriptions};
 use super::wire::{DURABLE_BACKLOG_BYTES, Wire};
-use crate::bugs::Bug;
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
-use crate::mqtt::stamp::Stamp;
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
 use crate::store::tables::Queued;
@@ -32,6 +31,7 @@ pub(super) struct Sources {
     pub(super) has_queued: bool,
     /// A letter waits until this node has applied more of the log.
     pub(super) is_behind: bool,
+    exit: ExitCheck,
 }
 
 /// The front of a queue, as one round has read it.
@@ -55,7 +55,7 @@ impl Front {
 
 impl Sources {
     pub(super) fn new() -> Self {
-        Self { has_queued: true, is_behind: false }
+        Self { has_queued: true, is_behind: false, exit: ExitCheck::default() }
     }
 
     /// Returns whether another round would send more.
@@ -101,8 +101,7 @@ impl Sources {
             if let Some(letter) = letter {
                 coming = None;
                 if !subscriptions.is_outdated(&letter) {
-                    check_order(of, &letter.delivery, letter.stamp, letter.was_held)
-                        .inspect_err(|_| of.broker.counters.messages_dropped.add(Reason::Overtaken, 1))?;
+                    self.exit.check_letter(of, &letter)?;
                     outbound.send(of, wire, letter.delivery, letter.loan, writes);
                 }
             } else if has_room
@@ -111,7 +110,10 @@ impl Sources {
                 && let Some(row) = queue.rows.pop_front()
             {
                 coming = None;
-                send_queued(of, wire, outbound, subscriptions, &row, writes)?;
+                if let Some(delivery) = self.exit.open_queued(of, subscriptions, &row)? {
+                    outbound.send(of, wire, delivery, None, writes);
+                }
+                writes.push(Write::Dequeue((row.session, row.index, row.serial)));
             } else if has_room && replay.is_some() && sent_below >= index {
                 let coming = match &mut coming {
                     Some(messages) => messages,
@@ -121,6 +123,12 @@ impl Sources {
                 if let Some(delivery) = subscriptions.replay_step(of, earlier, writes)? {
                     outbound.send(of, wire, delivery, None, writes);
                 }
+            } else if has_room
+                && !self.has_queued
+                && !waits_for_queue
+                && let Some(delivery) = self.exit.next_repair(of, subscriptions)?
+            {
+                outbound.send(of, wire, delivery, None, writes);
             } else {
                 // The queue is read again, unless it has messages that wait for room, or is known to be empty.
                 let may_read = of.durable.is_some() && of.broker.status.quorum() == Quorum::Present;
@@ -149,40 +157,6 @@ impl Sources {
         self.has_queued = !rows.is_empty();
         Ok(Front { empty_below: rows.is_empty().then(|| view.logical_time()), rows: rows.into() })
     }
-}
-
-/// A message that was overtaken stays in the queue, for the next connection.
-fn send_queued(
-    of: &Attachment<'_>,
-    wire: &mut Wire<'_>,
-    outbound: &mut Outbound,
-    subscriptions: &mut Subscriptions,
-    row: &Queued,
-    writes: &mut Vec<Write>,
-) -> Result<(), Reason> {
-    if let Some((delivery, stamp)) = Delivery::from_queued_field(&row.delivery) {
-        let cluster_id = of.broker.node.cluster_id()?;
-        if let Some(stamp) = stamp.and_then(|stamp| stamp.within(cluster_id, row.index)) {
-            check_order(of, &delivery, Some(stamp), false)?;
-            subscriptions.replay_if_outdated(of, &delivery.message, stamp)?;
-        }
-        outbound.send(of, wire, delivery, None, writes);
-    }
-    writes.push(Write::Dequeue((row.session, row.index, row.serial)));
-    Ok(())
-}
-
-/// Ends the connection of a durable session that has got a newer message. Nothing can pass the letters of a transient session.
-fn check_order(
-    of: &Attachment<'_>,
-    delivery: &Delivery,
-    stamp: Option<Stamp>,
-    was_held: bool,
-) -> Result<(), Reason> {
-    let is_overtaken = of.durable.and(stamp).is_some_and(|stamp| {
-        of.broker.order.note_sent(of.client.connection, &delivery.message, stamp, was_held)
-    });
-    if is_overtaken && !Bug::MergedByAcceptance.is_back() { Err(Reason::MessagesMissed) } else { Ok(()) }
 }
 
 /// By topic, the first of the retained messages that have come since a subscription began and still wait. A replay sends

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use tabularaft::ReadError;
 
 use super::attachment::Attachment;
-use crate::bugs::Bug;
 use crate::clients::mailbox::Letter;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
@@ -26,11 +25,12 @@ pub(super) struct Subscriptions {
     filters: IteratedMap<Filter, FilterState>,
     /// The log index of the last SUBACK.
     all_routed_from: u64,
-    /// One for each filter at most, and one for each topic that is replayed again.
+    /// One for each filter at most.
     replays: VecDeque<Replay>,
 }
 
 struct FilterState {
+    options: Options,
     /// The log index from which all brokers route to the filter; `None` until its SUBACK.
     routed_from: Option<u64>,
     /// Only for a durable session.
@@ -39,7 +39,6 @@ struct FilterState {
 
 /// Finds the messages that a replay has passed: they were committed before its SUBACK, and queued after its mark.
 struct LastReplay {
-    options: Options,
     mark: Mark,
     /// A log index; `None` until the SUBACK.
     acknowledged_at: Option<u64>,
@@ -76,7 +75,14 @@ impl Subscriptions {
                     ..Replay::new(of, filter.clone(), options, from)
                 });
             }
-            filters.insert(filter, FilterState { routed_from: Some(0), last_replay: None });
+            filters.insert(
+                filter,
+                FilterState {
+                    options: from_field(&options).unwrap_or_default(),
+                    routed_from: Some(0),
+                    last_replay: None,
+                },
+            );
         }
         Self { filters, all_routed_from: 0, replays }
     }
@@ -117,10 +123,12 @@ impl Subscriptions {
             (options.no_local, options.retain_as_published) = (filter.group.is_none(), true);
         }
         let is_new = !self.filters.contains_key(&filter);
-        let state = self
-            .filters
-            .entry(filter.clone())
-            .or_insert(FilterState { routed_from: (!can_write).then_some(0), last_replay: None });
+        let state = self.filters.entry(filter.clone()).or_insert(FilterState {
+            options,
+            routed_from: (!can_write).then_some(0),
+            last_replay: None,
+        });
+        state.options = options;
         let wants_retained = request.send_retained == SendRetained::Always
             || (request.send_retained == SendRetained::IfNew && is_new);
         let under_way =
@@ -132,7 +140,7 @@ impl Subscriptions {
         let mut replay = replay_from.map(|from| Replay::new(of, filter.clone(), options, from));
         if of.durable.is_some() {
             if let Some(Replay { mark, .. }) = replay {
-                state.last_replay = Some(Box::new(LastReplay { options, mark, acknowledged_at: None }));
+                state.last_replay = Some(Box::new(LastReplay { mark, acknowledged_at: None }));
             }
             // Most filters have no retained messages. They need no second write that ends their replay.
             let stored = replay.as_mut().filter(|replay| !matches!(replay.first(of), Ok(None)));
@@ -189,7 +197,7 @@ impl Subscriptions {
 
     /// To be called when the new subscriptions are routed, and before their replays begin.
     pub(super) fn note_routed(&mut self, log_index: u64) {
-        for FilterState { routed_from, last_replay } in self.filters.values_mut() {
+        for FilterState { routed_from, last_replay, .. } in self.filters.values_mut() {
             routed_from.get_or_insert(log_index);
             if let Some(replay) = last_replay {
                 replay.acknowledged_at.get_or_insert(log_index);
@@ -205,38 +213,29 @@ impl Subscriptions {
         let Some(retained_at) = retained_at.filter(|at| *at < self.all_routed_from) else {
             return false;
         };
-        !self.filters.iter().any(|(filter, FilterState { routed_from, .. })| {
-            routed_from.is_some_and(|from| from <= retained_at)
-                && filter.group.is_none()
-                && topic::covers(&filter.pattern, &letter.delivery.message.topic)
-        })
+        !self
+            .matching(&letter.delivery.message)
+            .any(|state| state.routed_from.is_some_and(|from| from <= retained_at))
     }
 
-    /// The same case for a queued message, which must not be dropped. Its topic is replayed again, so the stored message comes last.
-    pub(super) fn replay_if_outdated(
-        &mut self,
-        of: &Attachment<'_>,
-        message: &Message,
-        stamp: Stamp,
-    ) -> Result<(), ReadError> {
-        if !message.retain || stamp.index > self.all_routed_from || Bug::QueueFollowsReplay.is_back() {
-            return Ok(());
-        }
+    /// Whether a replay may have had a newer retained message than this queued message.
+    pub(super) fn is_passed_by_replay(&self, message: &Message, stamp: Stamp) -> bool {
+        let mut replays = self.matching(message).filter_map(|state| state.last_replay.as_ref());
+        message.retain
+            && stamp.index <= self.all_routed_from
+            && replays.any(|replay| {
+                Some(stamp.index) <= replay.acknowledged_at && stamp.routed_at > replay.mark.index
+            })
+    }
 
-        let passed_by = self.filters.iter().find_map(|(filter, state)| {
-            let replay = state.last_replay.as_ref()?;
-            let is_passed =
-                Some(stamp.index) <= replay.acknowledged_at && stamp.routed_at > replay.mark.index;
-            (is_passed && topic::covers(&filter.pattern, &message.topic)).then_some((filter, replay.options))
-        });
-        if let Some((filter, options)) = passed_by
-            && self.replays.iter().all(|replay| replay.to != message.topic)
-            && !retained::has_value(&of.broker.node, message)?
-        {
-            let replay = Replay::new(of, filter.clone(), options, message.topic.clone());
-            self.replays.push_back(Replay { to: message.topic.clone(), ..replay });
-        }
-        Ok(())
+    /// Of a subscription that wants the message.
+    pub(super) fn terms(&self, message: &Message, client: &str) -> Option<Terms> {
+        self.matching(message).find_map(|state| state.options.terms(message, client))
+    }
+
+    fn matching(&self, message: &Message) -> impl Iterator<Item = &FilterState> {
+        let unshared = self.filters.iter().filter(|(filter, _)| filter.group.is_none());
+        unshared.filter(|(filter, _)| topic::covers(&filter.pattern, &message.topic)).map(|(_, state)| state)
     }
 
     pub(super) fn is_empty(&self) -> bool {

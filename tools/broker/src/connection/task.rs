@@ -92,18 +92,22 @@ fn log_end(broker: &Broker, party: &Party<'_>, reason: Reason, is_accepted: bool
         is_accepted,
         "a connection has ended"
     );
-    if !matches!(
-        reason,
-        Normal
-            | Abandoned
-            | ConnectionLost
-            | KeepAlive
-            | TakenOver
-            | Kicked
-            | Moved
-            | Restored
-            | ShuttingDown
-    ) {
+    // Its client may get no CONNACK that names the reason.
+    let is_turned_away = !is_accepted && reason == Moved;
+    if is_turned_away
+        || !matches!(
+            reason,
+            Normal
+                | Abandoned
+                | ConnectionLost
+                | KeepAlive
+                | TakenOver
+                | Kicked
+                | Moved
+                | Restored
+                | ShuttingDown
+        )
+    {
         let incident = if is_accepted { Incident::Disconnected } else { Incident::ConnectRefused };
         broker.incidents.log(incident, reason, party);
     }
@@ -242,10 +246,11 @@ async fn finish(
         false => (&broker.counters.connects_refused, Outgoing::Refuse { reason, server_reference }),
     };
     counter.add(reason, 1);
-    if let Some(attachment) =
-        attachment.as_ref().filter(|_| matches!(reason, Reason::Abandoned | Reason::TakenOver))
-    {
-        report_unread(attachment, &mut wire, reason);
+    if matches!(
+        reason,
+        Reason::Abandoned | Reason::TakenOver | Reason::Unavailable | Reason::Moved | Reason::ShuttingDown
+    ) {
+        report_unread(broker, attachment.as_ref(), &mut wire, reason);
     }
 
     let is_silent = matches!(reason, Reason::Normal | Reason::ConnectionLost | Reason::Abandoned)
@@ -266,13 +271,15 @@ fn closes_unanswered(broker: &Broker, reason: Reason, version: Version) -> bool 
         }
 }
 
-/// Counts and logs the messages that an abandoned or replaced connection leaves in its socket.
-fn report_unread(of: &Attachment<'_>, wire: &mut Wire<'_>, reason: Reason) {
+/// Counts the messages that a connection leaves in its socket. Those of an abandoned CONNECT are logged, since no client learns of them.
+fn report_unread(broker: &Broker, of: Option<&Attachment<'_>>, wire: &mut Wire<'_>, reason: Reason) {
     wire.read_ahead();
     for message in wire.peek_messages() {
-        of.broker.counters.messages_dropped.add(reason, 1);
-        let party = Party { topic: Some(&message.topic), ..of.client.party() };
-        of.broker.incidents.log(Incident::PublishRefused, reason, &party);
+        broker.counters.messages_dropped.add(reason, 1);
+        if let Some(of) = of.filter(|_| reason == Reason::Abandoned) {
+            let party = Party { topic: Some(&message.topic), ..of.client.party() };
+            broker.incidents.log(Incident::PublishRefused, reason, &party);
+        }
     }
 }
 

@@ -245,8 +245,7 @@ fn length_of(parts: &[&[u8]]) -> Result<VariableByteInteger, MqttError> {
 fn publish_properties(Delivery { message, terms, .. }: &Delivery, clock: &ExpiryClock) -> Encoded {
     let mut properties = message.properties.to_vec();
     if let Some(at_ms) = message.expires_at_ms {
-        let seconds =
-            at_ms.saturating_sub(clock.now().latest_ms).div_ceil(1_000).try_into().unwrap_or(u32::MAX);
+        let seconds = clock.now().left_until(at_ms).div_ceil(1_000).try_into().unwrap_or(u32::MAX);
         properties.extend(packet::MessageExpiryInterval::new(seconds)?.to_continuous_buffer());
     }
     for identifier in &terms.identifiers {

@@ -182,10 +182,10 @@ mod tests {
     #[test]
     fn a_queued_message_ends_with_its_stamp_which_older_brokers_take_for_no_subscription() {
         let plain = Delivery::default();
-        let stamp = Some(QueuedStamp { cluster: 7, index: 300, has_claim: true });
+        let stamp = Some(QueuedStamp { cluster: 7, index: 300, has_claim: true, is_estimate: false });
         let field = plain.to_queued_field(stamp);
 
-        assert_eq!(field, [&*plain.to_field(), b"\0\x02\x07\xAC\x02\x01"].concat());
+        assert_eq!(field, [&*plain.to_field(), b"\0\x02\x07\xAC\x02\x01\0"].concat());
         assert_eq!(from_extended_field::<(Message, Terms), Filter>(&field).unwrap().1, None);
         assert_eq!(Delivery::from_queued_field(&field), Some((plain, stamp)));
     }

@@ -28,11 +28,18 @@ pub(crate) struct QueuedStamp {
     pub(crate) cluster: u32,
     pub(crate) index: u64,
     pub(crate) has_claim: bool,
+    /// The message was queued in its own commit, so `index` is only a lower bound.
+    pub(crate) is_estimate: bool,
 }
 
 impl QueuedStamp {
     pub(crate) fn new(Stamp { index, has_claim, .. }: Stamp, cluster_id: u128) -> Self {
-        Self { cluster: cluster_id as u32, index, has_claim }
+        Self { cluster: cluster_id as u32, index, has_claim, is_estimate: false }
+    }
+
+    /// The index of the will's commit is not known yet. `applied` has all messages of the will's connection.
+    pub(crate) fn of_will(applied: LogIndex, cluster_id: u128) -> Self {
+        Self { cluster: cluster_id as u32, index: applied.0 + 1, has_claim: true, is_estimate: true }
     }
 
     /// `None` if the message has come from a backup of another cluster. `queued_at` is the logical time in the message's key.

@@ -16,7 +16,7 @@ use crate::chunks::CHUNK_RECORDS;
 use crate::config::PartitionPolicy;
 use crate::mqtt::message::{Delivery, Message, Terms};
 use crate::mqtt::reason::Reason;
-use crate::mqtt::stamp::Stamp;
+use crate::mqtt::stamp::{QueuedStamp, Stamp};
 use crate::routing::backlog::{IfUnreachable, Outcome};
 use crate::routing::forwarder::Receipt;
 use crate::routing::service::{Parcel, Recipients};
@@ -244,11 +244,9 @@ impl FanOut<'_> {
         let (broker, message) = (self.broker, Arc::clone(&publication.message));
         if self.can_write && queues.reserve(row.session, &row.client, &message).await? {
             let share = others.map(|group| group.share);
-            publication.writes.push(queues.write(
-                row.session,
-                Delivery { message, terms, share },
-                publication.stamp,
-            ));
+            let cluster_id = broker.node.cluster_id()?;
+            let stamp = publication.stamp.map(|stamp| QueuedStamp::new(stamp, cluster_id));
+            publication.writes.push(queues.write(row.session, Delivery { message, terms, share }, stamp));
         } else if let Some(others) =
             others.filter(|others| !others.members.is_empty() || others.unreachable.is_some())
         {

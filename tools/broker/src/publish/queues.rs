@@ -15,7 +15,7 @@ use crate::chunks::CHUNK_RECORDS;
 use crate::clients::full_queues::FullQueue;
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
-use crate::mqtt::stamp::{QueuedStamp, Stamp};
+use crate::mqtt::stamp::QueuedStamp;
 use crate::store::messages::{self, Write};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -64,10 +64,7 @@ impl<'a> Queues<'a> {
         Ok(room.is_left())
     }
 
-    pub(super) fn write(&self, session: u64, delivery: Delivery, stamp: Option<Stamp>) -> Write {
-        let stamp = stamp
-            .zip(self.broker.node.cluster_id().ok())
-            .map(|(stamp, cluster_id)| QueuedStamp::new(stamp, cluster_id));
+    pub(super) fn write(&self, session: u64, delivery: Delivery, stamp: Option<QueuedStamp>) -> Write {
         Write::Enqueue {
             session,
             serial: self.broker.serial.fetch_add(1, Ordering::Relaxed),

@@ -11,6 +11,7 @@ use super::unconfirmed::UnconfirmedMessages;
 use crate::broker::Broker;
 use crate::bugs::Bug;
 use crate::chunks::chunks;
+use crate::clients::client::Client;
 use crate::mqtt::reason::Reason;
 use crate::mqtt::stamp::Stamp;
 use crate::routing::broadcasts::OwnBroadcast;
@@ -24,6 +25,7 @@ use crate::store::tables::Channel;
 /// It borrows nothing from its connection, which may end first.
 pub(crate) struct RetainedBatch {
     pub(crate) publications: Vec<Publication>,
+    pub(crate) client: Arc<Client>,
     pub(crate) channel: Channel,
     /// False for a connection that `serve-local` has kept without a claim.
     pub(crate) has_claim: bool,
@@ -47,6 +49,8 @@ impl RetainedBatch {
         }
 
         let (stamp, claim) = match committed {
+            // The connection has ended without a quorum. Under `serve-local`, the client's next connection needs no claim.
+            Ok(index) if self.client.ended.initialized() => (Stamp::at(index, self.has_claim), Claim::Lost),
             Ok(index) if self.has_claim => (Stamp::at(index, true), Claim::HeldBy(self.channel.connection)),
             Ok(index) => (Stamp::at(index, false), Claim::Waived),
             Err(_) => (Stamp::at(catch_up(broker).await, false), Claim::Lost),

@@ -12,16 +12,14 @@ use super::committed::fan_out_committed;
 use super::fan_out::Publication;
 use super::queues::Queues;
 use crate::broker::Broker;
-use crate::bugs::Bug;
 use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
 use crate::mqtt::message::{Delivery, Message};
 use crate::mqtt::reason::Reason;
-use crate::mqtt::stamp::Stamp;
+use crate::mqtt::stamp::{QueuedStamp, Stamp};
 use crate::routing::broadcasts::OwnBroadcast;
 use crate::status::Quorum;
 use crate::store::messages::Write;
 use crate::store::owed::{Claim, OwedMessages};
-use crate::store::retained;
 use crate::store::sessions::{SessionUpdate, TakenWill, WillPlan};
 use crate::store::tables::Session;
 
@@ -53,24 +51,15 @@ pub(crate) async fn update_session<'a>(
         expected,
         copies: Vec::new(),
         broadcast: broadcast.as_ref().map(|own| own.broadcast.clone()),
-        followed: None,
     };
     if let Some(will) = &plan.expected {
-        if let Some(own) = broadcast.as_ref().filter(|_| !Bug::WillPassesBroadcast.is_back()) {
-            plan.followed = retained::last_broadcast(&broker.node, &will.topic).unwrap_or_default();
-            Box::pin(own.follow(plan.followed.iter().cloned().collect(), &broker.node, &broker.forwarder))
-                .await;
-        }
         // The fan-out serves all who have no copy.
         plan.copies = Box::pin(queue_copies(broker, will)).await.unwrap_or_default();
     }
-    let Transacted { value: SessionUpdate { session, is_changed, mut will }, index, .. } =
+    let Transacted { value: SessionUpdate { session, is_changed, will }, index, .. } =
         broker.sessions.update((client, holder), releases, change, &plan).await?;
     if let Some(session) = session.as_ref().filter(|_| is_changed) {
         broker.own_changes.note_written(&broker.sessions, session);
-    }
-    if let Some(will) = &mut will {
-        will.replaced.take_if(|replaced| plan.followed.as_ref() == Some(replaced));
     }
 
     let mut served = Served::default();
@@ -125,8 +114,7 @@ async fn queue_copies(broker: &Broker, will: &Arc<Message>) -> Result<Vec<Write>
         Member::Transient(..) => None,
     });
     let wanted: Vec<_> = sessions.into_iter().map(|(row, terms)| (row, terms, None)).chain(members).collect();
-    // The index of the commit is not known yet. It is above the indexes of all messages that the will follows.
-    let stamp = Stamp::at(LogIndex(broker.node.applied().0 + 1), true);
+    let stamp = QueuedStamp::of_will(broker.node.applied(), broker.node.cluster_id()?);
     // The transaction also has the session, and the retained copy.
     let (mut queues, mut copies, mut bytes) = (Queues::new(broker), Vec::new(), 0);
     for (row, terms, share) in wanted {

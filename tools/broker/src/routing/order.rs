@@ -30,16 +30,24 @@ pub(crate) struct DeliveryOrder {
 impl DeliveryOrder {
     /// Notes a message on its way into mailboxes. Returns whether a newer message has gone there already.
     pub(crate) fn note_dispatched(&self, message: &Message, stamp: Stamp, was_held: bool) -> bool {
-        self.dispatched.note(order_keys(message, 0, stamp.has_claim), (stamp.index, 0), was_held)
+        let keys = publisher_key(message, 0, stamp).into_iter().chain(topic_key(message, 0));
+        self.dispatched.note(keys, (stamp.index, 0), was_held)
     }
 
-    /// Notes a message on its way to the connection of a durable session. Returns whether that connection has got a newer message.
+    /// Notes a message on its way to a durable session. Returns whether the connection has got a newer message of the publisher.
     pub(crate) fn note_sent(&self, connection: u64, message: &Message, stamp: Stamp, was_held: bool) -> bool {
-        self.sent.note(
-            order_keys(message, connection, stamp.has_claim),
-            (stamp.index, stamp.routed_at),
-            was_held,
-        )
+        self.sent.note(publisher_key(message, connection, stamp), (stamp.index, stamp.routed_at), was_held)
+    }
+
+    /// The same for the retained messages of the topic, whoever has published them.
+    pub(crate) fn note_retained(
+        &self,
+        connection: u64,
+        message: &Message,
+        stamp: Stamp,
+        was_held: bool,
+    ) -> bool {
+        self.sent.note(topic_key(message, connection), (stamp.index, stamp.routed_at), was_held)
     }
 
     /// Log indexes begin again in another cluster.
@@ -50,11 +58,12 @@ impl DeliveryOrder {
     }
 }
 
-/// The hashes of the orders that a message is part of.
-fn order_keys(message: &Message, seed: u64, has_claim: bool) -> impl Iterator<Item = u64> {
-    let of_publisher = has_claim.then(|| xxh3_64_with_seed(message.publisher.as_bytes(), seed));
-    let of_topic = message.retain.then(|| xxh3_64_with_seed(message.topic.as_bytes(), !seed));
-    of_publisher.into_iter().chain(of_topic)
+fn publisher_key(message: &Message, seed: u64, stamp: Stamp) -> Option<u64> {
+    stamp.has_claim.then(|| xxh3_64_with_seed(message.publisher.as_bytes(), seed))
+}
+
+fn topic_key(message: &Message, seed: u64) -> Option<u64> {
+    message.retain.then(|| xxh3_64_with_seed(message.topic.as_bytes(), !seed))
 }
 
 /// The newest time of each key that was used lately.
@@ -77,7 +86,7 @@ impl Default for NewestTimes {
 
 impl NewestTimes {
     /// Returns whether one of the keys has had a newer time.
-    fn note(&self, keys: impl Iterator<Item = u64>, time: Time, was_held: bool) -> bool {
+    fn note(&self, keys: impl IntoIterator<Item = u64>, time: Time, was_held: bool) -> bool {
         let mut is_overtaken = false;
         for key in keys {
             let mut shard = self.shard(key).lock();

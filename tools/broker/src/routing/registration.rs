@@ -41,6 +41,14 @@ impl BrokerRegistration {
         *self.0.lock().await = Some(Registered { offer, service, announced: Some(String::new()) });
     }
 
+    /// The service refers to its broker, so a broker is freed only after this call.
+    #[cfg(feature = "test-hooks")]
+    pub(crate) fn forget(&self) {
+        if let Ok(mut registered) = self.0.try_lock() {
+            *registered = None;
+        }
+    }
+
     /// Returns when the log names the brokers for which messages are kept now, and no others. Cancel-safe.
     pub(crate) async fn announce_backlogs(&self, node: &Node, forwarder: &Forwarder) {
         // The backlogs are read under the lock, so an older list never replaces a newer list.

@@ -22,11 +22,15 @@ pub(crate) fn attach(
 ) -> NodeBuilder {
     let stopping = Arc::clone(status);
     let starting = Arc::clone(status);
-    let running = Arc::clone(running);
+    let running = Arc::downgrade(running);
     // The store runs its prepare hooks for each of these changes. Except after a removal, it can still write then.
     builder
         .prepare("mqtt_clients", move |change| {
-            Box::pin(suspend(Arc::clone(&stopping), running.get().cloned(), change))
+            Box::pin(suspend(
+                Arc::clone(&stopping),
+                running.upgrade().and_then(|running| running.get().cloned()),
+                change,
+            ))
         })
         .rebooted("mqtt_clients", move |_| {
             starting.resume();

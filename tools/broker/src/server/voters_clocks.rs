@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::monitor::POLL_INTERVAL;
 use crate::broker::Broker;
-use crate::clock::TOLERANCE_MS;
+use crate::clock::{OwnClockReading, TOLERANCE_MS};
 use crate::runtime;
 
 const READING_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,13 +34,18 @@ pub(super) async fn follow(broker: Arc<Broker>) {
         }
         was_wrong = is_wrong;
 
-        sleep(READING_INTERVAL).await;
+        let own = OwnClockReading::now();
+        let due_at = Instant::now() + READING_INTERVAL;
+        while Instant::now() < due_at && !own.is_set_since() {
+            sleep(runtime::until_multiple_of(POLL_INTERVAL)).await;
+        }
         read(&broker).await;
     }
 }
 
 /// Returns whether a majority has answered.
 async fn read(broker: &Broker) -> bool {
+    let own = OwnClockReading::now();
     let time = broker.node.majority_time().await;
-    time.map(|time| broker.clock.adjust(time.earliest_unix_ms, time.latest_unix_ms)).is_ok()
+    time.map(|time| broker.clock.adjust(time.earliest_unix_ms, time.latest_unix_ms, own)).is_ok()
 }

@@ -19,7 +19,7 @@ pub(crate) enum Claim {
     Uncontested(Option<u64>),
     /// For a connection that `serve-local` has kept without a claim.
     Waived,
-    /// The commit has failed, so only the table `retained` shows what is owed.
+    /// The commit has failed or has outlasted its connection, so only the table `retained` shows what is owed.
     Lost,
 }
 

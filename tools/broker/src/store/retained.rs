@@ -58,8 +58,10 @@ pub(super) fn put(
         let expires_at_ms = message.expires_at_ms;
         table.insert(&Retained { topic, message: to_extended_field(message, broadcast), expires_at_ms })?;
     } else if broadcast.is_some() {
-        let (message, expires_at_ms) = (Message::default(), Some(TOMBSTONE));
-        let message = to_extended_field(&Message { expires_at_ms, ..message }, broadcast);
+        let expires_at_ms = Some(TOMBSTONE);
+        let publisher = Arc::clone(&message.publisher);
+        let message =
+            to_extended_field(&Message { expires_at_ms, publisher, ..Message::default() }, broadcast);
         table.insert(&Retained { topic, message, expires_at_ms })?;
     } else {
         table.delete(&topic)?;
@@ -83,23 +85,24 @@ pub(super) fn is_stored(
 ) -> Result<bool, ReadError> {
     let stored =
         table.get(&message.topic)?.and_then(|row| from_extended_field::<Message, Broadcast>(&row.message));
-    Ok(stored.is_some_and(|(stored, of)| of.as_ref() == Some(broadcast) && stored.payload == message.payload))
+    // The sweeper may have removed a deletion's tombstone.
+    Ok(stored.map_or(message.payload.is_empty(), |(stored, of)| {
+        of.as_ref() == Some(broadcast) && stored.payload == message.payload
+    }))
 }
 
-/// Whether the topic's retained message has the payload of this message.
-pub(crate) fn has_value(node: &Node, message: &Message) -> Result<bool, ReadError> {
-    let stored =
-        node.table::<Retained>()?.get(&message.topic)?.and_then(|row| from_field::<Message>(&row.message));
-    Ok(stored.is_some_and(|stored| stored.payload == message.payload))
+/// The topic's retained message, or the empty message that deletes a retained message.
+pub(crate) fn message(node: &Node, topic: &str) -> Result<Message, ReadError> {
+    let row = node.table::<Retained>()?.get(topic)?.filter(|row| !is_tombstone(row));
+    Ok(row.and_then(|row| from_field(&row.message)).unwrap_or_else(|| Message {
+        topic: topic.to_owned(),
+        retain: true,
+        ..Message::default()
+    }))
 }
 
-/// The broadcast of the topic's retained message.
-pub(crate) fn last_broadcast(node: &Node, topic: &str) -> Result<Option<Broadcast>, ReadError> {
-    Ok(node.table::<Retained>()?.get(topic)?.as_ref().and_then(broadcast_of))
-}
-
-/// Whether the client has set the topic's retained message at another broker, after `version`. A tombstone names no
-/// client, so any deletion counts.
+/// Whether the client has set the topic's retained message at another broker, after `version`. A tombstone of a
+/// release up to 0.1.4 names no client, and counts for all.
 pub(crate) fn is_set_elsewhere(
     node: &Node,
     topic: &str,
@@ -109,7 +112,7 @@ pub(crate) fn is_set_elsewhere(
     let row = node.table::<Retained>()?.get_versioned(topic)?.filter(|row| row.version > version);
     let stored = row.and_then(|row| from_extended_field::<Message, Broadcast>(&row.record.message));
     Ok(stored.is_some_and(|(message, broadcast)| {
-        (*message.publisher == *client || message.payload.is_empty())
+        (*message.publisher == *client || message.publisher.is_empty())
             && broadcast.is_none_or(|broadcast| broadcast.node != *node.name())
     }))
 }

@@ -38,11 +38,15 @@ impl Routes {
         self.node
             .transaction(|tx| {
                 let (exact, filters) = (tx.open(&self.exact)?, tx.open(&self.filters)?);
-                let node = self.node.incarnation().ok_or(ReadError::Stopped)?.node;
+                let incarnation = self.node.incarnation().ok_or(ReadError::Stopped)?;
+                let node = incarnation.node;
                 let plain = |topic: String| Route { hash: hash(&topic), topic, node };
                 changes.iter().try_for_each(|(interest, is_wanted)| {
                     let Interest { pattern, group, client } = interest.clone();
                     match (interest.is_plain(), is_wanted) {
+                        (true, true) if Bug::RouteLostAtRestart.is_back() && incarnation.starts() > 1 => {
+                            Ok(())
+                        }
                         (true, true) => take_over(&exact, &plain(pattern)),
                         (true, false) => exact.delete_object(&plain(pattern)),
                         (false, true) => filters.insert(&FilterRoute { pattern, node, group, client }),
@@ -64,12 +68,6 @@ impl Routes {
 /// A leader of a release up to 0.1.3 writes nothing for a record that a bag has already, and then deletes the record
 /// with its former owner. So the route is deleted first.
 fn take_over(table: &TxTable<'_, Route>, route: &Route) -> Result<(), TxError> {
-    if Bug::RouteNotRewritten.is_back()
-        && exact_routes(table, &route.topic)?.iter().any(|old| old.node == route.node)
-    {
-        return Ok(());
-    }
-
     table.delete_object(route)?;
     table.insert(route)
 }

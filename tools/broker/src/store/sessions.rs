@@ -7,7 +7,6 @@ use tabularaft::{Node, ReadError, Rejection, Table, Transacted, TransactionError
 use super::messages::{UNTIL_OUTCOME, Write, apply, fence};
 use super::retained::{self, Broadcast};
 use super::tables::{Channel, InFlight, Session, Subscription};
-use crate::bugs::Bug;
 use crate::mqtt::message::Message;
 
 pub(crate) struct Sessions {
@@ -24,9 +23,6 @@ pub(crate) struct WillPlan {
     /// For the queues of durable sessions.
     pub(crate) copies: Vec<Write>,
     pub(crate) broadcast: Option<Broadcast>,
-    /// The broadcast of the topic that has ended before. If the will replaces another message, the copies could pass that message's
-    /// copies, and are left to the fan-out.
-    pub(crate) followed: Option<Broadcast>,
 }
 
 pub(crate) struct SessionUpdate {
@@ -59,10 +55,8 @@ impl WillPlan {
             None
         };
 
-        let is_in_turn = replaced == self.followed || Bug::WillPassesBroadcast.is_back();
         let timeless = |will: &Message| Message { expires_at_ms: None, ..will.clone() };
-        let is_queued =
-            queues && is_in_turn && self.expected.as_deref().map(timeless) == Some(timeless(&message));
+        let is_queued = queues && self.expected.as_deref().map(timeless) == Some(timeless(&message));
         self.copies.iter().filter(|_| is_queued).try_for_each(|copy| apply(tx, copy))?;
         Ok(TakenWill { message, is_queued, replaced })
     }

@@ -131,3 +131,15 @@ async fn the_messages_of_a_replaced_connection_do_not_follow_those_of_its_succes
     assert_eq!(lamp.payloads_until("end").await, ["new"; 4]);
     assert_eq!(replayed(&cluster[1], "set").await, ["new"]);
 }
+
+#[tokio::test]
+async fn a_deletion_by_another_client_does_not_outdate_a_one_shot() {
+    let cluster = start("").await;
+    let mut consumer = subscriber(&cluster[1], Options::transient("consumer"), "command").await;
+    stall(&cluster).await;
+
+    connect_and_go(&cluster[0], &Options::transient("script"), &last_words("command", "end")).await;
+    consumer.publish(retained("command", "")).await;
+    cluster[0].resume();
+    assert_eq!(consumer.payloads_until("end").await, [""]);
+}

@@ -106,3 +106,28 @@ async fn a_connection_whose_will_was_published_while_its_node_hung_is_closed_and
     cluster.until_metric("cluster_sessions", 1).await;
     assert_eq!(queued_for_monitor(&cluster[1]).await, ["plug"]);
 }
+
+#[tokio::test]
+async fn a_durable_session_gets_each_will_of_a_crowd_with_one_retained_topic_and_ends_on_the_stored_will() {
+    const DEVICES: usize = 60;
+    let cluster = start("").await;
+    let mut devices = Vec::new();
+    for number in 0..DEVICES {
+        let id = number.to_string();
+        devices
+            .push(Options::transient(&id).retained_will("status", &id).connect(&cluster[number % 3]).await);
+    }
+
+    drop(devices);
+    let returns =
+        (0..DEVICES).map(async |number| cluster[(number + 1) % 3].client(&number.to_string()).await);
+    let _devices = futures::future::join_all(returns).await;
+    cluster.until_metric("cluster_queued", DEVICES as u64).await;
+
+    let stored = replayed(&cluster[0], "status").await.remove(0);
+    let mut monitor = Options::durable("monitor").connect(&cluster[0]).await;
+    for _ in 1..DEVICES {
+        monitor.receive().await;
+    }
+    assert!(monitor.receive().await.payload == stored || monitor.receive().await.payload == stored);
+}
