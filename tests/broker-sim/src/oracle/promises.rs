@@ -122,7 +122,7 @@ impl<'h> Oracle<'h> {
         let first_suback_ms = session.iter().find_map(|connection| connection.subscribed_ms);
 
         for message in self.history.messages.iter().filter(|message| !got.contains(&message.original)) {
-            let is_queued = subscriber.client.qos > 0 && message.qos > 0;
+            let is_queued = subscriber.client.is_durable && subscriber.client.qos > 0 && message.qos > 0;
             let suback_ms = if is_queued { first_suback_ms } else { subscriber.subscribed_ms };
             if self.published_after_ms(message) > suback_ms {
                 let excuses = self.excuses_for(message);
