@@ -40,8 +40,9 @@ impl ClockTest {
     /// Connects and leaves. Returns whether the session was present.
     fn visit(&mut self, host: usize, number: usize, expiry_s: u32) -> bool {
         for _ in 0..100 {
-            let id =
-                self.machine.dial(Identity { role: Role::Device, number, is_durable: true, qos: 0 }, host);
+            let id = self
+                .machine
+                .dial(Identity { role: Role::Device, number, is_durable: true, qos: [0; _] }, host);
             self.machine.send_connect(id, expiry_s, None, None);
             while self.machine.connection(id).is_open() && !self.machine.connection(id).is_accepted() {
                 self.advance(1);
@@ -123,7 +124,7 @@ fn a_message_that_is_published_right_after_the_clock_was_set_keeps_its_whole_lif
     let mut test = ClockTest::new(1);
     test.reboot(0, i64::MIN);
     test.advance(3_000);
-    let id = test.machine.dial(Identity { role: Role::Device, number: 0, is_durable: false, qos: 0 }, 0);
+    let id = test.machine.dial(Identity { role: Role::Device, number: 0, is_durable: false, qos: [0; _] }, 0);
     test.machine.send_connect(id, 0, None, None);
     test.advance(130);
 

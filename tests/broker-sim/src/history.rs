@@ -39,8 +39,8 @@ pub(crate) struct Identity {
     pub(crate) role: Role,
     pub(crate) number: usize,
     pub(crate) is_durable: bool,
-    /// Of its subscriptions.
-    pub(crate) qos: u8,
+    /// Of its subscription to each topic.
+    pub(crate) qos: [u8; TOPICS.len()],
 }
 
 pub(crate) struct Connection {
@@ -125,6 +125,18 @@ impl History {
 }
 
 impl Identity {
+    /// The QoS with which the client gets the message.
+    pub(crate) fn qos_of(self, message: &Message) -> u8 {
+        let topic =
+            TOPICS.iter().position(|topic| *topic == message.topic).expect("there are no other topics");
+        self.qos[topic].min(message.qos)
+    }
+
+    /// Whether the message goes through the queue of a durable session.
+    pub(crate) fn gets_queued(self, message: &Message) -> bool {
+        self.is_durable && self.qos_of(message) > 0
+    }
+
     pub(crate) fn client_id(self) -> String {
         format!("{:?}{}", self.role, self.number)
     }

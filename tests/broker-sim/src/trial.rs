@@ -180,7 +180,7 @@ impl Trial {
 fn draw_subscribers(machine: &mut ClientMachine) -> Vec<Subscriber> {
     let mut clients = Vec::new();
     for number in 0..2 * BROKERS {
-        let qos = machine.pick(&[0, 1, 1, 1, 2]);
+        let qos = machine.pick(&[[0; _], [1; _], [1; _], [2; _], [1, 0, 2]]);
         let is_present = number == 0 || !machine.random.once_in(3);
         clients.extend(is_present.then_some(Identity {
             role: Role::Subscriber,
@@ -192,7 +192,7 @@ fn draw_subscribers(machine: &mut ClientMachine) -> Vec<Subscriber> {
 
     if machine.random.once_in(3) {
         let is_durable = machine.random.once_in(2);
-        clients.extend((0..2).map(|number| Identity { role: Role::Worker, number, is_durable, qos: 1 }));
+        clients.extend((0..2).map(|number| Identity { role: Role::Worker, number, is_durable, qos: [1; _] }));
     }
     clients.into_iter().map(|client| Subscriber::new(machine, client)).collect()
 }

@@ -88,7 +88,12 @@ pub(crate) struct Device {
 impl Device {
     pub(crate) fn new(machine: &mut ClientMachine, number: usize) -> Self {
         Self {
-            client: Identity { role: Role::Device, number, is_durable: machine.random.once_in(3), qos: 0 },
+            client: Identity {
+                role: Role::Device,
+                number,
+                is_durable: machine.random.once_in(3),
+                qos: [0; _],
+            },
             broker: machine.random.below(BROKERS as u64) as Host,
             connection: None,
             acts_at_ms: 0,

@@ -220,7 +220,7 @@ impl ClientMachine {
                     Some(Connack { at_ms: self.now_ms, is_accepted, has_session: connack.session_present });
             }
             Packet::SubAck(_) => {
-                tracing::debug!("c{id} gets a SUBACK for QoS {}", connection.client.qos);
+                tracing::debug!("c{id} gets a SUBACK for QoS {:?}", connection.client.qos);
                 connection.subscribed_ms = Some(self.now_ms);
             }
             Packet::Disconnect(disconnect) => connection.disconnect_code = Some(disconnect.reason_code as u8),

@@ -11,7 +11,7 @@ pub(crate) struct Quitter {
 
 impl Quitter {
     pub(crate) fn connect(machine: &mut ClientMachine, broker: usize) -> Self {
-        let client = Identity { role: Role::Quitter, number: broker, is_durable: false, qos: 0 };
+        let client = Identity { role: Role::Quitter, number: broker, is_durable: false, qos: [0; _] };
         let connection = machine.dial(client, broker);
 
         let connect = rumqttc::Connect { keep_alive: 0, ..rumqttc::Connect::new(client.client_id()) };

@@ -38,7 +38,7 @@ impl Subscriber {
             leaves_at_ms: None,
             broker: client.number % BROKERS,
             is_roaming: machine.random.once_in(3),
-            has_wildcard: machine.random.once_in(2),
+            has_wildcard: machine.random.once_in(2) && client.qos.iter().all(|qos| *qos == client.qos[0]),
             window: machine.pick(&[1, 4, 128, 128]),
             connection: None,
             dials_at_ms: 0,
@@ -105,7 +105,10 @@ impl Subscriber {
             _ if self.has_wildcard => vec!["t/#".to_owned()],
             _ => TOPICS.map(str::to_owned).into(),
         };
-        let filters = patterns.into_iter().map(|pattern| Filter::new(pattern, qos(self.client.qos)));
+        let filters = patterns
+            .into_iter()
+            .zip(self.client.qos)
+            .map(|(pattern, wanted)| Filter::new(pattern, qos(wanted)));
         Packet::Subscribe(Subscribe { pkid: 1, ..Subscribe::new_many(filters, None) })
     }
 

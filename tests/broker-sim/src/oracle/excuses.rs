@@ -44,7 +44,7 @@ impl<'h> Excuses<'h> {
     pub(super) fn for_swap(&self, subscriber: &Connection, late: &Message) -> Excuse {
         let has_resumed = subscriber.client.is_durable
             && subscriber.connack.is_some_and(|connack| connack.at_ms > late.sent_ms);
-        let is_from_queue = subscriber.client.qos > 0 && late.qos > 0;
+        let is_from_queue = subscriber.client.gets_queued(late);
         (has_resumed && is_from_queue && late.retain && self.may_time_out(self.history.publisher(late)))
             .then_some("excused: a resumed session after a take-over that timed out")
     }
@@ -65,7 +65,7 @@ impl<'h> Excuses<'h> {
 
     /// "Full queues".
     pub(super) fn for_full_queue(&self, subscriber: &Connection, message: &Message) -> Excuse {
-        let is_queued = subscriber.client.is_durable && subscriber.client.qos > 0 && message.qos > 0;
+        let is_queued = subscriber.client.gets_queued(message);
         // A queue's debt lasts for a minute, so the faults of earlier rounds count too.
         let was_busy = self.history.faults.iter().any(|fault| {
             fault.kind == FullQueue

@@ -93,7 +93,7 @@ impl<'h> Oracle<'h> {
 
         for late in self.routed_to(subscriber) {
             self.counts.count("checked: deliveries");
-            let is_exactly_once = late.qos == 2 && subscriber.client.qos == 2 && subscriber.client.is_durable;
+            let is_exactly_once = subscriber.client.qos_of(late) == 2 && subscriber.client.is_durable;
             if got[resumed_at..].iter().any(|early| early.id == late.id)
                 || (is_exactly_once && got.iter().any(|early| early.original == late.original))
             {
@@ -122,7 +122,7 @@ impl<'h> Oracle<'h> {
         let first_suback_ms = session.iter().find_map(|connection| connection.subscribed_ms);
 
         for message in self.history.messages.iter().filter(|message| !got.contains(&message.original)) {
-            let is_queued = subscriber.client.is_durable && subscriber.client.qos > 0 && message.qos > 0;
+            let is_queued = subscriber.client.gets_queued(message);
             let suback_ms = if is_queued { first_suback_ms } else { subscriber.subscribed_ms };
             if self.published_after_ms(message) > suback_ms {
                 let excuses = self.excuses_for(message);
