@@ -23,6 +23,9 @@ use crate::clients::jobs::Loan;
 
 const HELD_BYTES_MAX: usize = 2 * BACKLOG_BYTES_MAX;
 
+/// The routing time, which also orders the queues, and then the log index.
+type Place = (u64, u64);
+
 #[derive(Default)]
 pub(crate) struct Inbox {
     /// It is cleared only under the lock of `held`, when the last message is in the mailboxes.
@@ -35,8 +38,8 @@ pub(crate) struct Inbox {
 
 #[derive(Default)]
 struct HeldParcels {
-    /// By routing time, which also orders the queues; then by log index, and then by arrival.
-    parcels: BTreeMap<((u64, u64), u64), (Parcel, Option<Loan>)>,
+    /// By place, and then by arrival.
+    parcels: BTreeMap<(Place, u64), (Parcel, Option<Loan>)>,
     arrivals: u64,
     bytes: usize,
 }
