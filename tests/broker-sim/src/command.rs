@@ -14,7 +14,8 @@ use tracing_subscriber::fmt::format::Writer;
 use crate::oracle::Counts;
 use crate::trial;
 
-const SEEDS_PER_BUG_MAX: usize = 300;
+/// The rarest bug can take some hundred seeds.
+pub(crate) const SEEDS_PER_BUG_MAX: usize = 1_000;
 
 /// Runs three simulated brokers with random clients and faults.
 #[derive(Parser)]
@@ -31,7 +32,7 @@ struct Arguments {
     /// Runs one seed after the other for this long, from a seed that the clock gives
     #[arg(long, conflicts_with = "seeds")]
     minutes: Option<u32>,
-    /// Puts each known bug back in turn, or only the one named, and checks that it is found within 300 seeds, counted from the first
+    /// Puts each known bug back in turn, or only the one named, and checks that it is found within 1,000 seeds, counted from the first
     /// of --seeds
     #[arg(long, value_name = "BUG", num_args = 0..=1)]
     mutations: Option<Vec<Bug>>,

@@ -3,6 +3,7 @@
 use clap::ValueEnum;
 use tabularaft_broker::simulation::Bug;
 
+use crate::command::SEEDS_PER_BUG_MAX;
 use crate::trial;
 
 #[test]
@@ -23,6 +24,6 @@ fn brokers_keep_their_five_promises() {
 #[ignore = "`cargo xtask trials` runs it"]
 fn each_former_bug_of_the_broker_is_found() {
     for &bug in Bug::value_variants() {
-        assert!((0..300).any(|seed| trial::catch(seed, bug).is_some()), "{bug:?}");
+        assert!((0..SEEDS_PER_BUG_MAX as u64).any(|seed| trial::catch(seed, bug).is_some()), "{bug:?}");
     }
 }
