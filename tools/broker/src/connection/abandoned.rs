@@ -8,7 +8,7 @@
 //! * The CONNECT has waited 250 ms, and the client has since changed its durable session, or one of the CONNECT's retained topics, at
 //!   another broker. For a durable session with a message of QoS 2, any wait counts.
 //!
-//! A client closes its socket before it connects again. So each check reads the tables first, and then looks at the socket.
+//! A client closes its socket before it connects again. So the check of a claim reads the tables first, and then looks at the socket.
 
 use std::time::Duration;
 
