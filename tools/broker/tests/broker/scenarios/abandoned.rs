@@ -87,8 +87,9 @@ async fn abandoned_connects_do_not_evict_the_attempt_that_waits_at_the_same_brok
 #[tokio::test]
 async fn a_client_that_does_not_wait_for_its_connack_has_its_message_published() {
     let cluster = start("").await;
-    let mut screen = subscriber(&cluster[1], Options::transient("screen"), "level").await;
+    // The SUBACK comes second, because it shows that every broker has applied this claim. Until then the claim counts as later.
     let _earlier = cluster[2].client("sensor").await;
+    let mut screen = subscriber(&cluster[1], Options::transient("screen"), "level").await;
     for number in 0..12 {
         let options = Options::transient(["sensor", "button"][number % 2]).expiry_s(number as u32 / 6 * 60);
         connect_and_go(&cluster[number / 2 % 3], &options, &last_words("level", &number.to_string())).await;
