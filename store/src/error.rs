@@ -12,6 +12,7 @@ use crate::entry::batch::BatchError;
 use crate::entry::position::{LogIndex, Position};
 use crate::indexes::IndexReadError;
 use crate::os::checksummed::SealError;
+use crate::room::NoRoom;
 use crate::table::digest::TableDigest;
 
 /// An error of the store. After one on the write path the store is poisoned: it serves reads, refuses to apply, and
@@ -188,6 +189,9 @@ pub enum StoreError {
         /// Where the file was.
         file: PathBuf,
     },
+    /// A copy was given up, because it would have filled the volume. The store keeps working.
+    #[error(transparent)]
+    NoRoom(NoRoom),
 }
 
 /// What to do about a damaged database file.

@@ -67,6 +67,7 @@ impl TableView {
         });
 
         Arc::new(Self {
+            first_save: self.first_save.clone(),
             def: Arc::clone(&self.def),
             layout: Arc::clone(&self.layout),
             upgrade: self.upgrade.clone(),

@@ -27,6 +27,7 @@ mod lease;
 mod open;
 mod options;
 mod replicated;
+mod room;
 mod snapshot;
 mod sort;
 mod store;
@@ -76,6 +77,11 @@ pub use replicated::member_change::MemberChange;
 pub use replicated::membership::{Cluster, MemberError, RemovedMember, SystemState};
 pub use replicated::quorum_recovery::Recovery;
 pub use replicated::version_clock::ClockMark;
+#[cfg(feature = "test-hooks")]
+#[doc(hidden)]
+pub use room::IGNORES_ROOM;
+#[doc(hidden)]
+pub use room::{NoRoom, Room, TableSize};
 pub use snapshot::retained_tables::RetainedTables;
 pub use snapshot::staged::{HeldTable, Staging};
 #[doc(hidden)]

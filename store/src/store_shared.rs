@@ -16,6 +16,7 @@ use crate::options::StoreOptions;
 use crate::os::activity::Activity;
 use crate::os::drop_thread::DropThread;
 use crate::os::threads::Running;
+use crate::room::RoomRules;
 use crate::view::View;
 
 /// Readers use only `view`; `state` is locked by the current writer.
@@ -33,6 +34,7 @@ pub(crate) struct Shared {
     pub(crate) checkpoints: parking_lot::Mutex<(u64, Duration)>,
     pub(crate) checkpointing: Arc<Activity>,
     pub(crate) volume: MeasuredVolume,
+    pub(crate) room_rules: parking_lot::Mutex<RoomRules>,
     pub(crate) drop_thread: DropThread,
     pub(crate) options: StoreOptions,
     pub(crate) file: Option<Arc<TablesFile>>,
@@ -67,6 +69,7 @@ impl Shared {
             checkpoints: parking_lot::Mutex::default(),
             checkpointing: Arc::default(),
             volume: MeasuredVolume::default(),
+            room_rules: parking_lot::Mutex::default(),
             drop_thread,
             options,
             file,

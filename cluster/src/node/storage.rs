@@ -9,6 +9,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::disk_failure::bulk_reserve_bytes;
 use tabularaft_engine::replica::{Opened, Replica};
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::log::{LogOptions, RaftLog};
@@ -280,6 +281,7 @@ impl NodeStorage {
             on_change: Some(Arc::new(move || changed.send_replace(()))),
             ..simulation::store_defaults(self.name.clone())
         })?;
+        store.keep_free(bulk_reserve_bytes(&self.config));
         if let Some(dir) = dir.filter(|_| lost_nothing) {
             identity.clear_crash(&dir)?;
         }

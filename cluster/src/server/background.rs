@@ -40,9 +40,10 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 36] = [
+const TASKS: [(&str, When, Run); 37] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica)),
     ("log purge", When::Raft, |_, replica| background::log_purge(replica)),
+    ("unsaved copies", When::Raft, |_, replica| background::unsaved_copies(replica)),
     ("postponed loads", When::Raft, |_, replica| background::postponed_loads(replica)),
     ("view ages", When::Raft, |_, replica| background::view_ages(replica)),
     ("commit index", When::Raft, |_, replica| background::commit_index(replica)),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use tabularaft_engine::base::encoding::encode_message;
 use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::base::runtime::unix_ms;
-use tabularaft_engine::replica::copy_report::CopyReport;
+use tabularaft_engine::replica::copy_report::{CopyReport, tree_bytes};
 use tabularaft_engine::replica::description::describe;
 use tabularaft_engine::replica::read_index::read_index;
 use tabularaft_engine::replica::{Replica, informants};
@@ -198,6 +198,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::Digests { token, of } => compare::answer_for_all(&replica, token, of).await,
         Call::TableDigests { token, tables } => compare::answer_for(&replica, token, &tables).await,
         Call::CopyReport { table } => copy_report(node, &replica, table),
+        Call::TreeBytes { table } => reports::as_answer(&tree_bytes(&replica, table).await),
         Call::CompareIndexes => crate::data::ddl::compare_indexes::answer(&replica).await,
         Call::PreferSource { table, from } => {
             replica.loading.prefer(table, from);
@@ -293,7 +294,11 @@ fn addresses(replica: &Replica, reported: &[NodeAddress]) -> Vec<NodeAddress> {
 }
 
 async fn checkpoint(replica: Arc<Replica>) -> Answer {
-    match tabularaft_engine::base::runtime::blocking(move || replica.store.checkpoint_now(true)).await {
+    match tabularaft_engine::base::runtime::blocking(move || {
+        replica.store.resume_first_saves().and_then(|()| replica.store.checkpoint_now(true))
+    })
+    .await
+    {
         Ok(Ok(())) => Answer::Done,
         Ok(Err(error)) => Answer::Failed(error.to_string()),
         Err(error) => Answer::Failed(error.to_string()),

@@ -33,6 +33,7 @@ impl State {
     pub(crate) fn signal_checkpoint(&mut self, shared: &Shared) {
         // One measurement for both, so that the writer never waits for a checkpoint that is not due.
         let volume = shared.volume.get();
+        shared.volume.promise(self.unsaved.needed_on(volume) + self.saving_bytes);
         shared.control.set_overloaded(self.is_overloaded(shared, volume));
         if self.is_checkpoint_due(shared, volume, HURRY_FACTOR) {
             shared.control.pace.hurry();

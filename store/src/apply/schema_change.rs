@@ -8,10 +8,12 @@ use tabularaft_schema::{CopyMode, Schema, SchemaChange, SchemaError, Table, Tabl
 use crate::apply::writer_state::State;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
+use crate::room::{PageFill, Room};
 use crate::store_shared::Shared;
 use crate::table::catch_up_buffer::CatchUpBuffer;
+use crate::table::first_save::FirstSave;
 use crate::table::load_disc_only::{self, RefillRequest};
-use crate::table::state::TableState;
+use crate::table::state::{Body, TableState};
 
 impl State {
     /// Applies a change from the entry at `at`. A change that is invalid has no effect, on any node.
@@ -68,7 +70,7 @@ impl State {
         touched.push(before.next_table_id());
         for id in &touched {
             let was_held = self.tables.contains_key(id);
-            if let Some(request) = self.follow_schema(*id, &before, at)? {
+            if let Some(request) = self.follow_schema(*id, &before, at, shared)? {
                 load_disc_only::start(shared, self, request)?;
             }
             let is_given_up = was_held && !self.tables.contains_key(id);
@@ -83,6 +85,7 @@ impl State {
         id: TableId,
         before: &Schema,
         at: LogIndex,
+        shared: &Shared,
     ) -> Result<Option<RefillRequest>, StoreError> {
         let schema = Arc::clone(&self.cluster.schema);
         let wanted = schema.table_by_id(id).and_then(|table| Some((table, table.mode_on(&self.node)?)));
@@ -94,7 +97,10 @@ impl State {
             }
             (Some((table, mode)), true) => {
                 self.follow_definition(table, at);
-                return self.follow_mode(table, mode);
+                if !table.def.options.local_content {
+                    return Ok(self.follow_mode(table, mode));
+                }
+                self.follow_local_mode(id, mode, shared)?;
             }
             (Some((table, mode)), false)
                 if before.table_by_id(id).is_some() && !table.def.options.local_content =>
@@ -178,22 +184,61 @@ impl State {
         Ok(())
     }
 
-    fn follow_mode(&mut self, table: &Table, mode: CopyMode) -> Result<Option<RefillRequest>, StoreError> {
-        let ticket = self.next_ticket();
-        let Some(state) = self.tables.get_mut(&table.id) else { return Ok(None) };
-        if state.mode == mode {
-            return Ok(None);
+    /// Repeats a first save that was given up.
+    pub(crate) fn resume_first_save(&mut self, id: TableId, shared: &Arc<Shared>) -> Result<(), StoreError> {
+        let mode = self.cluster.schema.table_by_id(id).and_then(|table| table.mode_on(&self.node));
+        let Some((table, mode)) = self.tables.get_mut(&id).zip(mode) else { return Ok(()) };
+        if table.saved.is_some() || !matches!(table.first_save, FirstSave::GivenUp(_)) {
+            return Ok(());
         }
         if table.def.options.local_content {
-            self.local.set_mode(&self.cluster.system, state, mode)?;
-            self.note_changed(table.id);
-            return Ok(None);
+            return self.follow_local_mode(id, mode, shared);
         }
+
+        table.begin_first_save();
+        table.place_indexes();
+        self.save_soon(id);
+        crate::indexes::start_wanted_of(shared, self, &[id])
+    }
+
+    /// Local content gets to its own file in one transaction, so a table that does not fit keeps the mode `ram`.
+    pub(crate) fn follow_local_mode(
+        &mut self,
+        id: TableId,
+        mode: CopyMode,
+        shared: &Shared,
+    ) -> Result<(), StoreError> {
+        let Some(table) = self.tables.get_mut(&id) else { return Ok(()) };
+        let needed_bytes = match &table.body {
+            Body::Memory { records, .. } if mode.is_on_disk() && !table.mode.is_on_disk() => {
+                PageFill::of(records).tree_bytes
+            }
+            _ => 0,
+        };
+
+        match Room::outside_file(shared).take(id, &table.def.name, 0, needed_bytes) {
+            Err(_) if matches!(table.first_save, FirstSave::GivenUp(_)) => return Ok(()),
+            Err(why) => table.give_up_first_save(why),
+            Ok(()) => {
+                table.end_first_save();
+                if table.mode != mode {
+                    self.local.set_mode(&self.cluster.system, table, mode)?;
+                }
+            }
+        }
+        self.note_changed(id);
+        Ok(())
+    }
+
+    fn follow_mode(&mut self, table: &Table, mode: CopyMode) -> Option<RefillRequest> {
+        let ticket = self.next_ticket();
+        let state = self.tables.get_mut(&table.id).filter(|state| state.mode != mode)?;
+
         // The log alone cannot restore a table that began in memory.
         self.wake_checkpoint_after_publish |= !state.mode.is_on_disk();
         let ticket = state.set_mode(mode, self.file.is_some(), ticket);
         self.note_changed(table.id);
         self.unsaved.anything = true;
-        Ok(ticket.map(|ticket| RefillRequest { table: table.id, ticket }))
+        ticket.map(|ticket| RefillRequest { table: table.id, ticket })
     }
 }

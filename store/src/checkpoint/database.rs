@@ -158,6 +158,12 @@ impl TablesFile {
         self.file.len().unwrap_or(self.opened_bytes)
     }
 
+    /// What the file takes of its volume. redb doubles the length, so up to half of the file is a hole.
+    pub(crate) fn taken_bytes(&self) -> u64 {
+        let bytes = self.bytes();
+        bytes - self.file.hole_bytes_before(bytes)
+    }
+
     /// Closes the file, although views or unfinished copies may still refer to it.
     pub(crate) fn close(&self) {
         // The database first: it marks the file as closed in order. If a copy is just being written, it does not, and

@@ -164,6 +164,10 @@ impl DiskFile for DetachableFile {
         self.attached()?.reserve(bytes)
     }
 
+    fn hole_bytes_before(&self, end: u64) -> u64 {
+        self.attached().map_or(0, |file| file.hole_bytes_before(end))
+    }
+
     fn drop_cache(&self) -> io::Result<()> {
         self.attached()?.drop_cache()
     }

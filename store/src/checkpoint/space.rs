@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::os::files::FileSystem;
 
-pub(super) const PAGE_BYTES: u64 = 4096;
+pub(crate) const PAGE_BYTES: u64 = 4096;
 /// What is left for the database's own bookkeeping, and for the identity file.
 pub(super) const SPARE_BYTES: u64 = 512 << 10;
 /// A volume with less free space is nearly full.
@@ -76,11 +76,17 @@ pub(super) fn free_bytes(path: &Path, files: &dyn FileSystem) -> u64 {
 pub(crate) struct MeasuredVolume {
     free_bytes: AtomicU64,
     file_bytes: AtomicU64,
+    /// What the changes that no checkpoint has yet may need.
+    promised_bytes: AtomicU64,
 }
 
 impl Default for MeasuredVolume {
     fn default() -> Self {
-        Self { free_bytes: AtomicU64::new(u64::MAX), file_bytes: AtomicU64::new(0) }
+        Self {
+            free_bytes: AtomicU64::new(u64::MAX),
+            file_bytes: AtomicU64::new(0),
+            promised_bytes: AtomicU64::new(0),
+        }
     }
 }
 
@@ -90,6 +96,14 @@ impl MeasuredVolume {
             free_bytes: self.free_bytes.load(Ordering::Relaxed),
             file_bytes: self.file_bytes.load(Ordering::Relaxed),
         }
+    }
+
+    pub(crate) fn promised_bytes(&self) -> u64 {
+        self.promised_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn promise(&self, bytes: u64) {
+        self.promised_bytes.store(bytes, Ordering::Relaxed);
     }
 
     pub(crate) fn set(&self, free_bytes: u64, file_bytes: u64) {

@@ -121,7 +121,7 @@ impl Worker for CheckpointThread {
 }
 
 /// Holds the writer's lock to freeze the changes and to record what is on disk, not during the write.
-fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreError> {
+fn checkpoint(shared: &Arc<Shared>, file: &Arc<TablesFile>) -> Result<Outcome, StoreError> {
     shared.check()?;
     let mut state = shared.lock();
     if state.is_staged() {
@@ -145,9 +145,15 @@ fn checkpoint(shared: &Shared, file: &Arc<TablesFile>) -> Result<Outcome, StoreE
     if should_spill(&job, shared.options.slice_bytes(), volume, needed) {
         shared.checkpointing.during(|| spill(&mut job, shared, file));
     }
+    shared.checkpointing.during(|| job.write_first_saves(shared, file))?;
+
     // After the freeze, so that the sync covers every entry of this checkpoint.
     shared.options.purge_limit.sync_log();
     let position = job.cluster.applied;
+    for table in job.tables.iter().filter(|table| table.unreferred.is_some()) {
+        shared.room_rules.lock().forget(table.id);
+    }
+
     let is_current = || shared.epoch() == epoch;
     let written = shared.checkpointing.during(|| {
         job.write(file, || {

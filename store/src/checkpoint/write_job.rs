@@ -46,6 +46,8 @@ pub(crate) enum TableWork {
     Nothing,
     /// All records go into a new generation.
     Whole(MemoryTable),
+    /// The same, as a bulk write before the checkpoint's own transaction; see `first_saves.rs`.
+    FirstSave(MemoryTable),
     /// The records under these keys, or their absence.
     Keys { changed: DirtyKeys, records: MemoryTable },
     /// The same, after they were copied to a temporary file.
@@ -171,7 +173,7 @@ impl TableJob {
         let mut tree = OpenTree::new(file, transaction, self.id, self.generation)?;
         match std::mem::replace(&mut self.work, TableWork::Nothing) {
             TableWork::Nothing => Ok(()),
-            TableWork::Whole(records) => {
+            TableWork::Whole(records) | TableWork::FirstSave(records) => {
                 let written = records.sorted(|sorted| {
                     layout::insert_sorted(&mut tree.rows, sorted.take_while(|_| !file.has_failed()))
                 });

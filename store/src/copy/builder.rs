@@ -8,10 +8,11 @@ use super::chunk::WireChunk;
 use super::disk_writer::{DiskWriter, write_table};
 use super::error::ChunkError;
 use super::loaded_table::{LoadedRecords, LoadedTable};
-use crate::checkpoint::{Generation, TablesFile};
+use crate::checkpoint::{GenerationWriter, TablesFile, WrittenTree};
 use crate::error::StoreError;
 use crate::maps::{HashedBuilder, MemoryTable, OrderedBuilder};
 use crate::os::threads::Threads;
+use crate::room::{BulkWrite, TableSize};
 use crate::sort::SortSpace;
 use crate::table::digest::TableDigest;
 use crate::table::dirty_keys::DirtyKeys;
@@ -22,8 +23,8 @@ use crate::table::disk_records::DiskRecords;
 pub struct TableBuilder {
     id: TableId,
     def: Arc<TableDef>,
-    mode: CopyMode,
-    file: Option<Arc<TablesFile>>,
+    /// For a copy that is gathered in memory, and then written to the disk.
+    writer: Option<GenerationWriter>,
     threads: Arc<dyn Threads>,
     target: Target,
     progress: Received,
@@ -68,13 +69,15 @@ impl TableBuilder {
         threads: &Arc<dyn Threads>,
         space: &SortSpace,
     ) -> Self {
-        let target = match (mode, file) {
-            (CopyMode::DiscOnly, Some(file)) => Target::Disk(Box::new(DiskWriter::new(file, id, space))),
+        let room = BulkWrite::new(space.store(), id, def.name.clone());
+        let mut writer = file.filter(|_| mode.is_on_disk()).map(|file| GenerationWriter::new(file, room));
+        let target = match writer.take_if(|_| mode == CopyMode::DiscOnly) {
+            Some(writer) => Target::Disk(Box::new(DiskWriter::new(writer, space))),
             _ if def.kind == TableKind::Set => Target::Hashed(HashedBuilder::new()),
             _ => Target::Ordered(OrderedBuilder::new()),
         };
         let (progress, digest) = (Received::default(), TableDigest::default());
-        Self { id, def, mode, file: file.cloned(), threads: Arc::clone(threads), target, progress, digest }
+        Self { id, def, writer, threads: Arc::clone(threads), target, progress, digest }
     }
 
     /// The table this builds a copy of.
@@ -89,6 +92,20 @@ impl TableBuilder {
         if matches!(self.target, Target::Hashed(_)) && self.progress.records == 0 {
             self.target = Target::Hashed(HashedBuilder::in_order_of(seed));
         }
+    }
+
+    /// Before the first chunk: the source's table has this size.
+    ///
+    /// # Errors
+    /// The table cannot fit on the volume.
+    #[doc(hidden)]
+    pub fn expect_size(&mut self, size: TableSize) -> Result<(), StoreError> {
+        let writer = if let Target::Disk(disk) = &mut self.target {
+            Some(&mut disk.writer)
+        } else {
+            self.writer.as_mut()
+        };
+        writer.map_or(Ok(()), |writer| writer.room.expect(size))
     }
 
     /// How far the copy has come, and where it resumes.
@@ -141,29 +158,22 @@ impl TableBuilder {
         if !self.progress.complete {
             return Err(self.refused(ChunkError::Completeness { complete: false }));
         }
-        let (records, generation) = match self.target {
+        let (records, tree) = match self.target {
             Target::Disk(writer) => {
-                let (generation, table) = writer.finish()?;
+                let (tree, table) = writer.finish()?;
                 let records = DiskRecords::of(table, self.progress.records, self.progress.bytes);
-                (LoadedRecords::Disk(records), Some(generation))
+                (LoadedRecords::Disk(records), Some(tree))
             }
             Target::Ordered(builder) => {
-                saved(MemoryTable::Ordered(builder.finish()), self.mode, self.id, self.file, &*self.threads)?
+                saved(MemoryTable::Ordered(builder.finish()), self.writer, &*self.threads)?
             }
             Target::Hashed(builder) => {
-                saved(MemoryTable::Hashed(builder.finish()), self.mode, self.id, self.file, &*self.threads)?
+                saved(MemoryTable::Hashed(builder.finish()), self.writer, &*self.threads)?
             }
         };
         let (digest, bytes) = (self.digest, self.progress.bytes);
-        let table = LoadedTable {
-            id: self.id,
-            records,
-            digest,
-            bytes,
-            generation,
-            unsaved_keys: 0,
-            unsaved_bytes: 0,
-        };
+        let table =
+            LoadedTable { id: self.id, records, digest, bytes, tree, unsaved_keys: 0, unsaved_bytes: 0 };
         Ok(UncheckedTable { name: self.def.name.clone(), table })
     }
 
@@ -190,16 +200,14 @@ impl TableBuilder {
 
 fn saved(
     records: MemoryTable,
-    mode: CopyMode,
-    id: TableId,
-    file: Option<Arc<TablesFile>>,
+    writer: Option<GenerationWriter>,
     threads: &dyn Threads,
-) -> Result<(LoadedRecords, Option<Generation>), StoreError> {
-    let Some(file) = file.filter(|_| mode.is_on_disk()) else {
+) -> Result<(LoadedRecords, Option<WrittenTree>), StoreError> {
+    let Some(writer) = writer else {
         return Ok((LoadedRecords::Memory { records, changed: DirtyKeys::whole() }, None));
     };
-    let generation = write_table(&file, id, &records, threads)?;
-    Ok((LoadedRecords::Memory { records, changed: DirtyKeys::default() }, Some(generation)))
+    let tree = write_table(writer, &records, threads)?;
+    Ok((LoadedRecords::Memory { records, changed: DirtyKeys::default() }, Some(tree)))
 }
 
 impl UncheckedTable {

@@ -85,22 +85,22 @@ impl CatchUp {
     /// Writes those changes into the copy on disk. The caller must not hold the writer.
     ///
     /// # Errors
-    /// The disk failed, or the store was closed.
+    /// The volume has no room, the disk failed, or the store was closed.
     pub fn save(&mut self, store: &Store) -> Result<(), StoreError> {
         let shared = store.shared();
         let Some(file) = &shared.file else { return Ok(()) };
-        let Some(generation) = self.table.generation.take() else { return Ok(()) };
+        let Some(tree) = self.table.tree.take() else { return Ok(()) };
 
         let changes = match &mut self.table.records {
             LoadedRecords::Memory { records, changed } => std::mem::take(changed).changes_in(records),
             LoadedRecords::Disk(records) => std::mem::take(&mut records.pending),
         };
-        let writer = GenerationWriter::resume(file, self.table.id, generation);
+        let mut writer = GenerationWriter::resume(file, tree.room, tree.generation);
         writer.apply(&changes)?;
         drop(changes);
 
-        let (generation, disk) = writer.finish()?;
-        self.table.generation = Some(generation);
+        let (tree, disk) = writer.finish()?;
+        self.table.tree = Some(tree);
         self.table.unsaved_keys = 0;
         self.table.unsaved_bytes = 0;
         if let LoadedRecords::Disk(records) = &mut self.table.records {
@@ -157,7 +157,7 @@ impl CatchUp {
             }
             LoadedRecords::Disk(records) => drop(records.apply(change)?),
         }
-        if self.table.generation.is_some() {
+        if self.table.tree.is_some() {
             self.table.unsaved_keys += 1;
             self.table.unsaved_bytes += effect.bytes_max();
         }

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::TableId;
-
 use super::row_sorter::RowSorter;
-use crate::checkpoint::{DiskTable, Generation, GenerationWriter, TablesFile};
+use crate::checkpoint::{DiskTable, GenerationWriter, WrittenTree};
 use crate::error::StoreError;
 use crate::maps::{MemoryTable, OrderedBuilder, OrderedMap};
+use crate::os::activity::note_step;
 use crate::os::threads::{self, Threads};
-use crate::sort::SortSpace;
+use crate::sort::{SortSpace, is_lack_of_room};
 use crate::table::row::RowRef;
 
 /// How much is gathered before it is written in one transaction, in key order: large enough that the sync at its end
@@ -20,7 +19,7 @@ const BATCH_BYTES: usize = TRANSACTION_BYTES / 2;
 
 /// Fills one generation. Each transaction is durable when it ends, but nothing refers to the generation yet.
 pub(super) struct DiskWriter {
-    writer: GenerationWriter,
+    pub(super) writer: GenerationWriter,
     gathered: OrderedMap,
     gathered_bytes: usize,
     space: SortSpace,
@@ -31,9 +30,9 @@ pub(super) struct DiskWriter {
 }
 
 impl DiskWriter {
-    pub(super) fn new(file: &Arc<TablesFile>, table: TableId, space: &SortSpace) -> Self {
+    pub(super) fn new(writer: GenerationWriter, space: &SortSpace) -> Self {
         Self {
-            writer: GenerationWriter::new(file, table),
+            writer,
             gathered: OrderedMap::new(),
             gathered_bytes: 0,
             space: space.clone(),
@@ -44,12 +43,22 @@ impl DiskWriter {
 
     /// Takes a record, in any order.
     pub(super) fn push(&mut self, key: &[u8], row: RowRef<'_>) -> Result<(), StoreError> {
+        self.gather_or_sort(key, row).map_err(|error| self.explain(error))
+    }
+
+    /// A sort without room ends the copy as a tree without room does.
+    fn explain(&self, error: StoreError) -> StoreError {
+        if is_lack_of_room(&error) { self.writer.room.give_up() } else { error }
+    }
+
+    fn gather_or_sort(&mut self, key: &[u8], row: RowRef<'_>) -> Result<(), StoreError> {
         if self.sorter.is_none() && self.last_key.as_slice() <= key {
             key.clone_into(&mut self.last_key);
             return self.gather(key, row);
         }
 
-        let sorter = self.sorter.get_or_insert_with(|| RowSorter::new(&self.space));
+        let sorter =
+            self.sorter.get_or_insert_with(|| RowSorter::new(&self.space, self.writer.room.spare_bytes()));
         // The gathered keys lie all over the table, and only what follows the last key of a tree is written in full pages.
         if std::mem::take(&mut self.gathered_bytes) > 0 {
             std::mem::take(&mut self.gathered).iter().try_for_each(|(key, row)| sorter.push(key, row))?;
@@ -71,8 +80,8 @@ impl DiskWriter {
     }
 
     /// Writes what is left, and returns the records as they are on disk.
-    pub(super) fn finish(mut self) -> Result<(Generation, Arc<DiskTable>), StoreError> {
-        self.gather_sorted()?;
+    pub(super) fn finish(mut self) -> Result<(WrittenTree, Arc<DiskTable>), StoreError> {
+        self.gather_sorted().map_err(|error| self.explain(error))?;
         self.flush()?;
         self.writer.finish()
     }
@@ -88,15 +97,15 @@ impl DiskWriter {
 ///
 /// Fetching the scattered records of a set waits for the memory, and a transaction waits for the disk. So a second thread
 /// writes one batch while this one collects the next.
-pub(super) fn write_table(
-    file: &Arc<TablesFile>,
-    table: TableId,
+pub(crate) fn write_table(
+    mut writer: GenerationWriter,
     records: &MemoryTable,
     threads: &dyn Threads,
-) -> Result<Generation, StoreError> {
+) -> Result<WrittenTree, StoreError> {
+    writer.room.expect_records(records)?;
+
     records.sorted(|sorted| {
         let mut sorted = sorted.peekable();
-        let mut writer = GenerationWriter::new(file, table);
         let mut batch = next_batch(&mut sorted);
         while sorted.peek().is_some() {
             let write = move || writer.write(batch.iter()).map(|()| writer);
@@ -104,11 +113,12 @@ pub(super) fn write_table(
                 threads::both(threads, "tabularaft-copy", || next_batch(&mut sorted), write)?;
             writer = written?;
             batch = next;
+            note_step();
         }
         writer.write(batch.iter())?;
 
-        let (generation, _) = writer.finish()?;
-        Ok(generation)
+        let (tree, _) = writer.finish()?;
+        Ok(tree)
     })
 }
 

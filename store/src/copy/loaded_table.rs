@@ -2,7 +2,7 @@
 
 use tabularaft_schema::TableId;
 
-use crate::checkpoint::Generation;
+use crate::checkpoint::WrittenTree;
 use crate::maps::MemoryTable;
 use crate::table::digest::TableDigest;
 use crate::table::dirty_keys::DirtyKeys;
@@ -17,7 +17,7 @@ pub struct LoadedTable {
     /// Keys and values together, as they have arrived.
     pub(crate) bytes: u64,
     /// Where they are on disk, in the modes that keep them there.
-    pub(crate) generation: Option<Generation>,
+    pub(crate) tree: Option<WrittenTree>,
     /// How many changes from a catch-up the generation lacks, and their size.
     pub(crate) unsaved_keys: u64,
     pub(crate) unsaved_bytes: usize,

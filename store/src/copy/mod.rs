@@ -13,6 +13,7 @@ pub use catch_up::CatchUp;
 pub use chunk::CopyChunk;
 #[cfg(feature = "test-hooks")]
 pub(crate) use chunk::WireChunk;
+pub(crate) use disk_writer::write_table;
 pub use error::ChunkError;
 pub(crate) use loaded_table::LoadedRecords;
 pub use loaded_table::LoadedTable;

@@ -1,6 +1,7 @@
 //! An external sort of rows by their storage keys.
 
 use crate::error::StoreError;
+use crate::room::PageFill;
 use crate::sort::{SortSpace, Sorter};
 use crate::table::row::RowRef;
 
@@ -14,15 +15,17 @@ pub(super) struct RowSorter {
     /// Reused for what follows the key.
     tail: Vec<u8>,
     room_bytes: u64,
+    pages: PageFill,
 }
 
 impl RowSorter {
-    /// The runs take at most a third of the free space, because they stay until their rows are in the tree.
-    pub(super) fn new(space: &SortSpace) -> Self {
+    /// The runs stay until their rows are in the tree, so both have to fit into `spare_bytes`.
+    pub(super) fn new(space: &SortSpace, spare_bytes: u64) -> Self {
         Self {
             sorter: space.sorter(),
             tail: Vec::new(),
-            room_bytes: (space.free_bytes() / 3).max(ROOM_BYTES_MIN),
+            room_bytes: spare_bytes.max(ROOM_BYTES_MIN),
+            pages: PageFill::default(),
         }
     }
 
@@ -32,12 +35,12 @@ impl RowSorter {
         row.write_to(&mut self.tail);
         self.tail.extend_from_slice(&key_bytes.to_le_bytes());
 
-        self.room_bytes = self.room_bytes.saturating_sub((key.len() + self.tail.len()) as u64);
+        self.pages.push(key, row);
         self.sorter.push(key, &self.tail)
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.room_bytes == 0
+        self.pages.size.packed_bytes() + self.pages.tree_bytes >= self.room_bytes
     }
 
     pub(super) fn try_for_each(

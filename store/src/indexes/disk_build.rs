@@ -13,6 +13,7 @@ use super::table_indexes::Begun;
 use crate::apply::writer_state::State;
 use crate::checkpoint::{TablesFile, layout};
 use crate::error::StoreError;
+use crate::room::Room;
 use crate::sort::{SortBuffer, SortSpace, SortedCursor, Sorter, is_lack_of_room, reserve_bytes};
 use crate::store_shared::Shared;
 use crate::table::state::TableState;
@@ -178,9 +179,12 @@ impl DiskBuild {
 
         let unwritten = self.indexes.iter().map(|index| index.read.tree_bytes() - index.written.tree_bytes());
         let unwritten_bytes: u64 = unwritten.sum();
+        let written_bytes: u64 = self.indexes.iter().map(|index| index.written.tree_bytes()).sum();
         let is_complete = unwritten_bytes == 0 && self.source.is_none();
 
-        is_complete || unwritten_bytes + reserved_bytes <= free_bytes
+        is_complete
+            || (unwritten_bytes + reserved_bytes <= free_bytes
+                && unwritten_bytes <= Room::outside_file(shared).spare_bytes(written_bytes))
     }
 
     /// Estimates the runs and trees of all records by those that have been read.
@@ -189,7 +193,10 @@ impl DiskBuild {
         let bytes_per_record = read_bytes.div_ceil(self.scan.records.max(1));
         let build_bytes = bytes_per_record.saturating_mul(self.records_total).max(read_bytes);
 
-        DiskBuildStep::LacksRoom { needed_bytes: room_for(build_bytes, shared.options.checkpoint_bytes) }
+        let for_sort = room_for(build_bytes, shared.options.checkpoint_bytes);
+        DiskBuildStep::LacksRoom {
+            needed_bytes: for_sort.max(Room::outside_file(shared).free_bytes_for(build_bytes)),
+        }
     }
 
     fn read_slice(&mut self, shared: &Shared) -> Result<(), StoreError> {

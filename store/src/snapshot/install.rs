@@ -12,7 +12,6 @@ use crate::error::StoreError;
 use crate::indexes;
 use crate::snapshot::staged::Staging;
 use crate::store_shared::Shared;
-use crate::table::state::TableState;
 
 /// Replaces everything but the local tables, first on disk and then in memory.
 ///
@@ -48,7 +47,7 @@ pub(crate) fn install(shared: &Arc<Shared>, staging: Staging) -> Result<(), Stor
 fn write(file: &Arc<TablesFile>, staging: &Staging) -> Result<(), StoreError> {
     let from = staging.cluster.next_index();
     let saved = staging.loaded.values().filter_map(|loaded| {
-        let generation = loaded.generation.as_ref()?.number();
+        let generation = loaded.tree.as_ref()?.generation.number();
         Some((loaded.table(), SavedTable { generation, from, bytes: loaded.bytes }))
     });
     let saved = SavedTrees { tables: saved.lean_collect(), ..SavedTrees::default() };
@@ -68,7 +67,7 @@ fn replace(state: &mut State, staging: Staging, shared: &Arc<Shared>) -> Result<
     for table in schema.tables() {
         let Some(mode) = table.mode_on(&state.node) else { continue };
         if table.def.options.local_content {
-            keep_local(state, table, mode)?;
+            keep_local(state, table, mode, shared)?;
             continue;
         }
         state.await_records(table, mode, crate::entry::position::LogIndex(from.saturating_sub(1)));
@@ -82,10 +81,9 @@ fn replace(state: &mut State, staging: Staging, shared: &Arc<Shared>) -> Result<
     state.remove_local_tables_without_definition()
 }
 
-fn keep_local(state: &mut State, table: &Table, mode: CopyMode) -> Result<(), StoreError> {
-    let is_held = |held: &TableState| held.mode == mode;
-    if state.tables.get(&table.id).is_some_and(is_held) {
-        return Ok(());
+fn keep_local(state: &mut State, table: &Table, mode: CopyMode, shared: &Shared) -> Result<(), StoreError> {
+    if state.tables.contains_key(&table.id) {
+        return state.follow_local_mode(table.id, mode, shared);
     }
     state.create_table(table, mode, crate::entry::position::LogIndex(0))
 }

@@ -23,9 +23,9 @@ impl SortSpace {
         Self { store: shared.options.dir.is_some().then(|| Arc::downgrade(shared)) }
     }
 
-    /// The largest number if the volume does not say.
-    pub(crate) fn free_bytes(&self) -> u64 {
-        self.store.as_ref().and_then(|store| store.upgrade()?.measure_volume()).unwrap_or(u64::MAX)
+    /// The store of the directory.
+    pub(crate) fn store(&self) -> Weak<Shared> {
+        self.store.clone().unwrap_or_default()
     }
 
     /// Follows the size of checkpoints, so that a store with small settings writes runs of small tables too.

@@ -8,6 +8,7 @@ pub(crate) mod digest;
 pub(crate) mod dirty_keys;
 pub(crate) mod disk_overlay;
 pub(crate) mod disk_records;
+pub(crate) mod first_save;
 pub(crate) mod gaps;
 pub(crate) mod key_deletion;
 pub(crate) mod load_disc_only;

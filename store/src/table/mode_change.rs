@@ -8,7 +8,7 @@ use crate::indexes::BuildProgress;
 use crate::maps::MemoryTable;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::Overlay;
-use crate::table::state::{Body, Refill, Saved, TableState, new_memory};
+use crate::table::state::{Body, Refill, TableState, new_memory};
 
 impl TableState {
     /// Changes how the table is held, without an interruption for readers. Returns the ticket if the records now
@@ -18,12 +18,12 @@ impl TableState {
         self.refill = None;
         let ticket = match &mut self.body {
             Body::Memory { .. } if self.loading.is_some() => None,
-            Body::Memory { changed, .. } => {
+            Body::Memory { .. } => {
                 if !mode.is_on_disk() {
                     self.saved = None;
+                    self.end_first_save();
                 } else if durable && self.saved.is_none() {
-                    self.saved = Some(Saved::default());
-                    *changed = DirtyKeys::whole();
+                    self.begin_first_save();
                 }
                 None
             }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, Layout, Schema, Table, TableDef, TableId, TableKind, Upgrade};
 
+use super::first_save::FirstSave;
 use crate::checkpoint::{DiskTable, Generation, TableJob, TableWork, TablesFile};
 use crate::copy::{LoadedRecords, LoadedTable};
 use crate::entry::effect::Effect;
@@ -45,6 +46,7 @@ pub(crate) struct TableState {
     pub(crate) upgrade: Option<Arc<Upgrade>>,
     /// `Some` if the records belong in the checkpoint.
     pub(crate) saved: Option<Saved>,
+    pub(crate) first_save: FirstSave,
     /// `Some` while the records of a disc-only copy are read into memory, because its mode has changed.
     pub(crate) refill: Option<Refill>,
     /// The view of the present state; `None` if the table has changed since.
@@ -127,6 +129,7 @@ impl TableState {
             may_store_indexes: false,
             upgrade: None,
             saved,
+            first_save: FirstSave::Done,
             refill: None,
             view: None,
         }
@@ -148,6 +151,9 @@ impl TableState {
         let RetainedTable { records, from } = retained;
         let mut table = Self::empty(id, def, mode, from, file);
         table.body = Body::in_memory(records, true);
+        if table.saved.is_some() {
+            table.begin_first_save();
+        }
         table.indexes.want_all();
         table
     }
@@ -303,10 +309,13 @@ impl TableState {
             LoadedRecords::Memory { records, changed } => Body::Memory { records, changed },
             LoadedRecords::Disk(records) => Body::Disk(records),
         };
-        let generation = loaded.generation.as_ref().map(Generation::number);
+        let unreferred = loaded.tree.map(|tree| tree.generation);
+        let generation = unreferred.as_ref().map(Generation::number);
         let wanted = durable && (self.mode.is_on_disk() || matches!(self.body, Body::Disk(_)));
-        self.saved =
-            wanted.then_some(Saved { generation, unreferred: loaded.generation, in_checkpoint: false });
+        self.saved = wanted.then_some(Saved { generation, unreferred, in_checkpoint: false });
+        if wanted && generation.is_none() {
+            self.begin_first_save();
+        }
         self.place_indexes();
     }
 
@@ -325,6 +334,7 @@ impl TableState {
             indexes: self.indexes.views(),
             upgrade: self.upgrade.clone(),
             added_at: self.added_at,
+            first_save: self.first_save.clone(),
             refill: self.refill.as_ref().map(|refill| Arc::clone(&refill.progress)),
             records_lease: Default::default(),
         });
@@ -362,7 +372,9 @@ impl TableState {
             Body::Memory { records, changed } => {
                 let changed = std::mem::take(changed);
                 let bytes = records.payload_bytes() as u64;
-                if changed.is_whole() {
+                if changed.is_whole() && !matches!(self.first_save, FirstSave::Done) {
+                    (TableWork::FirstSave(records.clone()), true, bytes)
+                } else if changed.is_whole() {
                     (TableWork::Whole(records.clone()), true, bytes)
                 } else if changed.has_keys() {
                     (TableWork::Keys { changed, records: records.clone() }, false, bytes)
@@ -393,6 +405,10 @@ impl TableState {
         let saved = self.saved.as_mut()?;
         let is_current = saved.generation == Some(generation);
         saved.in_checkpoint |= is_current;
+        if is_current {
+            self.end_first_save();
+        }
+
         let disk = disk.filter(|_| is_current)?;
         let records = match &self.body {
             Body::Disk(records) => DiskRecords { disk: Some(disk.into()), frozen: None, ..records.clone() },

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use tabularaft_schema::{CopyMode, IndexValues, Key, Layout, TableDef, TableId, TableKind, Upgrade};
 
+use super::first_save::FirstSave;
 use crate::copy::CopyChunk;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
@@ -34,6 +35,7 @@ pub struct TableView {
     pub(crate) upgrade: Option<Arc<Upgrade>>,
     pub(crate) indexes: Vec<IndexView>,
     pub(crate) added_at: Option<LogIndex>,
+    pub(crate) first_save: FirstSave,
     pub(crate) refill: Option<Arc<BuildProgress>>,
     /// Leases of one state are one allocation, so that a source computes one digest for all its receivers.
     pub(crate) records_lease: Mutex<Weak<TableView>>,

@@ -17,6 +17,7 @@
 //! | `mutations.rs` | bugs put back on purpose |
 //! | `data_dirs.rs` | data directories that are restored, copied, or without an identity |
 //! | `old_files/` | starts on snapshots that are older than joins, removals and upgrades, and drills beside the original |
+//! | `on_call/` | tight volumes and lasting faults, with an operator who follows the status while clients write |
 //! | `durability.rs` | what synced and written transactions survive |
 //! | `restores/` | deployments, restores and recoveries, against a ledger outside the clusters |
 //! | `shards/`, `shard_losses/` | sharded tables under moves and faults; under restores, losses and full volumes |
@@ -45,6 +46,7 @@ mod log_output;
 mod marks;
 mod mutations;
 mod old_files;
+mod on_call;
 mod operator;
 pub(crate) mod oracle;
 mod order_oracle;

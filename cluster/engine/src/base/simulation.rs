@@ -123,6 +123,12 @@ pub enum Mutation {
     HistoriesUncompared,
     /// A step of a bulk change checks only the filter again.
     SortFieldsUnchecked,
+    /// A copy or a first save that has passed the estimate never looks at the volume again.
+    VolumeUnwatched,
+    /// A member that answers counts as a member that works, even if it refuses the handshake.
+    AnswersTakenForWork,
+    /// The advice replaces tables while clients write.
+    ReplacementAdvised,
 }
 
 struct Simulation {
@@ -144,8 +150,8 @@ mod control {
 
     use rand::SeedableRng;
     use rand::rngs::StdRng;
-    use tabularaft_store::TRUSTS_PAGES;
     use tabularaft_store::maps::RECLAIMS_EARLY;
+    use tabularaft_store::{IGNORES_ROOM, TRUSTS_PAGES};
 
     use crate::base::simulation::{Mutation, NodeFault, Simulation};
 
@@ -184,6 +190,7 @@ mod control {
         RUNNING.set(None);
         RECLAIMS_EARLY.set(false);
         TRUSTS_PAGES.set(false);
+        IGNORES_ROOM.set(false);
     }
 
     /// Reintroduces a bug in the nodes of this thread's simulation.
@@ -193,6 +200,7 @@ mod control {
         running(|simulation| simulation.mutation = mutation);
         RECLAIMS_EARLY.set(mutation == Some(Mutation::VersionReclaimedEarly));
         TRUSTS_PAGES.set(mutation == Some(Mutation::PagesTrusted));
+        IGNORES_ROOM.set(mutation == Some(Mutation::VolumeUnwatched));
     }
 
     /// Reintroduces a bug in all nodes of this process, which need no simulation for it.

@@ -3,13 +3,18 @@
 //! A large entry on a slow link is committed late, and nothing is wrong. On a link that drops large packets the
 //! append fails instead, and so does each further attempt.
 
+use std::fmt::Display;
 use std::sync::{Arc, Weak};
 
 use litemap::LiteMap;
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 
+use super::follower_faults::FollowerFaults;
+use super::handle::RaftHandle;
 use super::types::LogId;
+use crate::base::runtime;
+use crate::base::text::joined;
 
 /// The delivery to each peer that has a link.
 #[derive(Default)]
@@ -26,6 +31,7 @@ struct State {
     accepted: Option<LogId>,
     /// Whether an attempt has failed since `accepted` has changed.
     has_failed: bool,
+    faults: FollowerFaults,
 }
 
 /// An append or a snapshot on its way. It has failed if it is dropped without an answer.
@@ -53,7 +59,35 @@ impl Deliveries {
     }
 }
 
+impl RaftHandle {
+    /// The followers that have lastingly failed to acknowledge this leader's log, each with the last error.
+    pub fn follower_errors(&self) -> Vec<(NodeId, String)> {
+        let deliveries = self.network.deliveries.0.lock().clone();
+        let errors = deliveries.into_iter().filter_map(|(follower, delivery)| {
+            Some((follower, delivery.upgrade()?.0.lock().faults.lasting_error(runtime::now())?.to_owned()))
+        });
+        errors.filter(|_| self.leads()).collect()
+    }
+}
+
+/// Without the names of the types, which openraft puts before the text of an error.
+fn plain_text(error: &dyn Display) -> String {
+    let text = error.to_string();
+    let parts = text
+        .split(": ")
+        .skip_while(|part| part.contains("::") || ["Unreachable node", "NetworkError"].contains(part));
+    joined(parts, ": ")
+}
+
 impl Delivery {
+    pub(super) fn note_heartbeat(&self, error: Option<&impl Display>) {
+        self.0.lock().faults.note_heartbeat(error.map(|error| plain_text(error)), runtime::now());
+    }
+
+    pub(super) fn note_failure(&self, error: &impl Display) {
+        self.0.lock().faults.note_failed_entries(plain_text(error), runtime::now());
+    }
+
     pub(super) fn attempt(self: &Arc<Self>) -> Attempt {
         self.0.lock().under_way += 1;
         Attempt { delivery: Arc::clone(self), is_answered: false }
@@ -68,6 +102,7 @@ impl Attempt {
         if accepted.is_some() && accepted != state.accepted {
             state.accepted = accepted;
             state.has_failed = false;
+            state.faults.note_progress();
         }
     }
 }

@@ -34,6 +34,8 @@ struct State {
     /// When the last sync ended, and how long its entry or vote had waited.
     last_sync: Option<(Instant, Duration)>,
     is_saving_vote: bool,
+    /// Since when Raft's core has waited for the sync of a vote or a truncation.
+    core_waits_since: Option<Instant>,
     /// Until when the election in which this node has voted may still succeed.
     electing_until: Option<Instant>,
     /// The term of a leader that has handed over, and until when its successor may still be syncing its vote.
@@ -49,6 +51,18 @@ impl DiskTimes {
     pub fn last_sync(&self) -> Option<Duration> {
         let (ended, took) = self.0.lock().last_sync?;
         (runtime::now() < ended + REMEMBERED_FOR).then_some(took)
+    }
+
+    /// Awaits a sync during which Raft's core takes no message.
+    pub(super) async fn with_waiting_core<T>(&self, sync: impl Future<Output = T>) -> T {
+        self.0.lock().core_waits_since = Some(runtime::now());
+        let synced = sync.await;
+        self.0.lock().core_waits_since = None;
+        synced
+    }
+
+    pub(crate) fn core_waited(&self) -> Option<Duration> {
+        self.0.lock().core_waits_since.map(|since| runtime::now() - since)
     }
 
     pub(super) fn begin_vote(&self) {

@@ -71,6 +71,8 @@ pub struct RaftHandle {
     /// openraft's own switch holds back only the elections after a timeout.
     pub(super) may_campaign: Arc<AtomicBool>,
     pub(super) heard: HeardLeaders,
+    /// When and why the last snapshot was given up for lack of room.
+    pub(super) refused_snapshot: Arc<Mutex<Option<(std::time::Instant, String)>>>,
     pub(super) divergence: Arc<DivergenceCheck>,
     pub(super) restored_log: Arc<RestoredLogCheck>,
     pub(super) majority: MajorityWatch,
@@ -223,7 +225,7 @@ impl RaftHandle {
         self.raft.runtime_config().elect(campaigns);
     }
 
-    pub(crate) fn may_campaign(&self) -> bool {
+    pub fn may_campaign(&self) -> bool {
         self.may_campaign.load(Ordering::Acquire)
     }
 

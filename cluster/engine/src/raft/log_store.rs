@@ -172,7 +172,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         }
         let began = runtime::now();
         self.times.begin_vote();
-        let saved = written(|done| self.log.save_vote(bytes, done)).await;
+        let saved = self.times.with_waiting_core(written(|done| self.log.save_vote(bytes, done))).await;
         self.times.end_vote(runtime::now() - began);
         saved
     }
@@ -216,7 +216,9 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
-        written(|done| self.log.truncate_after(last.map(|id| id.index), done)).await
+        self.times
+            .with_waiting_core(written(|done| self.log.truncate_after(last.map(|id| id.index), done)))
+            .await
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {

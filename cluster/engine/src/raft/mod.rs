@@ -30,6 +30,7 @@ mod deferred_payloads;
 mod deliveries;
 mod disk_times;
 mod divergence;
+mod follower_faults;
 mod force_single_voter;
 mod foreign_leaders;
 mod give_way;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use futures::{FutureExt, Stream, StreamExt};
+use futures::{FutureExt, Stream, StreamExt, TryStreamExt};
 use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
@@ -196,6 +196,7 @@ impl Link {
         requests: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     ) -> BoxStream<'_, Rpc<AppendResult<TypeConfig>>> {
         let answers = self.dial_for_entries(requests).flatten_stream();
+        let answers = answers.inspect_err(|error| self.delivery.note_failure(error));
 
         let ended = || Err(unreachable_because("the stream was ended"));
         self.network.streams.open(self.target, answers, ended).boxed()
@@ -239,9 +240,10 @@ impl RaftNetworkV2<TypeConfig> for Link {
     ) -> Rpc<AppendResult<TypeConfig>> {
         let (previous, last) = span(&rpc);
         let report = self.network.majority.report_for(self.target);
-        let answer =
-            self.call(&RaftMessage::Append { request: rpc.into(), report }, option.hard_ttl()).await?;
-        append_response(answer, previous, last)
+        let answer = self.call(&RaftMessage::Append { request: rpc.into(), report }, option.hard_ttl()).await;
+        let response = answer.and_then(|answer| append_response(answer, previous, last));
+        self.delivery.note_heartbeat(response.as_ref().err());
+        response
     }
 
     /// Entries are pipelined: requests leave in order over one connection, and answers arrive in order.
@@ -328,7 +330,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         tokio::select! {
             // Both arms may be dropped: an offer that is dropped releases the held view.
             biased;
-            answer = offered => answer.inspect(|_| attempt.answered(last)),
+            answer = offered => answer.inspect(|_| attempt.answered(last)).inspect_err(|error| self.delivery.note_failure(error)),
             closed = cancel => Err(StreamingError::Closed(closed)),
         }
     }

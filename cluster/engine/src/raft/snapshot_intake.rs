@@ -5,6 +5,7 @@ use std::sync::Arc;
 use openraft::storage::{Snapshot, SnapshotMeta};
 use tabularaft_store::{LogIndex, Store};
 
+use super::follower_faults::RECENT;
 use super::handle::RaftHandle;
 use super::role_watch::vote_after;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
@@ -13,7 +14,7 @@ use super::types::{Vote, log_id};
 use crate::base::runtime::Boxed;
 use crate::base::{logging, runtime};
 use crate::rpc::client::Peers;
-use crate::transfer::{OpenedCopy, copies_on_disk};
+use crate::transfer::{CopyError, OpenedCopy, copies_on_disk};
 use crate::transport::fault_log::Report;
 
 impl RaftHandle {
@@ -46,6 +47,15 @@ impl RaftHandle {
         })
     }
 
+    /// Why this node has no room for the snapshot that a leader keeps offering.
+    pub fn why_no_snapshot(&self) -> Option<String> {
+        self.refused_snapshot
+            .lock()
+            .clone()
+            .filter(|(at, _)| runtime::now() < *at + RECENT)
+            .map(|(_, why)| why)
+    }
+
     async fn try_take_snapshot(
         &self,
         store: &Arc<Store>,
@@ -69,8 +79,11 @@ impl RaftHandle {
         let SnapshotOffer { address, token, meta, tables, .. } = offer;
         let copy = OpenedCopy::new(peers, address, token, at, meta, tables);
         let on_disk = copies_on_disk(&store.view());
-        let staging =
-            copy.fetch_store(store, &on_disk, &|_, _| {}).await.map_err(|error| error.to_string())?;
+        let fetched = copy.fetch_store(store, &on_disk, &|_, _| {}).await;
+        let lack_of_room = fetched.as_ref().err().filter(|error| matches!(error, CopyError::NoRoom(_)));
+        *self.refused_snapshot.lock() = lack_of_room.map(|error| (runtime::now(), error.to_string()));
+
+        let staging = fetched.map_err(|error| error.to_string())?;
         let snapshot = Snapshot {
             meta: SnapshotMeta { last_log_id, last_membership: offer.last_membership.into() },
             snapshot: SnapshotData::Received(Box::new(staging)),

@@ -105,6 +105,7 @@ pub(crate) async fn start(
         metrics,
         may_campaign: Arc::new(parts.campaigns.into()),
         heard: HeardLeaders::default(),
+        refused_snapshot: Arc::default(),
         lag: Arc::new(Mutex::new(CommitLag::new(lag_window))),
         divergence: Arc::new(divergence),
         restored_log: Arc::new(restored_log),

@@ -14,6 +14,7 @@ use super::postponed_loads::PostponedLoads;
 use super::reconcile::run;
 use super::record_ends::RecordEnds;
 use super::ttl::Expiry;
+use super::unsaved_copies::UnsavedCopies;
 use super::view_ages::ViewAges;
 
 pub fn commit_index(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
@@ -46,6 +47,10 @@ pub fn record_ends(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
 
 pub fn expiry(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
     run(Expiry::default(), replica)
+}
+
+pub fn unsaved_copies(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
+    run(UnsavedCopies, replica)
 }
 
 pub fn view_ages(replica: Weak<Replica>) -> BoxFuture<'static, ()> {

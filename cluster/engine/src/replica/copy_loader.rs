@@ -8,7 +8,7 @@ use std::time::Instant;
 use litemap::LiteMap;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, Table, TableId, TableName};
-use tabularaft_store::{CopyState, LogIndex, MemberStatus, View, feature_level};
+use tabularaft_store::{CopyState, LogIndex, MemberStatus, TableSize, View, feature_level};
 
 use super::copy_run::{Task, Wanted, copy};
 use super::copy_sources::{Source, why_waiting};
@@ -22,7 +22,7 @@ use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
 use crate::config::downing::OnDown;
 use crate::raft::{Hearing, RaftHandle, last_changes, voters_of};
-use crate::transfer::room::{CopySize, Room};
+use crate::transfer::room::take_least_room;
 use crate::transfer::{CopyError, OpenedCopy};
 use crate::transport::fault_log::Report;
 use crate::write::{Op, Request, held_copies};
@@ -165,10 +165,10 @@ impl CopyLoader {
                     "a copy was not loaded, it is tried again"
                 );
             }
-            if let Some(failed) = run
-                .front()
-                .filter(|_| is_open && matches!(error, CopyError::Failed { .. } | CopyError::Store(_)))
-            {
+            if let Some(failed) = run.front().filter(|_| {
+                is_open
+                    && matches!(error, CopyError::Failed { .. } | CopyError::Store(_) | CopyError::NoRoom(_))
+            }) {
                 replica.loading.note_failure(failed.wanted.table.id, error.to_string());
             }
             // The fault of one table must not keep the others from their source.
@@ -287,16 +287,17 @@ fn take_out_too_large(
     sources: &[Source],
 ) -> LiteMap<TableId, Obstacle> {
     let schema = Arc::clone(replica.store.view().schema());
-    let mut room = Room::of(&replica.store);
+    let mut room = replica.store.room();
     let mut reasons = LiteMap::new_vec();
     wanted.retain(|Wanted { table, mode, .. }| {
         let Some((records, bytes)) = sources.iter().filter_map(|source| source.size_of(table.id)).max()
         else {
             return true;
         };
-        let stores_indexes = schema.layout(table).stores_indexes();
-        let size = CopySize { def: &table.def, stores_indexes, mode: *mode, records, bytes };
-        let Err(no_room) = room.take(&table.def.name, size.on_disk()) else { return true };
+        let Err(no_room) = take_least_room(&mut room, &schema, table, *mode, TableSize::new(records, bytes))
+        else {
+            return true;
+        };
         let why = format!("a copy does not fit on {}: {no_room}", replica.name);
         reasons.insert(table.id, Obstacle { cause: ObstacleCause::NoRoom(why), absent: Vec::new() });
         false

@@ -2,15 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{CopyMode, NodeName, TableId};
-use tabularaft_store::{IndexState, IndexView, LogIndex, TableView};
+use tabularaft_store::{IndexState, IndexView, LogIndex, Room, TableView};
 
 use super::Replica;
+use super::disk_failure::bulk_reserve_bytes;
 use super::progress::ObstacleCause;
 use crate::base::progress::Progress;
 use crate::base::runtime::Boxed;
 use crate::base::{memory_limit, runtime, simulation, system};
 use crate::rpc::client::KnownMember;
 use crate::rpc::message::{Answer, Call, DescribedTable, ReportedState};
+use crate::transfer::room::unsaved_text;
 
 const ANSWER_MS: u64 = 2_000;
 
@@ -22,6 +24,12 @@ pub struct CopyReport {
     pub copy: Option<ReportedCopy>,
     pub is_diskless: bool,
     pub disk_free_bytes: Option<u64>,
+    /// What this copy must leave of the free space: the node's reserve, and the need of the other copies under way.
+    pub disk_reserve_bytes: u64,
+    /// Whether the disk has failed or hangs.
+    pub has_disk_fault: bool,
+    /// Changes as long as a checkpoint makes progress. `None` from releases up to 0.1.4.
+    pub checkpoint_steps: Option<u64>,
     pub resident_bytes: Option<u64>,
     pub memory_limit_bytes: Option<u64>,
 }
@@ -51,7 +59,7 @@ pub struct ReportedCopy {
     pub indexing: Option<Progress>,
     /// The free space for which the build of an index waits.
     pub index_awaits_bytes: Option<u64>,
-    /// Why the transfer waits for free space.
+    /// Why the transfer, or the first save of a loaded copy, waits for free space.
     pub lack_of_room: Option<String>,
     /// The node that has sent the records of an added copy.
     pub source: Option<NodeName>,
@@ -69,6 +77,14 @@ impl CopyReport {
             copy: view.table(table).map(|copy| ReportedCopy::own(replica, copy)),
             is_diskless: replica.member_disks.has_disk(replica.node()) == Some(false),
             disk_free_bytes: replica.store.free_bytes(),
+            disk_reserve_bytes: bulk_reserve_bytes(&replica.config)
+                + view
+                    .tables()
+                    .filter(|copy| copy.id() != table)
+                    .map(|copy| coming_bytes(replica, copy))
+                    .sum::<u64>(),
+            has_disk_fault: replica.disk_failure().is_some() || replica.disk_hung_for().is_some(),
+            checkpoint_steps: Some(replica.store.checkpoint_steps()),
             // It would differ between two runs of a seed.
             resident_bytes: if simulation::is_running() { None } else { system::resident_bytes() },
             memory_limit_bytes: memory_limit::limit_bytes(),
@@ -87,6 +103,11 @@ impl CopyReport {
                 _ => Self::of_older_release(replica, member, table).await,
             }
         })
+    }
+
+    /// The room of the member's volume; `None` if the member has no disk, or does not tell.
+    pub fn room(&self) -> Option<Room> {
+        Some(Room::new(self.disk_free_bytes?, self.disk_reserve_bytes))
     }
 
     async fn of_older_release(
@@ -124,11 +145,16 @@ impl ReportedCopy {
                 ObstacleCause::Holder(_) => None,
             });
 
+        let unsaved = copy.why_unsaved().map(|why| unsaved_text(&replica.name, why));
         let active = copy.indexes().iter().filter(|index| index.is_active());
         let (refilled, to_refill) = copy.refill_progress().unwrap_or_default();
         let awaits_refill = copy.is_read_from_disk() && copy.mode() != CopyMode::DiscOnly;
         Self {
-            mode: Some(copy.mode()),
+            // Local content keeps its former mode while it has no room.
+            mode: unsaved
+                .as_ref()
+                .and_then(|_| replica.store.view().schema().table_by_id(copy.id())?.mode_on(&replica.name))
+                .or(Some(copy.mode())),
             is_loaded: copy.is_ready(),
             is_added: copy.added_at().is_some(),
             is_read_from_disk: copy.is_read_from_disk(),
@@ -141,9 +167,9 @@ impl ReportedCopy {
             all_index_bytes: build_bytes(copy.indexes().iter()),
             transfer: replica.loading.progress(copy.id()),
             refill: awaits_refill.then(|| Progress::of_records(refilled, to_refill)),
-            indexing: active.clone().filter_map(build_progress).max_by_key(|build| build.records),
-            index_awaits_bytes: active.filter_map(IndexView::awaited_free_bytes).max(),
-            lack_of_room,
+            indexing: active.filter_map(build_progress).max_by_key(|build| build.records),
+            index_awaits_bytes: copy.indexes().iter().filter_map(IndexView::awaited_free_bytes).max(),
+            lack_of_room: if copy.is_ready() { unsaved } else { lack_of_room },
             source: source.map(|(name, _)| name),
             failures: attempts.failures,
             last_failure: attempts.last_failure,
@@ -163,6 +189,28 @@ impl ReportedCopy {
             ..Self::default()
         }
     }
+}
+
+/// About what a copy that is under way has yet to write.
+fn coming_bytes(replica: &Replica, copy: &TableView) -> u64 {
+    match (copy.mode(), replica.loading.progress(copy.id())) {
+        (CopyMode::Disc, Some(transfer)) => transfer.bytes_total,
+        (CopyMode::DiscOnly, Some(transfer)) => transfer.bytes_total.saturating_sub(transfer.bytes),
+        _ if copy.is_being_saved() => copy.payload_bytes(),
+        _ => 0,
+    }
+}
+
+/// About what a new copy of this node's records takes on disk; `None` unless this node has loaded the table.
+pub async fn tree_bytes(replica: &Replica, table: TableId) -> Option<u64> {
+    let copy = replica.store.view().table(table).filter(|copy| copy.is_ready()).cloned()?;
+    runtime::blocking(move || copy.tree_bytes()).await.ok()
+}
+
+/// The same of a member; also `None` from a release up to 0.1.4.
+pub async fn tree_bytes_at(replica: &Replica, member: &KnownMember, table: TableId) -> Option<u64> {
+    let Ok(Answer::Json(json)) = call(replica, member, &Call::TreeBytes { table }).await else { return None };
+    serde_json::from_str(&json).ok()
 }
 
 fn build_bytes<'i>(indexes: impl Iterator<Item = &'i IndexView>) -> Option<u64> {

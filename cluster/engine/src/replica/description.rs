@@ -8,7 +8,7 @@ pub fn describe(replica: &Replica) -> Description {
     let tables = view.tables().map(|copy| DescribedTable {
         id: copy.id(),
         name: copy.def().name.to_string(),
-        mode: copy.mode(),
+        mode: copy.effective_mode(),
         loading: !copy.is_ready(),
         records: copy.len(),
         bytes: copy.bytes(),

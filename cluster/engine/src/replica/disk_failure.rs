@@ -35,7 +35,8 @@ impl Replica {
 
     /// For how long the log has waited for the disk, at least.
     pub fn sync_pending_for(&self) -> Option<Duration> {
-        self.raft()?.stalls.waited_at(Stage::Sync)
+        let raft = self.raft()?;
+        raft.stalls.waited_at(Stage::Sync).max(raft.times.core_waited())
     }
 
     /// The same, if that counts as hung.
@@ -79,6 +80,11 @@ impl Replica {
 /// Room for a log of three segments and a checkpoint of as much, and at least for what is written between two checks.
 pub fn working_space_bytes(config: &NodeConfig) -> u64 {
     (6 * config.segment_bytes()).max(24 << 20)
+}
+
+/// What a copy, a restore or the build of an index leaves free, so that the volume does not count as nearly full afterwards.
+pub fn bulk_reserve_bytes(config: &NodeConfig) -> u64 {
+    if simulation::has(Mutation::VolumeUnwatched) { 0 } else { working_space_bytes(config) / 8 * 9 }
 }
 
 /// Waits until log or store have failed; `None`: the replica ends before.

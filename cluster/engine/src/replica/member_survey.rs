@@ -44,11 +44,14 @@ impl MemberSurvey {
             let mut mode = table.mode_on(&member.name);
 
             let content = match (description, loaded) {
-                _ if node == replica.node() => own_content,
+                _ if node == replica.node() => {
+                    mode = view.table(table.id).map(|copy| copy.effective_mode()).or(mode);
+                    own_content
+                }
                 (None, _) => CopyContent::Unknown,
                 (Some(_), None) => CopyContent::Unloaded,
                 (Some(its), Some(held)) => {
-                    // The member may not have applied a change to a mode on disk yet.
+                    // The member may not have applied a change to a mode on disk yet, or have no room for the table.
                     mode = mode.map(|mode| if held.mode.is_on_disk() { mode } else { held.mode });
                     if its.applied < needed { CopyContent::Outdated } else { CopyContent::Current }
                 }

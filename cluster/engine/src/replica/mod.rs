@@ -58,6 +58,7 @@ mod sliced_scan;
 pub mod supervisor;
 mod task_writes;
 pub(crate) mod ttl;
+mod unsaved_copies;
 pub(crate) mod view_ages;
 pub mod waiting;
 mod writes;

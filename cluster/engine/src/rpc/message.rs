@@ -116,6 +116,8 @@ pub enum Call {
     TableDigests { token: u64, tables: Vec<TableId> },
     /// A summary of this node's history, as [`Answer::Json`]. Nodes that understand feature level 5 answer it.
     History,
+    /// What a new copy of this node's table takes on disk, as [`Answer::Json`]. Since release 0.1.5.
+    TreeBytes { table: TableId },
 }
 
 /// Version of the bytes of a call.

@@ -5,8 +5,8 @@
 //!
 //! # Invariants
 //!
-//! No copy begins that cannot fit on its volume (`room.rs`). `data/ddl/copy_room.rs` makes the same check
-//! before a command changes the schema.
+//! No copy begins that cannot fit on its volume (`room.rs`), and the store gives up a copy that turns out not to fit.
+//! `data/ddl/copy_room.rs` checks the likely need before a command changes the schema.
 
 mod digests;
 mod message;

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::TableId;
-use tabularaft_store::View;
+use tabularaft_store::{TableSize, View};
 
 /// A table that the source holds, loaded.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -14,6 +14,10 @@ pub struct OfferedTable {
 }
 
 impl OfferedTable {
+    pub(super) fn size(&self) -> TableSize {
+        TableSize::new(self.records, self.bytes)
+    }
+
     /// What a view offers: every loaded copy, except of tables whose content is private to the node.
     pub(crate) fn of(view: &View) -> Vec<Self> {
         let ready = view.tables().filter(|copy| copy.is_ready() && !copy.def().options.local_content);

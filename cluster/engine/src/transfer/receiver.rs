@@ -10,13 +10,14 @@ use parking_lot::Mutex;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{
-    LoadedTable, LogIndex, Staging, Store, StoreError, TableBuilder, TableDigest, UncheckedTable, View,
+    LoadedTable, LogIndex, NoRoom, Staging, Store, StoreError, TableBuilder, TableDigest, UncheckedTable,
+    View,
 };
 
 use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
 use super::outage::Outage;
-use super::room::{CopySize, NoRoom, Room};
+use super::room::take_least_room;
 use super::stride::Stride;
 use super::view_leases::IDLE;
 use crate::base::concurrent::join_all;
@@ -55,7 +56,13 @@ pub enum CopyError {
     #[error("the tables do not fit on this node: {0}")]
     NoRoom(#[from] NoRoom),
     #[error(transparent)]
-    Store(#[from] tabularaft_store::StoreError),
+    Store(StoreError),
+}
+
+impl From<StoreError> for CopyError {
+    fn from(error: StoreError) -> Self {
+        if let StoreError::NoRoom(why) = error { Self::NoRoom(why) } else { Self::Store(error) }
+    }
 }
 
 /// A view held at a source, and what is in it.
@@ -235,6 +242,7 @@ impl OpenedCopy {
     ) -> Result<UncheckedTable, CopyError> {
         let mut progress =
             Progress { records_total: table.records, bytes_total: table.bytes, ..Progress::default() };
+        builder.expect_size(table.size())?;
         on_progress(progress);
         if table.bytes > CHUNK_BYTES_MIN as u64 {
             let seed = BulkCall::Seed { token: self.token, table: table.id };
@@ -297,13 +305,10 @@ impl OpenedCopy {
 
     /// The node keeps the copies that it has until all new ones are complete.
     fn check_room(&self, store: &Store, staging: &Staging) -> Result<(), NoRoom> {
-        let mut room = Room::of(store);
+        let mut room = store.room();
         for held in staging.tables() {
             if let Some((table, offered)) = staging.schema().table_by_id(held.id).zip(self.offers(held.id)) {
-                let stores_indexes = staging.schema().layout(table).stores_indexes();
-                let &OfferedTable { records, bytes, .. } = offered;
-                let size = CopySize { def: &held.def, stores_indexes, mode: held.mode, records, bytes };
-                room.take(&held.def.name, size.on_disk())?;
+                take_least_room(&mut room, staging.schema(), table, held.mode, offered.size())?;
             }
         }
         Ok(())
@@ -365,7 +370,7 @@ impl OpenedCopy {
 /// The tables whose records this node has on its disk.
 pub fn copies_on_disk(view: &View) -> BTreeSet<TableId> {
     view.tables()
-        .filter(|copy| copy.is_ready() && copy.mode().is_on_disk())
+        .filter(|copy| copy.is_ready() && copy.effective_mode().is_on_disk())
         .map(|copy| copy.id())
         .lean_collect()
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use litemap::LiteMap;
 use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::description::describe;
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::message::{Answer, Call, Description};
-use tabularaft_engine::transport::Refusal;
-use tabularaft_schema::__private::LeanCollect;
+use tabularaft_engine::transport::{ConnectError, Refusal};
 use tabularaft_schema::NodeId;
 
 /// How long a member may take to describe itself.
@@ -27,6 +27,8 @@ pub(in crate::admin) enum MemberReport {
     Gone,
     /// A node of the cluster with this id runs at its address, such as one that has started without its data.
     OtherCluster(u128),
+    /// It refuses this node until an operator changes a setting, such as the secret.
+    Incompatible,
     /// No answer came.
     Unreachable,
 }
@@ -37,7 +39,12 @@ impl MemberReport {
     pub(in crate::admin) fn description(&self) -> Option<&Description> {
         match self {
             Self::Description(description) => Some(description),
-            Self::OtherId(_) | Self::Nothing | Self::OtherCluster(_) | Self::Gone | Self::Unreachable => None,
+            Self::OtherId(_)
+            | Self::Nothing
+            | Self::OtherCluster(_)
+            | Self::Gone
+            | Self::Incompatible
+            | Self::Unreachable => None,
         }
     }
 
@@ -69,6 +76,11 @@ impl MemberReport {
             Err(PeerError::Connect(error)) => match error.refusal() {
                 None => Self::Unreachable,
                 Some(Refusal::ClusterId { ours, .. }) => Self::OtherCluster(*ours),
+                Some(refusal)
+                    if is_of_settings(refusal) && !simulation::has(Mutation::AnswersTakenForWork) =>
+                {
+                    Self::Incompatible
+                }
                 Some(_) => Self::Nothing,
             },
             Err(_) => Self::Unreachable,
@@ -76,14 +88,42 @@ impl MemberReport {
     }
 }
 
-/// Asks every member to describe itself.
-pub(in crate::admin) async fn describe_all(replica: &Arc<Replica>) -> Descriptions {
-    let asked = replica.peers.members().into_iter().map(|member| async move {
-        if member.id == replica.node() {
-            return (member.id, MemberReport::Description(Box::new(describe(replica))));
-        }
-        let answer = replica.peers.call_within(&member.address, &Call::Describe, DESCRIBE_MS).await;
-        (member.id, MemberReport::by(&member, answer))
-    });
-    join_all(asked).await.into_iter().lean_collect()
+/// Asks every member to describe itself. Also returns the errors of the members that do not.
+pub(in crate::admin) async fn describe_all(
+    replica: &Arc<Replica>,
+) -> (Descriptions, LiteMap<NodeId, String>) {
+    let members = replica.peers.members();
+    let answers = join_all(members.iter().map(|member| ask(replica, member))).await;
+
+    let mut descriptions = Descriptions::new();
+    let mut errors = LiteMap::new();
+    for (member, answer) in members.iter().zip(answers) {
+        errors.extend(error_text(&answer).map(|error| (member.id, error)));
+        descriptions.insert(member.id, MemberReport::by(member, answer));
+    }
+    (descriptions, errors)
+}
+
+async fn ask(replica: &Replica, member: &KnownMember) -> Result<Answer, PeerError> {
+    if member.id == replica.node() {
+        return Ok(Answer::Describe(Box::new(describe(replica))));
+    }
+    replica.peers.call_within(&member.address, &Call::Describe, DESCRIBE_MS).await
+}
+
+fn error_text(answer: &Result<Answer, PeerError>) -> Option<String> {
+    match answer {
+        Ok(Answer::Failed(why)) => Some(why.clone()),
+        Ok(_) => None,
+        Err(PeerError::Connect(ConnectError::BackingOff { last, .. })) => Some(last.to_string()),
+        Err(error) => Some(error.to_string()),
+    }
+}
+
+fn is_of_settings(refusal: &Refusal) -> bool {
+    use Refusal::{ClusterName, NoSecretHere, ProtocolVersion, SecretRequired, WrongSecret};
+    matches!(
+        refusal,
+        WrongSecret | SecretRequired | NoSecretHere | ClusterName { .. } | ProtocolVersion { .. }
+    )
 }

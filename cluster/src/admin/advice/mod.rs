@@ -6,5 +6,6 @@
 
 pub(super) mod member_report;
 pub(super) mod roll_call;
+mod stuck_members;
 pub(super) mod warnings;
 pub(super) mod wording;

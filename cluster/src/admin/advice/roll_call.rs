@@ -17,8 +17,9 @@ use tabularaft_store::{Member, MemberStatus, Position, View};
 
 use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
 use crate::membership::changes::join_peer::JoinPeer;
-use crate::membership::roster::details::{self, Reported, Standing};
+use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::placement;
+use crate::membership::roster::standing::Standing;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::membership::rules::cluster_facts::{
     Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
@@ -34,6 +35,8 @@ pub(in crate::admin) struct RollCall<'a> {
     pub(in crate::admin) reports: Vec<Reported>,
     /// Taken after the answers, so that the view of a leader has every entry of the former leaders.
     pub(super) view: Arc<View>,
+    /// Of this node's calls to the members that have not described themselves.
+    pub(super) errors: LiteMap<NodeId, String>,
     further_answers: LiteMap<NodeId, FurtherAnswer>,
 }
 
@@ -46,13 +49,14 @@ enum FurtherAnswer {
 
 impl<'a> RollCall<'a> {
     pub(in crate::admin) async fn take(node: &NodeShared, replica: &'a Arc<Replica>) -> Self {
-        let (descriptions, reports) =
+        let ((descriptions, errors), reports) =
             futures::join!(describe_all(replica), details::of_all(node, replica, DESCRIBE_MS));
         let mut call = Self {
             replica,
             descriptions,
             reports,
             view: replica.store.view(),
+            errors,
             further_answers: LiteMap::new(),
         };
 
@@ -127,6 +131,7 @@ impl<'a> RollCall<'a> {
                 .collect(),
             tables: LiteMap::new(),
             has_waiting_table: false,
+            stays_leaderless: false,
         };
 
         facts.leader = self.leader(&facts);
@@ -137,6 +142,8 @@ impl<'a> RollCall<'a> {
         let reporters = facts.members.iter().filter(|it| facts.leader.is_none_or(|leader| leader == it.node));
         let mut waiting = reporters.filter_map(|it| self.report(it.node)).flat_map(|report| &report.waiting);
         facts.has_waiting_table = waiting.any(|table| !table.lacks_room);
+
+        self.add_stuck_members(&mut facts);
 
         // A sound cluster needs no advice, and may have many tables.
         if facts.has_waiting_table || facts.members.iter().any(|it| !it.is_in_raft || it.fault.is_some()) {
@@ -157,7 +164,8 @@ impl<'a> RollCall<'a> {
             Some(MemberReport::Nothing) if without_data.contains(&node) => Attendance::WithoutData,
             _ if report.is_some_and(|report| report.is_damaged) => Attendance::Stopped,
             Some(MemberReport::Nothing) => Attendance::Starting,
-            Some(MemberReport::OtherId(_) | MemberReport::Unreachable) | None => Attendance::Unreachable,
+            Some(MemberReport::OtherId(_) | MemberReport::Incompatible | MemberReport::Unreachable)
+            | None => Attendance::Unreachable,
         };
 
         let presence = self.presence(node);
@@ -182,6 +190,9 @@ impl<'a> RollCall<'a> {
             applied: self.standing(node).and_then(|standing| standing.applied).or(described_applied),
             fault: None,
             gives_advice: self.standing(node).is_some(),
+            may_answer_leader: false,
+            awaits_newer_log: self.standing(node).is_some_and(|standing| standing.awaits_newer_log),
+            lacks_room: report.is_some_and(|report| report.room_warnings().next().is_some()),
         }
     }
 
@@ -245,6 +256,7 @@ impl<'a> RollCall<'a> {
             let table_facts = TableFacts {
                 copies: survey.placement(self.replica, table),
                 is_restorable: table.def.name.check_not_reserved().is_ok() && !table.def.options.owned,
+                is_read_only: table.def.options.read_only,
                 awaited,
             };
             facts.tables.insert(table.id, table_facts);
@@ -264,6 +276,7 @@ impl<'a> RollCall<'a> {
             Attendance::Running if member.draining => {
                 "it is drained; `store-admin node undrain` on that node ends the drain"
             }
+            _ if self.is_incompatible(node) => "it refuses the connections of this node",
             Attendance::Stopped | Attendance::Unreachable if member.status == MemberStatus::Down => {
                 "it is down"
             }
@@ -292,6 +305,8 @@ impl<'a> RollCall<'a> {
         details.last_log_index = facts.last.map(|last| last.index);
         details.can_vote = facts.runs().then_some(facts.is_in_raft);
         details.has_disk = facts.has_disk;
+        details.last_error =
+            details.last_error.or_else(|| facts.fault.and_then(|_| self.last_error_with(facts.node)));
         details.held_tables = list.map(|list| list.iter().cloned().collect());
 
         match self.description(facts.node) {

@@ -119,9 +119,23 @@ impl WarningList {
         if advising::lacks_quorum(facts) && call.replica.removal().is_none() {
             let unable = facts.members.iter().filter(|member| facts.votes(member.node) && !member.is_in_raft);
             let names = joined(unable.map(|member| call.replica.name_of(member.node)), ", ");
+            let why = if names.is_empty() {
+                "its voters answer, but elect no leader".to_owned()
+            } else {
+                format!("these voters cannot vote: {names}")
+            };
+            self.add(WarningCode::NoQuorum, [format!("the cluster has no quorum; {why}")]);
+        }
+
+        for member in facts
+            .members
+            .iter()
+            .filter(|member| facts.is_stuck(member.node) && call.replica.removal().is_none())
+        {
+            let name = call.replica.name_of(member.node);
             self.add(
-                WarningCode::NoQuorum,
-                [format!("the cluster has no quorum; these voters cannot vote: {names}")],
+                WarningCode::MemberError,
+                call.last_error_with(member.node).map(|why| format!("{name}: {why}")),
             );
         }
 
@@ -166,9 +180,8 @@ impl WarningList {
         leader: Option<&NodeName>,
         on_few_disks: &BTreeMap<TableName, String>,
     ) {
-        let too_large = reports.iter().flat_map(|member| &member.waiting).filter(|table| table.lacks_room);
         self.add(WarningCode::TableWaits, waiting_tables(reports, leader));
-        self.add(WarningCode::CopyLacksRoom, too_large.map(|table| &table.why));
+        self.add(WarningCode::CopyLacksRoom, reports.iter().flat_map(Reported::room_warnings));
         self.add(
             WarningCode::TableSettings,
             BTreeSet::from_iter(reports.iter().flat_map(|member| &member.drift)),

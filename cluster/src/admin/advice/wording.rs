@@ -10,7 +10,8 @@ use super::member_report::MemberReport;
 use super::roll_call::RollCall;
 use super::warnings::WarningCode;
 use crate::membership::roster::status_advice::{AdvisedAction, NextStep};
-use crate::membership::rules::advising::{Advice, Situation, Step, advice};
+use crate::membership::rules::advice_steps::{Advice, LiveRecords, Situation, Step};
+use crate::membership::rules::advising::advice;
 use crate::membership::rules::cluster_facts::{ClusterFacts, MemberFault};
 
 impl RollCall<'_> {
@@ -23,6 +24,7 @@ impl RollCall<'_> {
             Situation::MemberFault(_) => WarningCode::MemberError,
             Situation::NoQuorum => WarningCode::NoQuorum,
             Situation::TableWaits => WarningCode::TableWaits,
+            Situation::LacksRoom => WarningCode::CopyLacksRoom,
             Situation::MemberMissing => WarningCode::MemberMissing,
         };
 
@@ -85,11 +87,11 @@ impl RollCall<'_> {
                     "keep {name} running, let a node with a new data directory join, and then let {name} leave"
                 ),
             ),
-            Step::RemoveCause(_) => (
-                "remove-cause",
-                format!("remove the cause of the error at {name}, which then resumes by itself"),
-            ),
-            Step::BackUp(_) => ("back-up", format!("save the tables of {name}, unless you have this file")),
+            Step::RemoveCause(node) => ("remove-cause", self.cause_text(*node, name)),
+Step::FreeSpace(node) => ("remove-cause", self.room_text(*node, name)),
+Step::StopClients(_) => ("stop-clients", "stop the clients, and keep the application from writing, also in the nodes that you start: a restore below discards such writes".to_owned()),
+Step::StartClients(_) => ("start-clients", "let the clients and the application write again".to_owned()),
+Step::BackUp(_) => ("back-up", format!("save the tables of {name}, unless you have this file")),
             Step::BackUpIfRunning(_) => (
                 "back-up-if-running",
                 format!(
@@ -106,16 +108,8 @@ impl RollCall<'_> {
                      cluster has no access tokens, and no records in tables with local content"
                 ),
             ),
-            Step::Restore { only_if_empty: true, .. } => {
-                ("restore-if-empty", "if these tables then start empty, restore them".to_owned())
-            }
-            Step::Restore { .. } => (
-                "restore",
-                format!(
-                    "before the application writes, restore from the backup of {name}, or from your backup of a higher log index"
-                ),
-            ),
-            Step::Rebuild { .. } => (
+            Step::Restore { only_if_empty, live_records, .. } => restore_text(name, *only_if_empty, *live_records),
+Step::Rebuild { .. } => (
                 "rebuild",
                 format!("on the machine of {name}, rebuild the node, with its --config if it has one"),
             ),
@@ -140,6 +134,25 @@ impl RollCall<'_> {
         }
     }
 
+    fn cause_text(&self, node: NodeId, name: &str) -> String {
+        match self.last_error_with(node) {
+            Some(error) if self.is_incompatible(node) => {
+                format!("give {name} the same settings as the other members, and restart it: {error}")
+            }
+            Some(error) => {
+                format!("remove the cause of the error at {name}, which then resumes by itself: {error}")
+            }
+            None => format!(
+                "check that {name} and the other voters all reach each other; the status at each voter has its errors"
+            ),
+        }
+    }
+
+    fn room_text(&self, node: NodeId, name: &str) -> String {
+        let first = self.report(node).and_then(|report| report.room_warnings().next());
+        format!("free space on the volume of {name}, which then continues by itself: {}", joined(first, ""))
+    }
+
     fn start_text(&self, node: NodeId, name: &str) -> String {
         match self.descriptions.get(&node) {
             _ if self.has_old_files(node) => {
@@ -150,7 +163,11 @@ impl RollCall<'_> {
             Some(MemberReport::Nothing | MemberReport::OtherCluster(_)) => {
                 format!("restart {name} on an intact data directory of this cluster, if it has one")
             }
-            _ => format!("start or reconnect {name}"),
+            _ => format!(
+                "start or reconnect {name}{}; if it runs and finds no peer, restart it with --join {}",
+                joined(self.last_error_with(node).map(|error| format!(" ({error})")), ""),
+                self.replica.advertise
+            ),
         }
     }
 
@@ -172,13 +189,17 @@ impl RollCall<'_> {
                 command.extend(selection.filter(|_| !self.has_all_tables(node)));
                 command
             }
-            Step::Restore { at, only_if_empty, .. } => {
+            Step::Restore { at, live_records, .. } => {
                 let renamed = tables.iter().filter(|(saved, live)| saved != live);
                 let mut command = words(&["restore", file, "--node", &self.address(at)]);
                 command.extend(selection);
                 command
                     .extend(renamed.flat_map(|(saved, live)| words(&["--into", &format!("{saved}={live}")])));
-                command.extend((!only_if_empty).then(|| "--replace".to_owned()));
+                command.extend(words(match live_records {
+                    LiveRecords::Kept => &["--only-absent"],
+                    LiveRecords::Replaced => &["--replace"],
+                    LiveRecords::Refused => &[],
+                }));
                 command
             }
             Step::PutOnDisk { table, mode, .. } => {
@@ -280,6 +301,31 @@ impl RollCall<'_> {
             .address_of(node)
             .or_else(|| Some(self.member(node)?.address.clone()))
             .unwrap_or_default()
+    }
+}
+
+/// Persistent: the codes.
+fn restore_text(name: &str, only_if_empty: bool, live_records: LiveRecords) -> (&'static str, String) {
+    const DELETIONS: &str = "records that were deleted since the backup return";
+
+    match (only_if_empty, live_records) {
+        (true, LiveRecords::Kept) => (
+            "restore-if-empty",
+            format!(
+                "only for a table of which the leader then logs that it `starts again empty`: restore the records that it lacks; {DELETIONS}"
+            ),
+        ),
+        (true, _) => ("restore-if-empty", "if these tables then start empty, restore them".to_owned()),
+        (false, LiveRecords::Kept) => (
+            "restore",
+            format!(
+                "these tables have restarted empty: restore the records that they lack from the backup of {name}; {DELETIONS}"
+            ),
+        ),
+        (false, _) => (
+            "restore",
+            format!("restore from the backup of {name}, or from your backup of a higher log index"),
+        ),
     }
 }
 

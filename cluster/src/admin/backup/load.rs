@@ -8,7 +8,7 @@ use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::write::absent::Insertions;
 use tabularaft_schema::TableName;
-use tabularaft_store::BackupRecord;
+use tabularaft_store::{BackupRecord, TableSize};
 
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, LayoutRequest, RestoreRequest, TableRef,
@@ -20,6 +20,8 @@ const BATCH_BYTES: usize = 256 * 1024;
 /// How long a batch is retried, for example while the cluster has no leader.
 const GIVE_UP_MS: u64 = 60_000;
 const RETRY_MS: u64 = 100;
+/// A restore of this size is a write like any other.
+const UNCHECKED_BYTES: u64 = 1 << 20;
 
 /// A table into which records are loaded.
 #[derive(Clone)]
@@ -47,11 +49,20 @@ pub(super) struct Loader<'a> {
     client: &'a AdminClient,
     under_way: BulkWindow<'a, Answered>,
     received: BTreeMap<TableName, Received>,
+    loaded_bytes: u64,
+    /// Up to here the holders have room.
+    allowed_bytes: u64,
 }
 
 impl<'a> Loader<'a> {
     pub(super) fn new(client: &'a AdminClient) -> Self {
-        Self { client, under_way: BulkWindow::for_operator(), received: BTreeMap::new() }
+        Self {
+            client,
+            under_way: BulkWindow::for_operator(),
+            received: BTreeMap::new(),
+            loaded_bytes: 0,
+            allowed_bytes: UNCHECKED_BYTES,
+        }
     }
 
     /// Takes records to write; waits while too many are under way.
@@ -74,6 +85,26 @@ impl<'a> Loader<'a> {
         if batch.is_empty() { Ok(()) } else { self.begin(target, batch).await }
     }
 
+    pub(super) fn needs_room(&self) -> bool {
+        self.loaded_bytes >= self.allowed_bytes
+    }
+
+    /// Fails if a holder has no room for more records. See [`RestoreRequest::Room`] for `tables`.
+    pub(super) async fn ask_for_room(&mut self, tables: Vec<TableRef>) -> Result<(), AdminError> {
+        // First, so that the volumes show all that was loaded.
+        self.finish().await?;
+
+        let request = AdminRequest::Restore(RestoreRequest::Room { tables, loaded_bytes: self.loaded_bytes });
+        let further_bytes = match ask_patiently(self.client, request).await {
+            Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal)?,
+            Ok(other) => return Err(self.client.unexpected(&other)),
+            Err(error) if error.is_unknown_request() => u64::MAX,
+            Err(error) => return Err(error),
+        };
+        self.allowed_bytes = self.loaded_bytes.saturating_add(further_bytes);
+        Ok(())
+    }
+
     /// Waits until everything is written.
     pub(super) async fn finish(&mut self) -> Result<(), AdminError> {
         while self.await_batch().await? {}
@@ -92,7 +123,8 @@ impl<'a> Loader<'a> {
         }
         let client = self.client;
         let target = target.clone();
-        let bytes = records.iter().map(Bytes::len).sum();
+        let bytes: usize = records.iter().map(Bytes::len).sum();
+        self.loaded_bytes += TableSize::new(records.len() as u64, bytes as u64).packed_bytes();
         let writing = Box::pin(async move {
             let written = write(client, &target, &records).await;
             (target.table.name, written)

@@ -263,6 +263,9 @@ impl<'a> Restore<'a> {
                         self.planned.get(at).map(|planned| planned.prepare(&mut records)).transpose()?;
                     }
                     if let Some(target) = self.targets.get(&table) {
+                        if loader.needs_room() {
+                            loader.ask_for_room(self.targets_from(table)).await?;
+                        }
                         loader.push(target, records).await?;
                     }
                     on_progress(&OperationStatus::running("loading", done));
@@ -277,6 +280,15 @@ impl<'a> Restore<'a> {
         loader.finish().await?;
         on_progress(&OperationStatus::running("comparing", done));
         Ok(())
+    }
+
+    /// The tables that get records from this place in the backup on, under their final names.
+    fn targets_from(&self, position: usize) -> Vec<TableRef> {
+        let left = self.planned.iter().filter(|planned| planned.position >= position);
+        left.filter_map(|it| {
+            Some(TableRef { name: it.def.name.clone(), id: self.targets.get(&it.position)?.table.id })
+        })
+        .collect()
     }
 
     /// The hidden tables that have been created.

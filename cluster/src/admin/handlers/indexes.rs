@@ -2,24 +2,54 @@
 
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::text::size_text;
-use tabularaft_schema::{IndexDef, TableName};
+use tabularaft_engine::replica::copy_report::CopyReport;
+use tabularaft_schema::{CopyMode, IndexDef, TableName};
 use tabularaft_store::{IndexState, IndexView};
 
 use super::response::{no_table, replica, start_operation};
 use crate::admin::AdminError;
 use crate::admin::protocol::document::IndexSummary;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
+use crate::data::ddl::copy_room::holders_of;
+use crate::data::ddl::resolved_table::ResolvedTable;
 use crate::data::indexes::{self, IndexInfo};
-use crate::node::health::indexes::awaiting_space_text;
+use crate::node::health::indexes::{awaiting_space_text, no_room_text};
 use crate::node::shared::NodeShared;
+
+const ROOM_POLL_MS: u64 = 2_000;
 
 pub(crate) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> AdminResult {
     start_operation(node, "building the index", |node, reporter| async move {
         let on_progress = |progress| reporter.working("copying", &table, progress);
-        indexes::add(&node, &table, index, &on_progress).await?;
-        Ok(Outcome::Done)
+        let resolved = ResolvedTable::named(&*replica(&node)?, &table)?;
+        tokio::select! {
+        // Both arms may be dropped: the index is still built, and the leader activates it.
+        biased;
+        added = indexes::add(&node, &table, index, &on_progress) => Ok(added.map(|()| Outcome::Done)?),
+        Some(why) = lack_of_room(&node, &resolved) => Err(AdminError::refused(format!("{why}; the index stays ordered"))),
+        }
     })
+}
+
+/// Returns when a holder has given up the build of one of the table's indexes.
+async fn lack_of_room(node: &NodeShared, table: &ResolvedTable) -> Option<String> {
+    loop {
+        runtime::sleep(runtime::ms(ROOM_POLL_MS)).await;
+        let replica = node.replica()?;
+        let known = table.current(&replica).ok()?;
+
+        for holder in holders_of(&replica, &known)
+            .iter()
+            .filter(|it| known.mode_on(&it.name) == Some(CopyMode::DiscOnly))
+        {
+            let report = CopyReport::ask(&replica, holder, table.id).await;
+            if let Some(free_bytes) = report.ok().and_then(|report| report.copy?.index_awaits_bytes) {
+                return Some(no_room_text(&known.def.name, &holder.name, free_bytes));
+            }
+        }
+    }
 }
 
 pub(crate) fn list(node: &NodeShared, table: &TableName) -> AdminResult {

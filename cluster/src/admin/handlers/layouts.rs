@@ -87,6 +87,7 @@ async fn check(node: &Arc<NodeShared>, table: &TableName, change: TableChange) -
 async fn check_room(node: &NodeShared, table: &TableName, change: &TableChange) -> Result<(), AdminError> {
     let TableChange::Set { copy: Some(mode), options } = change else { return Ok(()) };
     let replica = replica(node)?;
+    let Some(table) = replica.store.view().schema().table(table.as_str()).cloned() else { return Ok(()) };
     Ok(copy_room::check_holders(&replica, table, *mode, options).await?)
 }
 

@@ -12,6 +12,7 @@ pub(crate) mod members;
 pub(crate) mod operations;
 pub(crate) mod records;
 pub(crate) mod response;
+mod restore_room;
 mod restores;
 pub(crate) mod scans;
 pub(crate) mod server;

@@ -18,19 +18,20 @@ use tabularaft_schema::__private::{LayoutChange, LeanSort};
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
 use tabularaft_store::{MemberStatus, SystemState, View};
 
-use super::absent_records;
 use super::backups::{content_digest, copy_ops, swap_request};
 use super::operations::Reporter;
 use super::response::{replica, same_table, start_operation};
+use super::{absent_records, restore_room};
 use crate::admin::AdminError;
 use crate::admin::protocol::restore_request::{Program, ProgramType, Survey, TableFacts};
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, RestoreRequest, TableRef, TableSwap,
 };
-use crate::data::ddl::copies::await_disks_for_restore;
 use crate::data::ddl::declare::catch_up;
 use crate::data::ddl::dropping::forget_dropped;
+use crate::data::ddl::holders::await_holders;
 use crate::data::ddl::renewal;
+use crate::data::ddl::resolved_table::ResolvedTable;
 use crate::data::ddl::sequence::{Counter, raise_counters};
 use crate::data::ddl::wanted::has_details;
 use crate::membership::recover::epoch;
@@ -84,6 +85,9 @@ pub(super) fn answer(node: &Arc<NodeShared>, request: RestoreRequest) -> BoxFutu
                     let _ = forget_dropped(node, &swap.takes).await;
                 }
                 Ok(reply)
+            }
+            RestoreRequest::Room { tables, loaded_bytes } => {
+                as_json(&restore_room::allowance(node, &tables, loaded_bytes).await?)
             }
             RestoreRequest::Facts(tables) => as_json(&facts(node, tables).await?),
             RestoreRequest::SetCopies { table, modes } => {
@@ -204,6 +208,8 @@ async fn set_copies(
     let replica = replica(node)?;
     check_hidden(&replica, hidden)?;
     let request = Request::transaction(Vec::new(), copy_ops(&hidden.name, modes).collect(), None);
+    let request = request
+        .if_defined_as(hidden.id, replica.store.view().schema().digest(&*same_table(&replica, hidden)?));
     patiently(|| async {
         Ok(node.write(request.clone(), runtime::after(node.config.write_timeout())).await?)
     })
@@ -211,7 +217,8 @@ async fn set_copies(
 
     // A table that began in memory survives a crash only from its first checkpoint on.
     if !same_table(&replica, hidden)?.def.copy.is_on_disk() {
-        await_disks_for_restore(&replica, &hidden.name).await?;
+        let table = ResolvedTable::new(hidden.id, &hidden.name);
+        await_holders(&replica, &table, &|mode| mode.is_on_disk().then_some(mode), &|_, _| {}).await?;
     }
     Ok(())
 }
@@ -264,9 +271,12 @@ async fn prepare_here(
     patiently(|| async { Ok(catch_up(node).await?) }).await?;
     check_hidden(&*replica(node)?, hidden)?;
 
+    let table = ResolvedTable::new(hidden.id, &hidden.name);
     for &option in options {
-        let change = SchemaChange::SetOption { table: hidden.name.clone(), option };
-        patiently(|| node.change_schema(change.clone())).await?;
+        patiently(|| async {
+            Ok(table.begin_change(node, &|table| SchemaChange::SetOption { table, option }).await?)
+        })
+        .await?;
     }
 
     let on_progress = |progress| reporter.working("migrating", takes, progress);

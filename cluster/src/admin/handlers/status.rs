@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::text::duration_text;
+use tabularaft_engine::replica::Replica;
 use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::{NodeId, NodeName, TableName};
-use tabularaft_store::{Incarnation, Member, Recovery, SystemState};
+use tabularaft_store::{Incarnation, Member, Recovery, SystemState, View};
 
 use super::listings::missing_needs;
 use super::response::{no_table, replica};
@@ -125,10 +126,7 @@ async fn of_member(
         missing: presence.missing,
         tables,
     });
-    let voters: BTreeSet<NodeId> = match replica.raft() {
-        Some(raft) => raft.membership().voters,
-        None => tabularaft_engine::raft::voters_of(&view).into_keys().collect(),
-    };
+    let voters = voters(replica, &view);
     let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
     let nodes = system.members.iter().map(|(id, member)| {
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
@@ -145,11 +143,15 @@ async fn of_member(
     let is_fit = |id| {
         let description = descriptions.get(&id).and_then(MemberReport::description);
         let both = system.members.get(&id).and_then(reported).zip(description);
-        both.is_some_and(|(its, description)| its.is_fit(description))
+        both.is_some_and(|(its, description)| its.is_fit(description)) && !facts.is_stuck(id)
     };
     let matrix = replica.matrix.borrow().clone();
     // A leader counts as heard for `election_ms` after its majority has ended.
-    let answering = voters.iter().filter_map(|id| descriptions.get(id)?.description()).count();
+    let answering = voters
+        .iter()
+        .filter(|id| !facts.is_stuck(**id))
+        .filter_map(|id| descriptions.get(id)?.description())
+        .count();
     let has_quorum = verdict.quorum.is_none() && answering > voters.len() / 2;
     nodes.lean_sort_by(|a, b| a.name.cmp(&b.name));
     ClusterStatus {
@@ -168,6 +170,13 @@ async fn of_member(
         may_fail: quorum::failures_tolerated(&replica.electorate(), &matrix, has_quorum, is_fit),
         recoveries: recoveries(system),
         warnings: Vec::new(),
+    }
+}
+
+fn voters(replica: &Replica, view: &View) -> BTreeSet<NodeId> {
+    match replica.raft() {
+        Some(raft) => raft.membership().voters,
+        None => tabularaft_engine::raft::voters_of(view).into_keys().collect(),
     }
 }
 
@@ -237,9 +246,10 @@ fn node_status(
         _ if member.start == 0 => NodeState::Joining,
         MemberReport::Nothing => NodeState::Running,
         MemberReport::Gone => NodeState::Stopped,
-        MemberReport::OtherId(_) | MemberReport::OtherCluster(_) | MemberReport::Unreachable => {
-            NodeState::Unreachable
-        }
+        MemberReport::OtherId(_)
+        | MemberReport::OtherCluster(_)
+        | MemberReport::Incompatible
+        | MemberReport::Unreachable => NodeState::Unreachable,
     };
     let report = report.description();
     let tables = report
@@ -300,7 +310,7 @@ pub(crate) async fn table(node: &Arc<NodeShared>, name: &TableName) -> Result<Ta
     let replica = replica(node)?;
     let view = replica.store.view();
     let table = view.schema().table(name.as_str()).cloned().ok_or_else(|| no_table(name))?;
-    let descriptions = describe_all(&replica).await;
+    let (descriptions, _) = describe_all(&replica).await;
     let copies = view.system().members.iter().filter_map(|(id, member)| {
         let mode = table.mode_on(&member.name)?;
         let report = descriptions.get(id).and_then(MemberReport::description);

@@ -81,6 +81,13 @@ pub enum RestoreRequest {
         /// The encoded records.
         records: Vec<Bytes>,
     },
+    /// How many more bytes may be loaded before the next such request; refused if a holder has no room. Answered in JSON.
+    Room {
+        /// The tables that are left, the present one first, each with the name that it is to have.
+        tables: Vec<TableRef>,
+        /// What the restore has loaded so far.
+        loaded_bytes: u64,
+    },
 }
 
 impl RestoreRequest {
@@ -91,6 +98,7 @@ impl RestoreRequest {
             | Self::Program(_)
             | Self::Digest { .. }
             | Self::Facts(_)
+            | Self::Room { .. }
             | Self::PutAbsent { .. } => return None,
             Self::SetCopies { table, .. } => format!("copy-table {}", table.name),
 
@@ -168,7 +176,7 @@ mod tests {
         let table = || TableRef { name: name(), id: TableId(7) };
         let member = "n@h".parse().unwrap();
         let expires = vec![(table(), Some("e".to_owned()))];
-        let requests: [(RestoreRequest, &[u8]); 10] = [
+        let requests: [(RestoreRequest, &[u8]); 11] = [
             (RestoreRequest::Survey(vec![name()]), b"\x00\x01\x01t"),
             (RestoreRequest::Program(vec![name()]), b"\x01\x01\x01t"),
             (RestoreRequest::RaiseEpoch { at_least: 3, not_before_unix_ms: 4 }, b"\x02\x03\x04"),
@@ -190,6 +198,7 @@ mod tests {
                 b"\x05\x00\x01\x02\x00\x01\x01t\x07\x01\x01e",
             ),
             (RestoreRequest::Digest { table: table() }, b"\x06\x01t\x07"),
+            (RestoreRequest::Room { tables: Vec::new(), loaded_bytes: 3 }, b"\x0a\x00\x03"),
             (RestoreRequest::Facts(vec![table().name]), b"\x07\x01\x01t"),
             (
                 RestoreRequest::SetCopies { table: table(), modes: [("a@b".parse().unwrap(), None)].into() },

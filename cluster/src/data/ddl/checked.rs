@@ -3,7 +3,7 @@
 //! Trying the records may take minutes, in which the table may change and members may start other programs. So the plan is
 //! made again afterwards, and the leader commits it only if the table is still defined as the plan has found it.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
 use tabularaft_engine::base::progress::OnProgress;
@@ -13,11 +13,12 @@ use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_engine::write::as_checked::{is_redefined, redefined};
 use tabularaft_engine::write::{Op, Rejection, Request};
 use tabularaft_schema::__private::Loss;
-use tabularaft_schema::{Layout, SchemaChange, TableName};
+use tabularaft_schema::{Layout, SchemaChange, TableId, TableName};
 use tabularaft_store::{Effect, LogIndex};
 
 use super::declare::{catch_up, follow_copy_mode, refused, view_of};
 use super::plan::{Basis, Plan, Planner, Setback, Trial};
+use super::resolved_table::name_taken;
 use super::trial::{count_ends, try_elsewhere, try_here};
 use super::versions::{self, MemberVersions};
 use crate::node::shared::NodeShared;
@@ -32,11 +33,13 @@ pub(crate) struct CheckedChange<'a> {
     planner: &'a dyn Planner,
     /// The losses that an operator has seen. `None`: the caller accepts all that its change implies.
     accepted: Option<&'a [String]>,
+    /// The table of the first plan.
+    id: OnceLock<TableId>,
 }
 
 impl<'a> CheckedChange<'a> {
     pub(crate) fn new(node: &'a Arc<NodeShared>, table: &'a TableName, planner: &'a dyn Planner) -> Self {
-        Self { node, table, planner, accepted: None }
+        Self { node, table, planner, accepted: None, id: OnceLock::new() }
     }
 
     /// Refuses the change if it loses anything else.
@@ -105,6 +108,10 @@ impl<'a> CheckedChange<'a> {
             false => Vec::new(),
         };
         let basis = Basis::of(self.node, self.table, members)?;
+        if *self.id.get_or_init(|| basis.table.id) != basis.table.id && !self.planner.is_of_record_type() {
+            return Err(name_taken(self.table).into());
+        }
+
         let Some(plan) = self.planner.plan(self.node, &basis)? else { return Ok(None) };
         self.require_accepted(&plan.losses)?;
         Ok(Some((basis, plan)))

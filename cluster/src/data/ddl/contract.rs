@@ -120,6 +120,10 @@ pub(crate) async fn contract_for_client(
 }
 
 impl Planner for Target<'_> {
+    fn is_of_record_type(&self) -> bool {
+        matches!(self, Self::Layout(_, Some(_)))
+    }
+
     fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
         let to = self.unless_it_breaks_members(basis)?;
         let change = contraction(basis, &to);

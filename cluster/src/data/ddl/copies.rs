@@ -14,10 +14,13 @@ use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::Call;
 use tabularaft_engine::write::Rejection;
 use tabularaft_engine::write::copy_rules::why_voter_keeps;
-use tabularaft_schema::{CopyMode, NodeName, SchemaChange, Table, TableId, TableName};
+use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 
 use super::copy_room::{CopyPlan, CopyPlanner};
 use super::copy_target::{Awaited, CopyTarget, OnPhase};
+use super::declare::{catch_up, refused};
+use super::holders::await_holders;
+use super::resolved_table::ResolvedTable;
 use super::{compare, copy_room};
 use crate::node::shared::NodeShared;
 
@@ -66,6 +69,9 @@ pub struct CopyResult {
     pub compared_with: Vec<NodeName>,
     /// The holders that gave no digest.
     pub not_compared: Vec<NodeName>,
+    /// The table's new name, if the table was renamed during the copy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub renamed_to: Option<TableName>,
 }
 
 #[doc(hidden)]
@@ -89,18 +95,23 @@ impl CopyOrder {
 }
 
 /// Makes every check of the order, and changes nothing.
-pub(crate) fn plan<'a>(
+pub(crate) async fn plan(replica: &Replica, order: &CopyOrder) -> Result<CopyPlan, TableError> {
+    plan_for(replica, &ResolvedTable::named(replica, order.table())?, order).await
+}
+
+fn plan_for<'a>(
     replica: &'a Replica,
+    table: &'a ResolvedTable,
     order: &'a CopyOrder,
 ) -> BoxFuture<'a, Result<CopyPlan, TableError>> {
     Box::pin(async move {
         let mode = match order {
             CopyOrder::Copy { mode, .. } => *mode,
-            CopyOrder::Move { table, from, to } => check_move(replica, table, from, to).await?,
+            CopyOrder::Move { from, to, .. } => check_move(replica, table, from, to).await?,
         };
-        let table = table_named(replica, order.table())?;
+        let table = table.current(replica)?;
         let target = member(replica, order.target())?;
-        refuse_waiting(replica, order.table())?;
+        refuse_waiting(replica, &table.def.name)?;
         if let Some(source) = order.source() {
             check_source(replica, &member(replica, source)?, table.id).await?;
         }
@@ -117,10 +128,10 @@ pub(crate) fn carry_out<'a>(
 ) -> BoxFuture<'a, Result<CopyResult, TableError>> {
     Box::pin(async move {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
-        let plan = plan(&replica, order).await?;
+        let table = ResolvedTable::named(&replica, order.table())?;
+        let plan = plan_for(&replica, &table, order).await?;
         plan.check()?;
 
-        let table = table_named(&replica, order.table())?;
         let member = member(&replica, order.target())?;
         if let Some(from) = order.source() {
             // Before the change of the schema, at which the target begins.
@@ -130,20 +141,27 @@ pub(crate) fn carry_out<'a>(
                 .await;
             told.map_err(|error| TableError::Copy(format!("{}: {error}", member.name)))?;
         }
-        node.change_schema(SchemaChange::SetCopy { table: plan.table, node: plan.to, mode: plan.mode })
+        table
+            .begin_change(node, &|table| SchemaChange::SetCopy {
+                table,
+                node: plan.to.clone(),
+                mode: plan.mode,
+            })
             .await?;
 
-        let target = CopyTarget::new(&replica, member, table, plan.mode, on_phase);
+        let target = CopyTarget::new(&replica, member, &table, plan.mode, on_phase);
         let copy = target.wait_until_complete(Awaited::RecordsAndIndexes).await?;
         on_phase("comparing", Progress::default());
         let comparison = target.through_outage(|| target.compare(copy.held_bytes)).await?;
 
         // The comparison may have taken long, in which the target may have restarted, or the copy been cancelled.
         target.wait_until_loaded(Awaited::RecordsAndIndexes).await?;
-        if let CopyOrder::Move { table, from, to } = order {
-            check_move(&replica, table, from, to).await?;
+        if let CopyOrder::Move { from, to, .. } = order {
+            check_move(&replica, &table, from, to).await?;
             target.check_ordered()?;
-            delete_copy(node, table, from).await?;
+            table
+                .continue_change(node, &|table| SchemaChange::DeleteCopy { table, node: from.clone() })
+                .await?;
         }
 
         on_phase("copied", whole(&copy));
@@ -154,6 +172,7 @@ pub(crate) fn carry_out<'a>(
             source: copy.source.filter(|_| plan.is_new),
             compared_with: comparison.equal,
             not_compared: comparison.skipped,
+            renamed_to: Some(table.current_name(&replica)).filter(|name| name != order.table()),
         })
     })
 }
@@ -177,23 +196,25 @@ pub(crate) fn delete_copy<'a>(
 /// A move replaces the mode of the target's copy, which may be the only copy on a disk. Returns the new mode.
 async fn check_move(
     replica: &Replica,
-    name: &TableName,
+    moved: &ResolvedTable,
     from: &NodeName,
     to: &NodeName,
 ) -> Result<CopyMode, TableError> {
+    let table = moved.current(replica)?;
+    let name = &table.def.name;
     if from == to {
         return Err(TableError::Copy(format!(
             "{from} is both the source and the destination for the copy of {name}"
         )));
     }
     may_be_without(replica, &member(replica, from)?, name)?;
-    let mode = replica.store.view().schema().mode_on(name.as_str(), from);
+    let mode = table.mode_on(from);
     let mode = mode.ok_or_else(|| TableError::Copy(format!("{from} holds no copy of {name} to move; `store-admin table info {name}` shows whether an earlier move has ended")))?;
     refuse_waiting(replica, name)?;
 
     let command = CopyCommand::Move { from: member(replica, from)?.id, to: member(replica, to)?.id };
     let survey = MemberSurvey::of_all(replica).await;
-    let table = table_named(replica, name)?;
+    let table = moved.current(replica)?;
 
     if table.def.options.local_content {
         return Err(TableError::Copy(format!(
@@ -220,76 +241,15 @@ pub(crate) fn set_default_copy<'a>(
     Box::pin(async move {
         let replica = node.replica().ok_or(WriteError::Stopped)?;
         refuse_waiting(&replica, table)?;
-        copy_room::check_holders(&replica, table, mode, &[]).await?;
-        node.change_schema(SchemaChange::SetDefaultCopy { table: table.clone(), mode }).await?;
-        await_holders(&replica, table, mode, |_| true, on_phase).await
+        // The table may just have been created through another node. Callers match a missing table as this refusal.
+        catch_up(node).await?;
+        let table =
+            ResolvedTable::new(replica.store.view().schema().require(table).map_err(refused)?.id, table);
+        copy_room::check_holders(&replica, table.current(&replica)?, mode, &[]).await?;
+
+        table.begin_change(node, &|table| SchemaChange::SetDefaultCopy { table, mode }).await?;
+        await_holders(&replica, &table, &|_| Some(mode), on_phase).await
     })
-}
-
-/// Waits until the members whose modes are `chosen` hold the table in this mode, on their disks too.
-pub(crate) async fn await_holders(
-    replica: &Arc<Replica>,
-    table: &TableName,
-    mode: CopyMode,
-    chosen: impl Fn(CopyMode) -> bool,
-    on_phase: &OnPhase<'_>,
-) -> Result<(), TableError> {
-    let Ok(table) = table_named(replica, table) else { return Ok(()) };
-    let mut holders = copy_room::holders_of(replica, &table);
-    holders.retain(|member| table.mode_on(&member.name).is_some_and(&chosen));
-
-    for holder in holders {
-        await_holder(replica, &table, holder, mode, on_phase).await?;
-    }
-    Ok(())
-}
-
-/// Waits until the members that hold a restore's hidden table on disk have a checkpoint of the table. A member that does not
-/// reach the table in the log counts as down: its snapshot may wait for the very table that the restore replaces.
-pub(crate) async fn await_disks_for_restore(
-    replica: &Arc<Replica>,
-    hidden: &TableName,
-) -> Result<(), TableError> {
-    let table = table_named(replica, hidden)?;
-    for holder in copy_room::holders_of(replica, &table) {
-        let Some(mode) = table.mode_on(&holder.name).filter(|mode| mode.is_on_disk()) else { continue };
-        let Err(error) = await_holder(replica, &table, holder.clone(), mode, &|_, _| {}).await else {
-            continue;
-        };
-
-        let report = CopyReport::ask(replica, &holder, table.id).await;
-        if !report.is_ok_and(|report| report.copy.is_none()) {
-            return Err(error);
-        }
-        tracing::warn!(%error, node = %holder.name, "a node gets a restored table when it has caught up");
-    }
-    Ok(())
-}
-
-async fn await_holder(
-    replica: &Arc<Replica>,
-    table: &Arc<Table>,
-    holder: KnownMember,
-    mode: CopyMode,
-    on_phase: &OnPhase<'_>,
-) -> Result<(), TableError> {
-    if let Err(error) = CopyReport::ask(replica, &holder, table.id).await {
-        tracing::warn!(%error, node = %holder.name, "a node follows a change of mode when it is back");
-        return Ok(());
-    }
-
-    let target = CopyTarget::new(replica, holder, Arc::clone(table), mode, on_phase);
-    match target.wait_until_complete(Awaited::Records).await {
-        // Below feature level 4, a learner gives a new table up shortly after its creation.
-        Err(_) if has_given_up(replica, &target.member, table.id) => {}
-        copy => on_phase("copied", whole(&copy?)),
-    }
-    Ok(())
-}
-
-fn has_given_up(replica: &Replica, member: &KnownMember, table: TableId) -> bool {
-    let view = replica.store.view();
-    view.schema().table_by_id(table).is_some_and(|table| table.mode_on(&member.name).is_none())
 }
 
 /// No copy of a table can be made while it waits for a member.
@@ -320,16 +280,6 @@ fn member(replica: &Replica, name: &NodeName) -> Result<KnownMember, TableError>
     })
 }
 
-fn table_named(replica: &Replica, name: &TableName) -> Result<Arc<Table>, WriteError> {
-    replica
-        .store
-        .view()
-        .schema()
-        .table(name.as_str())
-        .cloned()
-        .ok_or_else(|| WriteError::NoSuchTable(name.clone()))
-}
-
 async fn check_source(replica: &Replica, source: &KnownMember, table: TableId) -> Result<(), TableError> {
     match CopyReport::ask(replica, source, table).await {
         Ok(CopyReport { copy: Some(ReportedCopy { is_loaded: true, .. }), .. }) => Ok(()),
@@ -338,7 +288,7 @@ async fn check_source(replica: &Replica, source: &KnownMember, table: TableId) -
     }
 }
 
-fn whole(copy: &ReportedCopy) -> Progress {
+pub(super) fn whole(copy: &ReportedCopy) -> Progress {
     let &ReportedCopy { records, held_bytes: bytes, .. } = copy;
     Progress { records, records_total: records, bytes, bytes_total: bytes }
 }

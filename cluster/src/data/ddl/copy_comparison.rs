@@ -35,7 +35,7 @@ impl CopyTarget<'_> {
         let of_holders = join_all(holders.iter().map(|holder| self.digest_at(holder, token, within_ms)));
         let (digest, of_holders) = futures::join!(self.digest_at(&self.member, token, within_ms), of_holders);
 
-        let name = &self.table.def.name;
+        let name = self.table.current_name(self.replica);
         let target = &self.member.name;
         let digest =
             digest.and_then(|digest| digest.ok_or_else(|| "it loads the table again".to_owned())).map_err(

@@ -7,10 +7,12 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::text::size_text;
 use tabularaft_engine::error::TableError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::replica::copy_report::{CopyReport, ReportedCopy};
+use tabularaft_engine::replica::copy_report::{CopyReport, ReportedCopy, tree_bytes, tree_bytes_at};
 use tabularaft_engine::rpc::client::KnownMember;
-use tabularaft_engine::transfer::room::{CopySize, Room, travelling_bytes};
-use tabularaft_schema::{CopyMode, NodeName, Table, TableName, TableOption};
+use tabularaft_schema::{CopyMode, NodeName, Table, TableId, TableName, TableOption};
+use tabularaft_store::{Room, TableSize};
+
+use super::copy_need::{CopyForm, CopyNeed};
 
 /// From this share of its memory limit on, a node is close to the limit.
 const CLOSE_PERCENT: u64 = 80;
@@ -81,9 +83,10 @@ impl CopyPlan {
         }
     }
 
-    fn judge_disk(&mut self, needed_bytes: u64) {
+    fn judge_disk(&mut self, table: TableId, room: Option<Room>, needed_bytes: u64) {
         self.disk_needed_bytes = Some(needed_bytes);
-        if let Err(no_room) = Room::of_free_bytes(self.disk_free_bytes).take(&self.table, needed_bytes) {
+        if let Some(no_room) = room.and_then(|mut room| room.take(table, &self.table, 0, needed_bytes).err())
+        {
             self.refusal = Some(format!("the copy does not fit on {}: {no_room}", self.to));
         }
     }
@@ -97,12 +100,8 @@ pub(super) struct CopyPlanner<'a> {
     wanted: CopyForm,
     /// A loaded copy, which gives the sizes.
     model: Option<ReportedCopy>,
-}
-
-#[derive(Clone, Copy)]
-struct CopyForm {
-    mode: CopyMode,
-    stores_indexes: bool,
+    /// What the records take on disk, if the node of that copy has measured them.
+    tree_bytes: Option<u64>,
 }
 
 impl<'a> CopyPlanner<'a> {
@@ -117,7 +116,12 @@ impl<'a> CopyPlanner<'a> {
         let wanted =
             CopyForm { mode, stores_indexes: stored_indexes_set_by(options).unwrap_or(stores_indexes_now) };
         let model = if table.def.options.local_content { None } else { loaded_copy(replica, &table).await };
-        Self { replica, table, stores_indexes_now, wanted, model }
+        let tree_bytes = match &model {
+            Some((None, _)) if mode.is_on_disk() => tree_bytes(replica, table.id).await,
+            Some((Some(holder), _)) if mode.is_on_disk() => tree_bytes_at(replica, holder, table.id).await,
+            _ => None,
+        };
+        Self { replica, table, stores_indexes_now, wanted, model: model.map(|(_, copy)| copy), tree_bytes }
     }
 
     /// A member that does not answer is not refused: a mode must be changeable while its node is down.
@@ -161,13 +165,28 @@ impl<'a> CopyPlanner<'a> {
         let present = report.copy.as_ref().and_then(|copy| self.form_of(copy)).map(|form| form.on(report));
         let wanted = self.wanted.on(report);
 
-        let memory_bytes =
-            wanted.memory_bytes(model).saturating_sub(present.map_or(0, |form| form.memory_bytes(model)));
-        let enters_memory = wanted.is_in_memory() && !present.is_some_and(CopyForm::is_in_memory);
-        plan.judge_memory(memory_bytes, if enters_memory { model.payload_bytes } else { 0 });
+        let need = CopyNeed {
+            table: &self.table,
+            model,
+            present,
+            wanted,
+            tree_bytes: self
+                .tree_bytes
+                .unwrap_or_else(|| TableSize::new(model.records, model.payload_bytes).likely_bytes()),
+            has_source_in_memory: holders_of(self.replica, &self.table)
+                .iter()
+                .any(|it| self.table.mode_on(&it.name) != Some(CopyMode::DiscOnly)),
+        };
 
-        let taken_bytes = present.map_or(0, |form| self.disk_bytes(form, model));
-        plan.judge_disk(self.disk_bytes(wanted, model).saturating_sub(taken_bytes));
+        plan.judge_memory(need.memory_bytes(), if need.enters_memory() { model.payload_bytes } else { 0 });
+        plan.judge_disk(self.table.id, report.room(), need.disk_bytes());
+        plan.warnings.extend(
+            report
+                .copy
+                .as_ref()
+                .filter(|copy| copy.is_loaded && plan.mode.is_on_disk())
+                .and_then(|copy| copy.lack_of_room.clone()),
+        );
     }
 
     /// Where the records are. A transfer that is under way counts as done, since it has taken a part of its room.
@@ -176,54 +195,15 @@ impl<'a> CopyPlanner<'a> {
         (copy.is_loaded || copy.transfer.is_some())
             .then_some(CopyForm { mode, stores_indexes: self.stores_indexes_now })
     }
-
-    fn disk_bytes(&self, form: CopyForm, model: &ReportedCopy) -> u64 {
-        let CopyForm { mode, stores_indexes } = form;
-        let size = CopySize {
-            def: &self.table.def,
-            stores_indexes,
-            mode,
-            records: model.records,
-            bytes: model.payload_bytes,
-        };
-        match model.storable_index_bytes.filter(|_| form.has_stored_indexes()) {
-            Some(index_bytes) => CopySize { stores_indexes: false, ..size }.on_disk() + index_bytes,
-            None => size.on_disk(),
-        }
-    }
-}
-
-impl CopyForm {
-    /// A diskless node has every table in memory.
-    fn on(self, node: &CopyReport) -> Self {
-        if node.is_diskless { Self { mode: CopyMode::Ram, ..self } } else { self }
-    }
-
-    fn is_in_memory(self) -> bool {
-        self.mode != CopyMode::DiscOnly
-    }
-
-    fn has_stored_indexes(self) -> bool {
-        self.stores_indexes && !self.is_in_memory()
-    }
-
-    /// The build of an index takes about as much in memory as on disk.
-    fn memory_bytes(self, model: &ReportedCopy) -> u64 {
-        let record_bytes =
-            if self.is_in_memory() { travelling_bytes(model.records, model.payload_bytes) } else { 0 };
-        let stored_bytes = model.storable_index_bytes.filter(|_| self.has_stored_indexes()).unwrap_or(0);
-        record_bytes + model.all_index_bytes.unwrap_or(0).saturating_sub(stored_bytes)
-    }
 }
 
 /// Checks that every member that holds the table can hold it in this mode, and with these options.
 pub(crate) async fn check_holders(
     replica: &Replica,
-    name: &TableName,
+    table: Arc<Table>,
     mode: CopyMode,
     options: &[TableOption],
 ) -> Result<(), TableError> {
-    let Some(table) = replica.store.view().schema().table(name.as_str()).cloned() else { return Ok(()) };
     let holders = holders_of(replica, &table);
 
     let planner = CopyPlanner::new(replica, table, mode, options).await;
@@ -238,20 +218,20 @@ pub(super) fn stored_indexes_set_by(options: &[TableOption]) -> Option<bool> {
     })
 }
 
-pub(super) fn holders_of(replica: &Replica, table: &Table) -> Vec<KnownMember> {
+pub(crate) fn holders_of(replica: &Replica, table: &Table) -> Vec<KnownMember> {
     let mut holders = replica.peers.members();
     holders.retain(|member| table.mode_on(&member.name).is_some());
     holders
 }
 
-/// This node's copy, or that of another member.
-async fn loaded_copy(replica: &Replica, table: &Table) -> Option<ReportedCopy> {
+/// This node's copy, or another member with its copy.
+async fn loaded_copy(replica: &Replica, table: &Table) -> Option<(Option<KnownMember>, ReportedCopy)> {
     let own = replica
         .store
         .view()
         .table(table.id)
         .filter(|copy| copy.is_ready())
-        .map(|copy| ReportedCopy::own(replica, copy));
+        .map(|copy| (None, ReportedCopy::own(replica, copy)));
     if own.is_some() {
         return own;
     }
@@ -260,7 +240,8 @@ async fn loaded_copy(replica: &Replica, table: &Table) -> Option<ReportedCopy> {
     let reports = join_all(holders.iter().map(|holder| CopyReport::ask(replica, holder, table.id))).await;
     reports
         .into_iter()
-        .filter_map(|report| report.ok()?.copy)
-        .filter(|copy| copy.is_loaded)
-        .max_by_key(|copy| copy.payload_bytes)
+        .zip(holders)
+        .filter_map(|(report, holder)| Some((Some(holder), report.ok()?.copy?)))
+        .filter(|(_, copy)| copy.is_loaded)
+        .max_by_key(|(_, copy)| copy.payload_bytes)
 }

@@ -12,10 +12,11 @@ use tabularaft_engine::replica::copy_report::{CopyReport, ReportedCopy};
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transfer::outage::Outage;
-use tabularaft_schema::{CopyMode, Table};
+use tabularaft_schema::CopyMode;
 use tabularaft_store::LogIndex;
 
-use crate::node::health::indexes::awaiting_space_text;
+use super::resolved_table::ResolvedTable;
+use crate::node::health::indexes::no_room_text;
 
 const RETRY_MS_MIN: u64 = 10;
 const RETRY_MS_MAX: u64 = 1_000;
@@ -25,6 +26,9 @@ const PROBE_MS: u64 = 2_000;
 /// How long the checkpoint of a new copy may take, and for how many of the copy's bytes it gets another millisecond.
 const CHECKPOINT_MS: u64 = 30_000;
 const CHECKPOINT_BYTES_PER_MS: u64 = 5_000;
+/// For how long a checkpoint may complete no step, and for how many records, which it sorts first, it gets another millisecond.
+const STALL_MS: u64 = 15_000;
+const SORTED_RECORDS_PER_MS: u64 = 500;
 /// The member tries a transfer again and again. The command fails after this many failures.
 const TRANSFER_FAILURES_MAX: u64 = 3;
 /// A member that needs snapshots more often than it can build its indexes would keep the command waiting for ever.
@@ -37,7 +41,7 @@ pub(crate) type OnPhase<'a> = dyn Fn(&str, Progress) + Send + Sync + 'a;
 pub(super) struct CopyTarget<'a> {
     pub(super) replica: &'a Arc<Replica>,
     pub(super) member: KnownMember,
-    pub(super) table: Arc<Table>,
+    pub(super) table: &'a ResolvedTable,
     mode: CopyMode,
     /// A report from before this index is about an earlier copy.
     ordered_by: LogIndex,
@@ -58,12 +62,27 @@ pub(super) enum StepFailure {
     Lasting(TableError),
 }
 
+impl From<TableError> for StepFailure {
+    fn from(error: TableError) -> Self {
+        Self::Lasting(error)
+    }
+}
+
+impl From<StepFailure> for TableError {
+    fn from(failure: StepFailure) -> Self {
+        match failure {
+            StepFailure::Passing(why) => Self::Copy(why),
+            StepFailure::Lasting(error) => error,
+        }
+    }
+}
+
 impl<'a> CopyTarget<'a> {
     /// This node must have applied the change of the schema.
     pub(super) fn new(
         replica: &'a Arc<Replica>,
         member: KnownMember,
-        table: Arc<Table>,
+        table: &'a ResolvedTable,
         mode: CopyMode,
         on_phase: &'a OnPhase<'a>,
     ) -> Self {
@@ -72,7 +91,7 @@ impl<'a> CopyTarget<'a> {
     }
 
     /// Waits until the copy is loaded, and is on disk if its mode says so.
-    pub(super) async fn wait_until_complete(&self, awaited: Awaited) -> Result<ReportedCopy, TableError> {
+    pub(super) async fn wait_until_complete(&self, awaited: Awaited) -> Result<ReportedCopy, StepFailure> {
         loop {
             let copy = self.wait_until_loaded(awaited).await?;
             if !self.mode.is_on_disk() {
@@ -80,17 +99,20 @@ impl<'a> CopyTarget<'a> {
             }
 
             (self.on_phase)("saving", Progress::default());
-            self.through_outage(|| self.checkpoint(copy.held_bytes)).await?;
+            let saving = self.through_outage(|| self.checkpoint(copy.held_bytes));
+            runtime::unless(self.stall_of_checkpoint(copy.records), saving)
+                .await
+                .ok_or_else(|| self.passing("its checkpoint makes no progress"))??;
 
             // A member that has restarted before its checkpoint begins again.
             let saved = self.through_outage(|| self.report()).await?;
             if saved.is_loaded {
-                return Ok(saved);
+                return saved.lack_of_room.clone().map_or(Ok(saved), |why| Err(TableError::Copy(why).into()));
             }
         }
     }
 
-    pub(super) async fn wait_until_loaded(&self, awaited: Awaited) -> Result<ReportedCopy, TableError> {
+    pub(super) async fn wait_until_loaded(&self, awaited: Awaited) -> Result<ReportedCopy, StepFailure> {
         let mut failures_before = u64::MAX;
         let mut snapshots_before = u64::MAX;
         loop {
@@ -108,7 +130,7 @@ impl<'a> CopyTarget<'a> {
     }
 
     /// Repeats a step while its failure may pass, and the copy is still ordered.
-    pub(super) async fn through_outage<T, F>(&self, step: impl Fn() -> F) -> Result<T, TableError>
+    pub(super) async fn through_outage<T, F>(&self, step: impl Fn() -> F) -> Result<T, StepFailure>
     where
         F: Future<Output = Result<T, StepFailure>>,
     {
@@ -119,8 +141,7 @@ impl<'a> CopyTarget<'a> {
             match step().await {
                 Ok(done) => return Ok(done),
                 Err(StepFailure::Passing(_)) if outage.is_bearable() => runtime::sleep(backoff.pause()).await,
-                Err(StepFailure::Passing(why)) => return Err(TableError::Copy(why)),
-                Err(StepFailure::Lasting(error)) => return Err(error),
+                Err(failure) => return Err(failure),
             }
         }
     }
@@ -131,16 +152,27 @@ impl<'a> CopyTarget<'a> {
             return Err(WriteError::Unknown { why }.into());
         }
 
-        let view = self.replica.store.view();
-        if view.schema().table_by_id(self.table.id).and_then(|table| table.mode_on(&self.member.name))
-            == Some(self.mode)
-        {
+        let Ok(table) = self.table.current(self.replica) else {
+            return Err(TableError::Copy(format!(
+                "table {} was dropped or replaced meanwhile",
+                self.table.current_name(self.replica)
+            )));
+        };
+        if table.mode_on(&self.member.name) == Some(self.mode) {
             return Ok(());
         }
+        if !self.replica.store.view().system().members.contains_key(&self.member.id) {
+            return Err(TableError::Copy(format!(
+                "{} has left the cluster or rejoined it meanwhile; see `store-admin cluster status`",
+                self.member.name
+            )));
+        }
+
         Err(TableError::Copy(format!(
             "another command has changed the copy on {} meanwhile, or that node has just started and applied its \
              hold-only list; see `store-admin table info {}`",
-            self.member.name, self.table.def.name
+            self.member.name,
+            self.table.current_name(self.replica)
         )))
     }
 
@@ -173,6 +205,12 @@ impl<'a> CopyTarget<'a> {
             self.passing(&why)
         })?;
 
+        if report.has_disk_fault {
+            return Err(
+                self.passing("its disk is full, has failed or hangs; see `store-admin cluster status`")
+            );
+        }
+
         let copy =
             report.copy.filter(|copy| report.applied >= self.ordered_by && copy.mode == Some(self.mode));
         copy.ok_or_else(|| self.passing("it lags behind the log, and has not begun the copy"))
@@ -183,6 +221,23 @@ impl<'a> CopyTarget<'a> {
         match self.long_call(&self.member, &Call::Checkpoint, within_ms).await {
             Ok(Answer::Failed(why)) | Err(why) => Err(self.passing(&why)),
             Ok(_) => Ok(()),
+        }
+    }
+
+    /// Returns when the member's checkpoint has completed no step for long.
+    async fn stall_of_checkpoint(&self, records: u64) {
+        let patience =
+            runtime::ms(self.replica.config.patience_ms(STALL_MS) + records / SORTED_RECORDS_PER_MS);
+        let mut last_steps = None;
+        let mut stalls_at = runtime::after(patience);
+
+        while runtime::now() < stalls_at {
+            runtime::sleep(runtime::ms(PROBE_EVERY_MS)).await;
+            let report = CopyReport::ask(self.replica, &self.member, self.table.id).await;
+            let steps = report.ok().and_then(|report| report.checkpoint_steps);
+            if std::mem::replace(&mut last_steps, steps) != steps || steps.is_none() {
+                stalls_at = runtime::after(patience);
+            }
         }
     }
 
@@ -198,7 +253,8 @@ impl<'a> CopyTarget<'a> {
         Err(TableError::Copy(format!(
             "{} does not keep up with the writes: {snapshots} snapshots have replaced its copy of {} before the copy \
              could be used; check that node's disk, or raise log_keep_bytes on the voters",
-            self.member.name, self.table.def.name
+            self.member.name,
+            self.table.current_name(self.replica)
         )))
     }
 
@@ -206,8 +262,8 @@ impl<'a> CopyTarget<'a> {
     fn check_obstacles(&self, copy: &ReportedCopy, failures: u64) -> Result<(), TableError> {
         let node = &self.member.name;
         let obstacle = if copy.is_loaded {
-            let awaited = copy.index_awaits_bytes.filter(|_| copy.refill.is_none()).map(awaiting_space_text);
-            awaited.map(|why| format!("an index of {} does not fit on {node}: {why}", self.table.def.name))
+            let awaited = copy.index_awaits_bytes.filter(|_| copy.refill.is_none());
+            awaited.map(|free_bytes| no_room_text(&self.table.current_name(self.replica), node, free_bytes))
         } else if failures >= TRANSFER_FAILURES_MAX {
             copy.last_failure
                 .as_ref()

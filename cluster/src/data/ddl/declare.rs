@@ -12,7 +12,8 @@ use tabularaft_schema::{IndexDef, IndexFunction, IndexOn, Table};
 use tabularaft_store::View;
 use tabularaft_store::feature_level::LAYOUTS;
 
-use super::copies::await_holders;
+use super::holders::await_holders;
+use super::resolved_table::ResolvedTable;
 use super::wanted::{Attempt, Missing, Wanted, def_in, layout_at};
 use crate::data::indexes;
 use crate::node::shared::NodeShared;
@@ -140,7 +141,15 @@ pub(super) async fn follow_copy_mode(node: &NodeShared, before: &Table) -> Resul
     let replica = node.replica().ok_or(WriteError::Stopped)?;
     let mode = replica.store.view().schema().table_by_id(before.id).map(|table| table.def.copy);
     match mode.filter(|mode| mode.is_on_disk() && !before.def.copy.is_on_disk()) {
-        Some(mode) => await_holders(&replica, &before.def.name, mode, |held| held == mode, &|_, _| {}).await,
+        Some(mode) => {
+            await_holders(
+                &replica,
+                &ResolvedTable::new(before.id, &before.def.name),
+                &|held| (held == mode).then_some(mode),
+                &|_, _| {},
+            )
+            .await
+        }
         None => Ok(()),
     }
 }

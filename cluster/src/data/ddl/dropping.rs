@@ -12,6 +12,7 @@ use tabularaft_schema::{Record as _, SchemaChange, TableName};
 use tabularaft_store::LogIndex;
 
 use super::declare::{catch_up, view_of};
+use super::resolved_table::ResolvedTable;
 use crate::node::shared::NodeShared;
 
 /// How many dropped tables the cluster remembers.
@@ -29,13 +30,14 @@ pub(crate) fn drop_table<'a>(
         let view = view_of(node)?;
         let table = view.schema().table(name.as_str()).filter(|_| name.check_not_reserved().is_ok());
         let ttl_ms = table.and_then(|table| table.def.options.ttl_ms);
-        let exists = table.is_some();
+        let resolved = table.map(|table| ResolvedTable::new(table.id, name));
         drop(view);
 
-        if exists {
-            forget_dropped(node, name).await?;
-        }
-        let dropped_at = node.change_schema(SchemaChange::DropTable(name.clone())).await?;
+        let Some(resolved) = resolved else {
+            return node.change_schema(SchemaChange::DropTable(name.clone())).await;
+        };
+        forget_dropped(node, name).await?;
+        let dropped_at = resolved.begin_change(node, &SchemaChange::DropTable).await?;
 
         if let Some(ttl_ms) = ttl_ms
             && let Err(error) = remember(node, &DroppedTable { name: name.to_string(), ttl_ms }).await

@@ -21,6 +21,11 @@ pub(crate) trait Planner: Send + Sync {
     /// The plan for the table as it is; `None` if there is nothing to do. It MUST be the same for the same basis.
     fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback>;
 
+    /// Whether a program makes the change for its record type, and so means whichever table has the name, also a restored table.
+    fn is_of_record_type(&self) -> bool {
+        false
+    }
+
     /// Whether the plan depends on the members' programs. Asking them waits for those that do not answer.
     fn needs_members(&self) -> bool {
         true

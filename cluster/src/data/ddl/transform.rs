@@ -121,6 +121,10 @@ pub(crate) struct Transformation<'a> {
 }
 
 impl Planner for Transformation<'_> {
+    fn is_of_record_type(&self) -> bool {
+        self.own.is_some()
+    }
+
     fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
         let present = &basis.layout;
         check_level(&basis.view, basis.name(), &self.layout).map_err(refused)?;
@@ -192,11 +196,17 @@ pub(crate) fn transformed<'a>(
     on_progress: &'a OnProgress<'a>,
 ) -> Boxed<'a, Result<(), TableError>> {
     Box::pin(async move {
+        let mut id = None;
         loop {
             let replica = node.replica().ok_or(WriteError::Stopped)?;
             let view = replica.store.view();
-            let found =
-                view.schema().table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
+            // The name counts again only once the table is gone, as after a restore.
+            let found = id
+                .and_then(|id| view.schema().table_by_id(id))
+                .or_else(|| view.schema().table(table.as_str()));
+            let found = found.ok_or_else(|| WriteError::NoSuchTable(table.clone()))?;
+            id = Some(found.id);
+
             if found.former.is_empty() || found.def.options.local_content {
                 return Ok(());
             }

@@ -9,11 +9,14 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::{ReadError, TableError, WriteError};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::ReportedState;
-use tabularaft_engine::write::{Op, Rejection, Request};
-use tabularaft_schema::{IndexDef, SchemaChange, TableId, TableName};
+use tabularaft_engine::write::Rejection;
+use tabularaft_engine::write::as_checked::is_redefined;
+use tabularaft_schema::{IndexDef, SchemaChange, TableName};
 use tabularaft_store::LogIndex;
 
 use super::report;
+use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::resolved_table::ResolvedTable;
 use crate::data::ddl::spread::await_members;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -88,7 +91,7 @@ impl Node {
     /// If the future is dropped, the change may or may not be made; if it is made, it is carried out without the
     /// caller.
     pub async fn drop_index(&self, table: &TableName, index: &str) -> Result<LogIndex, TableError> {
-        self.inner.change_schema(drop_change(table, index)).await
+        self.inner.change_schema(drop_change(table.clone(), index)).await
     }
 
     /// Waits until an index can be read on this node.
@@ -122,22 +125,22 @@ pub(crate) fn add<'a>(
 ) -> BoxFuture<'a, Result<(), TableError>> {
     Box::pin(async move {
         let name = index.name.clone();
-        let id = node.replica().ok_or(WriteError::Stopped)?.table_id(table)?;
-        let added = node.change_schema(SchemaChange::AddIndex { table: table.clone(), index }).await?;
+        let table = &ResolvedTable::named(&*node.replica().ok_or(WriteError::Stopped)?, table)?;
+        let added =
+            table.begin_change(node, &|table| SchemaChange::AddIndex { table, index: index.clone() }).await?;
         // Only a node that has the index can report the duplicates in its local content.
-        if node
-            .newest_view()
-            .is_ok_and(|view| view.schema().table_by_id(id).is_some_and(|it| it.def.options.local_content))
-        {
+        if node.newest_view().is_ok_and(|view| {
+            view.schema().table_by_id(table.id).is_some_and(|it| it.def.options.local_content)
+        }) {
             await_members(node, added).await;
         }
 
         loop {
             let replica = node.replica().ok_or(WriteError::Stopped)?;
-            if is_active(&replica, table, id, &name)? {
+            if is_active(&replica, table, &name)? {
                 return Ok(());
             }
-            if all_have_built(node, &replica, table, id, &name, on_progress).await? {
+            if all_have_built(node, &replica, table, &name, on_progress).await? {
                 activate(node, &replica, table, &name).await?;
             } else {
                 runtime::sleep(runtime::ms(POLL_MS)).await;
@@ -147,13 +150,13 @@ pub(crate) fn add<'a>(
 }
 
 /// `false` while the index is being built. Fails if the index or its table was dropped.
-fn is_active(replica: &Replica, table: &TableName, id: TableId, index: &str) -> Result<bool, TableError> {
-    match replica.store.view().schema().table_by_id(id) {
+fn is_active(replica: &Replica, table: &ResolvedTable, index: &str) -> Result<bool, TableError> {
+    match replica.store.view().schema().table_by_id(table.id) {
         Some(known) if known.building.contains(index) => Ok(false),
         Some(known) if known.def.index(index).is_some() => Ok(true),
         _ => {
             let why = "it was dropped while it was built".to_owned();
-            Err(TableError::Index { table: table.clone(), index: index.to_owned(), why })
+            Err(TableError::Index { table: table.current_name(replica), index: index.to_owned(), why })
         }
     }
 }
@@ -162,13 +165,12 @@ fn is_active(replica: &Replica, table: &TableName, id: TableId, index: &str) -> 
 async fn all_have_built(
     node: &Arc<NodeShared>,
     replica: &Arc<Replica>,
-    table: &TableName,
-    id: TableId,
+    table: &ResolvedTable,
     index: &str,
     on_progress: &OnProgress<'_>,
 ) -> Result<bool, TableError> {
     let mut furthest_behind: Option<Progress> = None;
-    for (member, state) in report::of_members(replica, id, index).await {
+    for (member, state) in report::of_members(replica, table.id, index).await {
         match state {
             ReportedState::Ready => {}
             ReportedState::Building(progress) => {
@@ -178,7 +180,7 @@ async fn all_have_built(
             }
             ReportedState::Unavailable { why } => {
                 drop_again(node, table, index).await;
-                let (table, index) = (table.clone(), index.to_owned());
+                let (table, index) = (table.current_name(replica), index.to_owned());
                 return Err(TableError::Index { table, index, why: format!("on {member}: {why}") });
             }
         }
@@ -189,27 +191,31 @@ async fn all_have_built(
     Ok(furthest_behind.is_none())
 }
 
-/// Activates the index. A unique index for which there are duplicates is dropped instead.
+/// Activates the index, unless its table has just changed. A unique index for which there are duplicates is dropped instead.
 async fn activate(
     node: &NodeShared,
     replica: &Replica,
-    table: &TableName,
+    table: &ResolvedTable,
     index: &str,
 ) -> Result<(), WriteError> {
-    let activation = SchemaChange::ActivateIndex { table: table.clone(), index: index.to_owned() };
-    let activated = replica.write_when_checked(Request::one(Op::Schema(activation))).await;
-    if let Err(WriteError::Rejected(Rejection::Duplicates { .. })) = &activated {
-        drop_again(node, table, index).await;
-    }
-    activated.map(drop)
-}
-
-async fn drop_again(node: &NodeShared, table: &TableName, index: &str) {
-    if let Err(error) = node.change_schema(drop_change(table, index)).await {
-        tracing::warn!(%error, %table, index, "an index that cannot be kept is not dropped yet");
+    let activation =
+        table.request(replica, &|table| SchemaChange::ActivateIndex { table, index: index.to_owned() })?;
+    match replica.write_when_checked(activation).await {
+        Err(error) if is_redefined(&error) => catch_up(node).await,
+        Err(error @ WriteError::Rejected(Rejection::Duplicates { .. })) => {
+            drop_again(node, table, index).await;
+            Err(error)
+        }
+        activated => activated.map(drop),
     }
 }
 
-fn drop_change(table: &TableName, index: &str) -> SchemaChange {
-    SchemaChange::DropIndex { table: table.clone(), index: index.to_owned() }
+async fn drop_again(node: &NodeShared, table: &ResolvedTable, index: &str) {
+    if let Err(error) = table.continue_change(node, &|table| drop_change(table, index)).await {
+        tracing::warn!(%error, table = table.id.0, index, "an index that cannot be kept is not dropped yet");
+    }
+}
+
+fn drop_change(table: TableName, index: &str) -> SchemaChange {
+    SchemaChange::DropIndex { table, index: index.to_owned() }
 }

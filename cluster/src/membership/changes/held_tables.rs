@@ -51,7 +51,8 @@ impl HeldTables {
             if self.decided.contains_key(&table.id) || table.def.name.check_not_reserved().is_err() {
                 continue;
             }
-            if let Some(change) = held_copies::change_for(learner, list, table)
+            if !is_ordered_since_start(replica, table.id)
+                && let Some(change) = held_copies::change_for(learner, list, table)
                 && let Err(error) = node.change_schema(change).await
             {
                 tracing::debug!(table = %table.def.name, %error, "a copy is not changed yet");
@@ -103,6 +104,15 @@ impl Reconcile for HeldTables {
         self.is_left_to_leader = stores_lists;
         Next::OnChange
     }
+}
+
+/// Whether an operator has added the copy since this node has become ready, which may be before its list is applied. Below
+/// feature level 4 the list is applied again after each renaming.
+fn is_ordered_since_start(replica: &Replica, table: TableId) -> bool {
+    let view = replica.store.view();
+    let added_at = view.table(table).and_then(|copy| copy.added_at());
+    view.system().feature_level() >= feature_level::HOLD_ONLY
+        && replica.loading.ready_at.get().is_some_and(|ready| added_at > Some(*ready))
 }
 
 /// Whether this learner has a disk while no voter has a disk. `None` until the voters that decide it have answered.

@@ -43,8 +43,10 @@ pub(super) async fn give_up(node: &NodeShared, local_data: LocalData) -> Result<
     replica.pause().await;
     let tables = check(node, local_data)?;
     let view = replica.store.view();
-    let has_records_on_disk =
-        tables.iter().filter_map(|(name, _)| view.table_named(name)).any(|copy| copy.mode().is_on_disk());
+    let has_records_on_disk = tables
+        .iter()
+        .filter_map(|(name, _)| view.table_named(name))
+        .any(|copy| copy.effective_mode().is_on_disk());
 
     let mut exported = Vec::new();
     if let Some(dir) =

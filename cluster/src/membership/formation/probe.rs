@@ -178,10 +178,7 @@ fn note_as_member(node: &NodeShared, replica: &Replica, theirs: &NodeProbe) {
             address: address.clone(),
         });
     } else if !node.has_left() && others.len() < KNOWN_MAX {
-        let warning = format!(
-            "the cluster was formed twice: this node is in {ours:032x}, {name} at {address} in {cluster_id:032x}; they never \
-             merge: back up one of them, and start its nodes again with empty data directories"
-        );
+        let warning = two_clusters_text(replica, theirs, ours, cluster_id);
         if !was_known {
             tracing::error!(warning, "there is another cluster of this name");
         }
@@ -190,6 +187,35 @@ fn note_as_member(node: &NodeShared, replica: &Replica, theirs: &NodeProbe) {
             (warning, runtime::now() + runtime::ms(node.config.discovery.refresh_ms) * 3),
         );
     }
+}
+
+/// Says which of the two clusters should go. A recovery gives a cluster another id, and keeps the time of its forming.
+fn two_clusters_text(replica: &Replica, peer: &NodeProbe, ours: u128, theirs: u128) -> String {
+    let NodeProbe { name, address, .. } = peer;
+    let view = replica.store.view();
+    let system = view.system();
+
+    if system.recoveries.iter().any(|recovery| recovery.former_id == theirs) {
+        return format!(
+            "{name} at {address} runs on data from before the recovery of this cluster; save what it alone has with `store-admin backup \
+             FILE --read local --node {address}`, stop it, and rebuild it with `store-admin recover --data-dir DIR --from-cluster {}`",
+            replica.advertise
+        );
+    }
+
+    let own_forming = system.cluster.as_ref().map(|cluster| cluster.formed_at_unix_ms);
+    if matches!(peer.state, ProbedState::Member { formed_at_unix_ms, .. } if Some(formed_at_unix_ms) == own_forming)
+        && replica.hearing().leader(replica.node()).is_none()
+    {
+        return format!(
+            "the cluster was recovered without this node, and continues at {name}; `store-admin cluster status --node {address}` says how to rebuild this node"
+        );
+    }
+
+    format!(
+        "the cluster was formed twice: this node is in {ours:032x}, {name} at {address} in {theirs:032x}; they never merge: keep \
+         the cluster that has your records, back up the other cluster, and start its nodes again with empty data directories"
+    )
 }
 
 /// Notes that a member of the cluster `theirs` takes this node for a member too. That happens to a founder that has lost

@@ -82,7 +82,8 @@ impl Survivor {
     /// is accepted, since its volume may have been rolled back.
     pub fn plan(&self, keep: &[NodeName]) -> Result<Plan, RecoverError> {
         let view = self.opened.store.view();
-        let ram = view.tables().filter(|table| table.mode() == CopyMode::Ram);
+        // A table that has not reached this disk, as for lack of room, starts empty too.
+        let ram = view.tables().filter(|table| table.mode() == CopyMode::Ram || table.is_loading());
         let known = Known {
             node: &self.identity.node,
             system: view.system(),
@@ -93,6 +94,17 @@ impl Survivor {
             ram_tables: ram.map(|table| table.def().name.clone()).collect(),
         };
         Plan::new(known, keep)
+    }
+
+    /// The id of the node's cluster, and the addresses at which its other members were last known.
+    #[doc(hidden)]
+    pub fn former_peers(&self) -> (Option<u128>, BTreeSet<String>) {
+        let view = self.opened.store.view();
+        let others = view.system().members.iter().filter(|(id, _)| **id != self.identity.node_id);
+        let remembered = self.identity.peers.iter().flat_map(|peer| &peer.addresses);
+
+        let addresses = others.map(|(_, member)| &member.address).chain(remembered).cloned().collect();
+        (view.system().cluster.as_ref().map(|cluster| cluster.id), addresses)
     }
 
     /// What would hold after a recovery, by the entries that this node knows to be committed. Changes nothing.

@@ -1,7 +1,6 @@
 //! What each member reports about itself beyond its description.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
@@ -16,9 +15,10 @@ use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Answer, Call, Description};
 use tabularaft_engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::{NodeId, NodeName, TableName};
-use tabularaft_store::{Incarnation, Position, View, feature_level};
+use tabularaft_schema::{NodeName, TableName};
+use tabularaft_store::{Incarnation, View, feature_level};
 
+use super::standing::{Standing, absolute, standing};
 use crate::membership::changes::held_tables;
 use crate::membership::roster::index_memory;
 use crate::membership::roster::needed_functions::Functions;
@@ -86,25 +86,6 @@ pub(crate) struct Reported {
     pub(crate) standing: Option<Standing>,
 }
 
-/// What the advice of the status needs to know about a member.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Standing {
-    /// The leader that it hears, if a majority follows that leader. It names itself only once it has committed an entry.
-    pub(crate) leader: Option<NodeId>,
-    pub(crate) applied: Option<Position>,
-    pub(crate) data_dir: Option<String>,
-    pub(crate) listen: String,
-    /// Whether the last error is about a missing file.
-    pub(crate) lacks_files: bool,
-    /// Whether the last error is about a rejoin.
-    pub(crate) fails_to_rejoin: bool,
-    /// Whether it leads, and refuses records for the disk.
-    pub(crate) refuses_disc_writes: bool,
-    /// Whether it knows of any member with a disk, which may be silent by now.
-    pub(crate) knows_of_disk: bool,
-}
-
 /// The functions of the members that have answered.
 pub(crate) async fn programs(replica: &Replica, reports: &[Reported]) -> LiteMap<NodeName, Functions> {
     let asked = reports.iter().map(|reported| async move {
@@ -118,6 +99,12 @@ impl Reported {
     /// report and their description decide.
     pub(crate) fn is_fit(&self, description: &Description) -> bool {
         self.is_ready() && description.tables.iter().all(|table| !table.loading)
+    }
+
+    /// What the member has given up, or does not begin, because its volume has no room.
+    pub(crate) fn room_warnings(&self) -> impl Iterator<Item = &String> {
+        let unloaded = self.waiting.iter().filter(|table| table.lacks_room).map(|table| &table.why);
+        unloaded.chain(self.standing.iter().flat_map(|standing| &standing.room_warnings))
     }
 
     /// Whether the member would work as the leader. One that has given way may be ready only as long as it follows.
@@ -221,46 +208,6 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
             .clone()
             .filter(|_| cluster_level < Some(feature_level::HOLD_ONLY)),
     }
-}
-
-/// The standing of this node, and its last error.
-fn standing(
-    node: &NodeShared,
-    replica: Option<&Replica>,
-    disk_error: Option<String>,
-) -> (Standing, Option<String>) {
-    let disk_error = node.reopening_failure.lock().clone().or(disk_error);
-    let is_in_raft =
-        replica.is_some_and(|replica| replica.raft().is_some() && replica.own_status().is_some());
-    let rejoin_error =
-        node.membership.rejoins.lock().last_error.clone().filter(|_| disk_error.is_none() && !is_in_raft);
-    let missing_file = node.why_files_missing().filter(|_| disk_error.is_none() && rejoin_error.is_none());
-
-    let standing = Standing {
-        leader: replica.and_then(|replica| {
-            let heard = replica.hearing().leader(replica.node());
-            heard.filter(|leader| *leader != replica.node() || replica.is_leading())
-        }),
-        applied: replica.and_then(|replica| replica.store.view().applied()),
-        data_dir: node.storage.dir().map(|dir| absolute(dir.path())),
-        listen: node.listen_address.to_string(),
-        lacks_files: missing_file.is_some(),
-        fails_to_rejoin: rejoin_error.is_some(),
-        refuses_disc_writes: replica
-            .is_some_and(|replica| replica.is_leading() && replica.voter_space.lock().is_nearly_full),
-        knows_of_disk: replica.is_some_and(|replica| replica.member_disks.knows_of_disk()),
-    };
-    (
-        standing,
-        disk_error.or(rejoin_error).or(missing_file).or_else(|| node.storage.why_stopped_for_old_files()),
-    )
-}
-
-/// The operator has another working directory than the node.
-fn absolute(path: &Path) -> String {
-    // It would differ between two runs of a seed.
-    let absolute = std::path::absolute(path).ok().filter(|_| !simulation::is_running());
-    absolute.as_deref().unwrap_or(path).display().to_string()
 }
 
 fn first_waiting_tables(replica: &Replica) -> Vec<Waiting> {

@@ -16,6 +16,7 @@ pub(crate) mod needed_functions;
 pub(crate) mod own_status;
 pub(crate) mod placement;
 pub(crate) mod settings_drift;
+pub(crate) mod standing;
 pub(crate) mod status_advice;
 pub(crate) mod status_details;
 pub(crate) mod subscription;

@@ -55,11 +55,21 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
         voters.contains_key(node) && answering.contains(node) && 2 * missing_voters < voters.len()
     };
     let warning = |table: &Arc<Table>| {
-        let with_disk = view.system().members.iter().filter(|(_, member)| !diskless.contains(&member.name));
+        let unsaved = reports
+            .iter()
+            .filter(|it| it.standing.as_ref().is_some_and(|its| its.unsaved_tables.contains(&table.id)));
+        let unsaved: Vec<_> = unsaved.map(|it| &it.details.name).collect();
+        let with_disk = view
+            .system()
+            .members
+            .iter()
+            .filter(|(_, member)| !diskless.contains(&member.name) && !unsaved.contains(&&member.name));
         let (holders, others): (Vec<_>, Vec<_>) =
             with_disk.partition(|(_, member)| table.mode_on(&member.name).is_some_and(CopyMode::is_on_disk));
         let voting = holders.iter().filter(|(id, _)| voters.contains_key(id)).count();
-        if voting > voters.len() / 2 || (holders.is_empty() && !table.def.copy.is_on_disk()) {
+        if voting > voters.len() / 2
+            || (holders.is_empty() && unsaved.is_empty() && !table.def.copy.is_on_disk())
+        {
             return None;
         }
         let name = &table.def.name;
@@ -76,6 +86,7 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
             _ if view.table(table.id).is_some_and(|copy| !copy.is_ready()) => {
                 "add a disk once the table is loaded".to_owned()
             }
+            _ if !unsaved.is_empty() => format!("free some space on {}", joined(unsaved, " and ")),
             Some((_, voter)) => {
                 format!("`store-admin copy-table {name} --to {} --copy disc` adds a disk", voter.name)
             }

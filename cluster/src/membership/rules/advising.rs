@@ -1,115 +1,21 @@
 //! Decides what the operator should do next. It names only commands that the other rules accept.
 //!
-//! The first situation that applies gives the advice: a member's fault, a lost quorum, a table that waits, a missing
-//! member. In each situation, a backup comes before every step that may empty the last copy in memory.
+//! The first situation that applies gives the advice: a member's fault, a lost quorum, a table that waits, a lack of room,
+//! a missing member. In each situation, a backup comes before every step that may empty the last copy in memory.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::copy_safety::{CopyCommand, CopyRisk};
 use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::{CopyMode, NodeId, TableId};
+use tabularaft_schema::{NodeId, TableId};
 
+use super::advice_steps::{Advice, LiveRecords, Situation, Step};
 use super::cluster_facts::{Attendance, ClusterFacts, MemberFacts, MemberFault};
 use super::recovering::{self, BackupSources};
 use super::voting;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Situation {
-    MemberFault(MemberFault),
-    NoQuorum,
-    TableWaits,
-    MemberMissing,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Step {
-    /// Read the status at this member, which knows more.
-    AskAt(NodeId),
-    RemoveCause(NodeId),
-    /// Save every table that the member has loaded.
-    BackUp(NodeId),
-    /// The same at a member that does not answer here, if it runs.
-    BackUpIfRunning(NodeId),
-    Start(NodeId),
-    Stop(NodeId),
-    Recover(NodeId),
-    /// Start the node without its data, as a new cluster.
-    Found(NodeId),
-    /// Restore the tables from the backup of `from`, through the member `at`.
-    Restore {
-        from: NodeId,
-        at: NodeId,
-        tables: Vec<TableId>,
-        only_if_empty: bool,
-    },
-    Rebuild {
-        node: NodeId,
-        peer: NodeId,
-    },
-    PutOnDisk {
-        node: NodeId,
-        table: TableId,
-        mode: CopyMode,
-    },
-    /// Start a diskless node with `--join`.
-    StartJoining {
-        node: NodeId,
-        peer: NodeId,
-    },
-    Join {
-        node: NodeId,
-        peer: NodeId,
-    },
-    Remove {
-        node: NodeId,
-        force: bool,
-    },
-    /// Let another node with a disk vote, in place of this member.
-    AddDisk(NodeId),
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Advice {
-    pub(crate) situation: Situation,
-    /// The members whose fault or absence is the cause.
-    pub(crate) members: Vec<NodeId>,
-    /// These steps lose nothing.
-    pub(crate) steps: Vec<Step>,
-    /// What to do instead if the `members` cannot return. Only the operator knows that.
-    pub(crate) last_resort: Vec<Step>,
-    /// The tables of which the last resort may give up the newest copy, or the last copy on a disk.
-    pub(crate) tables_at_risk: Vec<TableId>,
-}
-
-impl Step {
-    /// The member that the step concerns.
-    pub(crate) fn node(&self) -> NodeId {
-        let (Self::AskAt(node)
-        | Self::RemoveCause(node)
-        | Self::BackUp(node)
-        | Self::BackUpIfRunning(node)
-        | Self::Start(node)
-        | Self::Stop(node)
-        | Self::Recover(node)
-        | Self::Found(node)
-        | Self::Restore { from: node, .. }
-        | Self::Rebuild { node, .. }
-        | Self::StartJoining { node, .. }
-        | Self::Join { node, .. }
-        | Self::Remove { node, .. }
-        | Self::PutOnDisk { node, .. }
-        | Self::AddDisk(node)) = self;
-        *node
-    }
-}
-
-impl Advice {
-    fn new(situation: Situation, members: Vec<NodeId>, steps: Vec<Step>) -> Self {
-        Self { situation, members, steps, last_resort: Vec::new(), tables_at_risk: Vec::new() }
-    }
-}
 
 /// `None`: the cluster is sound, or heals by itself.
 pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
@@ -124,6 +30,13 @@ pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
     if facts.has_waiting_table {
         return for_waiting_tables(facts, leader);
     }
+    let cramped: Vec<_> =
+        facts.running().filter(|member| member.lacks_room).map(|member| member.node).collect();
+    if !cramped.is_empty() {
+        let steps = cramped.iter().copied().map(Step::FreeSpace).collect();
+        return Some(Advice::new(Situation::LacksRoom, cramped, steps));
+    }
+
     // A node that runs without its data takes its former place by itself.
     let missing =
         facts.members.iter().filter(|it| it.is_missing() && it.attendance != Attendance::WithoutData);
@@ -135,7 +48,9 @@ pub(crate) fn lacks_quorum(facts: &ClusterFacts) -> bool {
     if facts.leader.is_some() {
         return false;
     }
-    if !facts.is_majority(|it| !it.is_missing()) {
+    if facts.stays_leaderless
+        || !facts.is_majority(|it| !it.is_missing() && it.fault != Some(MemberFault::Stuck))
+    {
         return true;
     }
 
@@ -162,6 +77,7 @@ fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {
         (MemberFault::Passing, _) => vec![Step::RemoveCause(node)],
         // A rebuild needs a quorum, so that comes first.
         _ if lacks_quorum(facts) => return None,
+        (MemberFault::Stuck, _) => vec![Step::RemoveCause(node)],
         (_, Some(peer)) => vec![Step::Stop(node), Step::Rebuild { node, peer: peer.node }, Step::Start(node)],
         (MemberFault::MissingFiles, None) => vec![Step::RemoveCause(node)],
         (MemberFault::Damaged, None) => return None,
@@ -175,7 +91,8 @@ fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {
 fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     // A learner is named too if it may have a table on disk, because its copy may be the newest that is left.
     let needed = facts.members.iter().filter(|it| facts.votes(it.node) || may_have_disk_copy(facts, it.node));
-    let missing: Vec<_> = needed.filter(|it| it.is_missing()).map(|it| it.node).collect();
+    let missing: Vec<_> =
+        needed.filter(|it| it.is_missing() || facts.is_stuck(it.node)).map(|it| it.node).collect();
 
     // A node that is behind may not know all members and tables.
     let newest = facts
@@ -199,16 +116,38 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
         .members
         .iter()
         .filter(|it| it.attendance != Attendance::WithoutData || it.has_disk != Some(false));
-    steps.extend(returning.map(|it| it.node).filter(|node| missing.contains(node)).map(Step::Start));
-    steps.extend(restores(in_memory, facts.asked, true));
+    let returning = returning.map(|it| it.node).filter(|node| missing.contains(node));
+    steps.extend(
+        returning.map(|node| if facts.is_stuck(node) { Step::RemoveCause(node) } else { Step::Start(node) }),
+    );
+    if missing.is_empty() && facts.stays_leaderless {
+        steps.push(Step::RemoveCause(facts.asked));
+    }
+    for (from, tables) in in_memory {
+        // Only a node with a copy can tell which records are absent.
+        let at = if gives_advice(facts, from) { from } else { facts.asked };
+        steps.extend(restores_if_empty(facts, from, at, tables));
+    }
 
-    let unloaded =
-        facts.restorable_tables().filter(|(_, table)| recovering::newest_holder(facts, table).is_none());
+    // A majority that is gone may have acknowledged writes to any table which no running member has received.
+    let may_lack_writes = facts.is_majority(|it| !it.is_in_raft);
+    let at_risk = facts
+        .restorable_tables()
+        .filter(|(_, table)| may_lack_writes || recovering::newest_holder(facts, table).is_none());
     let mut advice = Advice::new(Situation::NoQuorum, missing, steps);
-    // A voter that is still starting may be the best survivor.
-    if !facts.members.iter().any(|it| facts.votes(it.node) && it.attendance == Attendance::Starting) {
+    if facts.is_majority(|it| it.is_in_raft && it.awaits_newer_log) {
+        let waiting = facts.running().filter(|it| it.awaits_newer_log);
+        advice.last_resort = waiting.flat_map(|it| [Step::Stop(it.node), Step::Start(it.node)]).collect();
+        return advice;
+    }
+
+    // A voter that is still starting may be the best survivor, and so may a stuck member that runs.
+    if !facts.members.iter().any(|it| {
+        (facts.votes(it.node) && it.attendance == Attendance::Starting)
+            || (it.runs() && facts.is_stuck(it.node) && advice.members.contains(&it.node))
+    }) {
         advice.last_resort = recovery(facts);
-        advice.tables_at_risk = unloaded.map(|(id, _)| id).collect();
+        advice.tables_at_risk = at_risk.map(|(id, _)| id).collect();
     }
     advice
 }
@@ -230,7 +169,14 @@ fn recovery(facts: &ClusterFacts) -> Vec<Step> {
         Some(_) => steps.extend([Step::Recover(first), Step::Start(first)]),
         None => steps.push(Step::Found(first)),
     }
-    steps.extend(restores(sources, first, false));
+    for (from, tables) in sources {
+        let (emptied, outdated) = tables
+            .into_iter()
+            .partition(|id| survivor.is_some_and(|survivor| restarts_empty(facts, *id, survivor, from)));
+        steps.extend(restore(from, first, emptied, LiveRecords::Kept));
+        steps.extend(restore(from, first, outdated, LiveRecords::Replaced));
+    }
+    let mut steps = with_stopped_clients(steps, first);
 
     // The modes of all other members end with their membership.
     if facts.running().any(|member| member.node == first && member.has_disk == Some(true)) {
@@ -260,7 +206,13 @@ fn for_waiting_tables(facts: &ClusterFacts, leader: NodeId) -> Option<Advice> {
     let tables = facts.restorable_tables().filter(|(_, table)| table.awaited == Some(awaited));
     let tables: Vec<_> = tables.map(|(id, _)| id).collect();
     let node = *awaited.member();
-    let replacement = Step::Restore { from: node, at: leader, tables: tables.clone(), only_if_empty: false };
+    let replacement = Step::Restore {
+        from: node,
+        at: leader,
+        tables: tables.clone(),
+        only_if_empty: false,
+        live_records: LiveRecords::Replaced,
+    };
     let removal = Step::Remove { node, force: true };
 
     let mut advice = Advice::new(Situation::TableWaits, vec![node], backups_behind_cuts(facts));
@@ -282,13 +234,13 @@ fn for_waiting_tables(facts: &ClusterFacts, leader: NodeId) -> Option<Advice> {
             let in_memory = facts.restorable_tables().filter(|(id, table)| {
                 table.is_loaded_at(node) && !table.is_on_disk_of(node) && !tables.contains(id)
             });
-            let mut others = BackupSources::new();
-            others.insert(node, in_memory.map(|(id, _)| id).collect());
+            let others = restores_if_empty(facts, node, leader, in_memory.map(|(id, _)| id).collect());
 
             advice.steps.push(Step::BackUp(node));
-            advice.last_resort = [replacement].into_iter().chain(restores(others, leader, true)).collect();
+            advice.last_resort = [replacement].into_iter().chain(others).collect();
         }
     }
+    advice.last_resort = with_stopped_clients(advice.last_resort, leader);
     advice.tables_at_risk = tables;
     Some(advice)
 }
@@ -308,9 +260,11 @@ fn for_missing(facts: &ClusterFacts, member: &MemberFacts, leader: NodeId) -> Ad
 
     if worst == CopyRisk::LastCopy {
         // The table is about to be reported as waiting.
+    } else if member.may_answer_leader {
+        advice.steps.push(Step::AskAt(leader));
     } else if departure.is_refused_at(worst) || takes_vote_of_last_disk(facts, node) {
         advice.last_resort = vec![Step::AddDisk(node)];
-    } else {
+    } else if can_take_vote(facts, node) {
         advice.last_resort = vec![Step::Remove { node, force: false }];
         advice.tables_at_risk =
             risks.iter().filter(|(_, risk)| *risk >= CopyRisk::OnNoDisk).map(|(id, _)| *id).collect();
@@ -330,9 +284,26 @@ fn back_on_disk(facts: &ClusterFacts, table: TableId, node: NodeId) -> Option<St
     Some(Step::PutOnDisk { node, table, mode })
 }
 
-fn takes_vote_of_last_disk(facts: &ClusterFacts, going: NodeId) -> bool {
+fn candidates_without(facts: &ClusterFacts, going: NodeId) -> Vec<voting::Candidate> {
     let mut candidates = facts.candidates();
     candidates.iter_mut().for_each(|candidate| candidate.may_vote &= candidate.node != going);
+    candidates
+}
+
+/// Whether enough voters work to agree to the member's removal.
+fn can_take_vote(facts: &ClusterFacts, going: NodeId) -> bool {
+    let wanted = voting::wanted(&candidates_without(facts, going), facts.voters_max);
+    let able = facts
+        .members
+        .iter()
+        .filter(|it| it.is_in_raft || it.may_answer_leader)
+        .map(|it| it.node)
+        .lean_collect();
+    !facts.votes(going) || facts.voter_sets.iter().all(|voters| voting::steps(voters, &wanted, &able).is_ok())
+}
+
+fn takes_vote_of_last_disk(facts: &ClusterFacts, going: NodeId) -> bool {
+    let candidates = candidates_without(facts, going);
 
     let wanted = voting::wanted(&candidates, facts.voters_max);
     let running = facts.running().map(|member| member.node).lean_collect();
@@ -366,7 +337,48 @@ fn backups_behind_cuts(facts: &ClusterFacts) -> Vec<Step> {
     cut_off.filter(|member| holders.contains(&member.node)).map(|it| Step::BackUpIfRunning(it.node)).collect()
 }
 
-fn restores(sources: BackupSources, at: NodeId, only_if_empty: bool) -> impl Iterator<Item = Step> {
-    let sources = sources.into_iter().filter(|(_, tables)| !tables.is_empty());
-    sources.map(move |(from, tables)| Step::Restore { from, at, tables, only_if_empty })
+/// Whether the recovered `survivor` is known to have the table without records, and with the definition that `holder` has.
+fn restarts_empty(facts: &ClusterFacts, id: TableId, survivor: &MemberFacts, holder: NodeId) -> bool {
+    facts.tables.get(&id).is_some_and(|table| !table.is_on_disk_of(survivor.node) && !table.is_read_only)
+        && facts.running().any(|member| member.node == holder && member.applied <= survivor.last)
+        && survivor.gives_advice
+        && !simulation::has(Mutation::ReplacementAdvised)
+}
+
+fn gives_advice(facts: &ClusterFacts, node: NodeId) -> bool {
+    facts.running().any(|member| member.node == node && member.gives_advice)
+}
+
+fn restore(from: NodeId, at: NodeId, tables: Vec<TableId>, live_records: LiveRecords) -> Option<Step> {
+    (!tables.is_empty()).then_some(Step::Restore { from, at, tables, only_if_empty: false, live_records })
+}
+
+fn restores_if_empty(
+    facts: &ClusterFacts,
+    from: NodeId,
+    at: NodeId,
+    tables: Vec<TableId>,
+) -> impl Iterator<Item = Step> {
+    let (merged, others): (Vec<_>, _) = tables.into_iter().partition(|id| {
+        gives_advice(facts, from) && facts.tables.get(id).is_some_and(|table| !table.is_read_only)
+    });
+    let groups = [(merged, LiveRecords::Kept), (others, LiveRecords::Refused)]
+        .into_iter()
+        .filter(|(tables, _)| !tables.is_empty());
+    groups.map(move |(tables, live_records)| Step::Restore {
+        from,
+        at,
+        tables,
+        only_if_empty: true,
+        live_records,
+    })
+}
+
+/// A replacement discards what clients have written since its backup, so the clients stop before all other steps.
+fn with_stopped_clients(steps: Vec<Step>, at: NodeId) -> Vec<Step> {
+    let replaces = steps.iter().any(|step| matches!(step, Step::Restore { live_records: LiveRecords::Replaced, tables, .. } if !tables.is_empty()));
+    if !replaces || simulation::has(Mutation::ReplacementAdvised) {
+        return steps;
+    }
+    [vec![Step::StopClients(at)], steps, vec![Step::StartClients(at)]].concat()
 }

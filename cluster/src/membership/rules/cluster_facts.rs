@@ -24,6 +24,8 @@ pub(crate) struct ClusterFacts {
     pub(crate) tables: LiteMap<TableId, TableFacts>,
     /// Whether a table waits for a member: at the leader, or without a leader at any member.
     pub(crate) has_waiting_table: bool,
+    /// Whether no member that answers has had a leader for far longer than an election takes.
+    pub(crate) stays_leaderless: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,6 +51,8 @@ pub(crate) enum MemberFault {
     MissingFiles,
     /// The member cannot open its data again.
     Damaged,
+    /// A process answers, but does not acknowledge the leader's log.
+    Stuck,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -67,6 +71,12 @@ pub(crate) struct MemberFacts {
     pub(crate) fault: Option<MemberFault>,
     /// Releases up to 0.1.3 name no next step.
     pub(crate) gives_advice: bool,
+    /// Whether the member may answer the leader, although it does not answer the asked node. Its removal would be refused.
+    pub(crate) may_answer_leader: bool,
+    /// Whether a copy or an index waits for room on the member's volume.
+    pub(crate) lacks_room: bool,
+    /// Whether the member does not stand for election until it restarts, or hears of a leader.
+    pub(crate) awaits_newer_log: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -75,6 +85,8 @@ pub(crate) struct TableFacts {
     pub(crate) copies: Vec<MemberCopy>,
     /// False for the store's own tables, and for records that end with their owner.
     pub(crate) is_restorable: bool,
+    /// No client writes to such a table, and no restore merges records into it.
+    pub(crate) is_read_only: bool,
     /// Whom the table waits for at the asked node.
     pub(crate) awaited: Option<AwaitedHolder<NodeId>>,
 }
@@ -107,6 +119,10 @@ impl ClusterFacts {
 
     pub(crate) fn running(&self) -> impl Iterator<Item = &MemberFacts> {
         self.members.iter().filter(|member| member.runs())
+    }
+
+    pub(crate) fn is_stuck(&self, node: NodeId) -> bool {
+        self.members.iter().any(|member| member.node == node && member.fault == Some(MemberFault::Stuck))
     }
 
     pub(crate) fn restorable_tables(&self) -> impl Iterator<Item = (TableId, &TableFacts)> {

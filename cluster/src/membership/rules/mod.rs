@@ -14,6 +14,7 @@
 //!
 //! If just one of two nodes has a disk, only that node keeps a vote (`voting.rs`; decision 0006).
 
+pub(crate) mod advice_steps;
 pub(crate) mod advising;
 #[cfg(test)]
 mod check;

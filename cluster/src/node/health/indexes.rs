@@ -1,6 +1,7 @@
 //! The secondary indexes that a node must build before it is ready.
 
 use tabularaft_engine::base::text::size_text;
+use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{IndexState, IndexView, TableView};
 
 /// An active index that cannot be read until this node has built it.
@@ -31,4 +32,9 @@ pub(crate) fn awaiting_space_text(free_bytes: u64) -> String {
          `store-admin table set TABLE --stored-indexes off`",
         size_text(free_bytes)
     )
+}
+
+/// The same with the names of the table and the node.
+pub(crate) fn no_room_text(table: &TableName, node: &NodeName, free_bytes: u64) -> String {
+    format!("an index of {table} does not fit on {node}: {}", awaiting_space_text(free_bytes))
 }

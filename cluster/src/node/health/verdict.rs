@@ -39,6 +39,7 @@ pub(super) struct ReplicaFacts {
     /// It has applied the entry that announces this incarnation, and so all that was committed before its start.
     pub(super) is_announced: bool,
     pub(super) is_behind: bool,
+    pub(super) has_no_room_for_snapshot: bool,
     pub(super) stall: Option<Stall>,
 }
 
@@ -183,6 +184,8 @@ fn caught_up(replica: &ReplicaFacts) -> Option<String> {
         Some(stall.to_string())
     } else if replica.is_leading {
         None
+    } else if replica.has_no_room_for_snapshot {
+        Some("this node needs a snapshot, and its volume has no room for it; free some space".to_owned())
     } else if !replica.is_announced {
         Some("this node has not caught up with the log yet".to_owned())
     } else {

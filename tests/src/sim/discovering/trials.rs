@@ -16,7 +16,8 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 14] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 15] = [
+    ("on-call", |seed| crate::sim::on_call::run_with(seed, None)),
     ("old-files", |seed| crate::sim::old_files::run_with(seed, None)),
     ("shards", crate::sim::shards::run),
     ("shard-losses", crate::sim::shard_losses::run),

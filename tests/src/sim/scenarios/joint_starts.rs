@@ -2,7 +2,7 @@
 
 use super::basics::fast;
 use super::dropped_calls::node;
-use super::last_copies::{cluster, records, stop};
+use super::last_copies::{cluster, next_step, outline, records, stop};
 use crate::sim::world::World;
 use crate::tables::DiscWord;
 
@@ -53,6 +53,11 @@ fn shorter_logs_wait_for_a_former_leader_that_dies_before_the_first_election() {
 #[test]
 fn a_restart_ends_the_wait_for_the_newest_log() {
     let mut world = cluster_without_newest_log();
+
+    let step = next_step(&mut world, 1);
+    assert_eq!(step.code, "no-quorum");
+    assert_eq!(outline(&step.actions), ["start n1"]);
+    assert_eq!(outline(&step.last_resort), ["stop n2", "start n2", "stop n3", "start n3"]);
 
     for host in [1, 2] {
         stop(&mut world, host);

@@ -29,6 +29,12 @@ pub(crate) struct RecoverArgs {
     /// Carry out the recovery of --keep, instead of only reporting it
     #[arg(long, requires = "keep")]
     pub(crate) yes: bool,
+    /// Recover although the other members still have a leader and a majority.
+    ///
+    /// Without this flag, --keep asks the other members, and refuses if they work. With this flag, those members
+    /// count as removed once they meet this node, and the writes that this node lacks are lost.
+    #[arg(long, requires = "keep")]
+    pub(crate) ignore_live_majority: bool,
     /// Rebuild this node from the cluster of the member at this address.
     ///
     /// The damaged data is moved aside, not deleted, and the output says where it is. When the command has

@@ -12,6 +12,7 @@ use tabularaft::admin::{AdminClient, AdminError};
 use tabularaft::schema::TableDef;
 use tabularaft_shards::{AllParts, ShardError};
 
+use super::named_table::NamedTable;
 use super::{warn_at_interrupt, with_bar, with_progress};
 use crate::args::GlobalArgs;
 use crate::failure::{Failure, Outcome};
@@ -26,6 +27,8 @@ pub(super) struct ChangedTable<'a> {
     /// An ordinary table has one.
     pub(super) parts: Vec<Part>,
     sharded: Option<AllParts>,
+    /// `None` for a sharded table, which cannot be renamed.
+    ordinary: Option<NamedTable>,
     /// The flags that make a repetition of the command safe, if it needs any.
     repetition_flags: OnceLock<String>,
 }
@@ -46,12 +49,13 @@ impl<'a> ChangedTable<'a> {
         let client = connect(global).await?;
         let repetition_flags = OnceLock::new();
         let Some(found) = sharded::named(global, &client, name).await? else {
+            let ordinary = Some(NamedTable::resolve(&client, name).await?);
             let part = Part { client, table: name.clone(), shard: None, is_spare: false };
-            return Ok(Self { global, name, parts: vec![part], sharded: None, repetition_flags });
+            return Ok(Self { global, name, parts: vec![part], sharded: None, ordinary, repetition_flags });
         };
 
         let (all, parts) = connect_parts(&found).await.map_err(unchanged)?;
-        Ok(Self { global, name, parts, sharded: Some(all), repetition_flags })
+        Ok(Self { global, name, parts, sharded: Some(all), ordinary: None, repetition_flags })
     }
 
     pub(super) fn is_sharded(&self) -> bool {
@@ -76,10 +80,16 @@ impl<'a> ChangedTable<'a> {
 
     /// Comes right before the first change, since the checks and the confirmation may have taken long.
     pub(super) async fn begin(&self) -> Outcome {
-        let Some(all) = &self.sharded else { return Ok(()) };
+        let Some(all) = &self.sharded else { return Ok(self.check_name().await?) };
         all.check_idle().await.map_err(unchanged)?;
         warn_at_interrupted_change(self.name, &self.repetition());
         Ok(())
+    }
+
+    /// Fails if the name means another table by now.
+    pub(super) async fn check_name(&self) -> Result<(), AdminError> {
+        let Some((table, part)) = self.ordinary.as_ref().zip(self.parts.first()) else { return Ok(()) };
+        table.check(&part.client).await
     }
 
     /// Runs the change of one part, with a bar on stderr.

@@ -5,13 +5,13 @@ use tabularaft::admin::protocol::CopyOrder;
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, TableInfo};
 use tabularaft::{CopyMode, NodeName, TableName};
 
+use super::named_table::NamedTable;
+use super::{warn_at_interrupt, with_bar, with_progress};
 use crate::args::{CopyFlags, CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::output::copies::{self, CopyDocument};
 use crate::session::connect;
-
-use super::{warn_at_interrupt, with_bar, with_progress};
 
 pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let client = connect(global).await?;
@@ -73,6 +73,7 @@ impl CopyCommand<'_> {
         let warnings = plan.map(|plan| plan.warnings).unwrap_or_default();
         warn_of(&warnings);
 
+        self.named().check(&self.client).await?;
         let title = self.title();
         let way_back = self.way_back(former_mode);
         let interrupted = format!("interrupted; the node continues `{title}` if it has begun; {way_back}");
@@ -85,9 +86,20 @@ impl CopyCommand<'_> {
             Ok(result) => self.show_result(result, warnings).await,
             Err(error) if refusal == Some(error.to_string()) => Err(error.into()),
             Err(error) => {
-                Err(Failure::new(format_args!("{error}; {}", self.state_after(&error, &way_back).await)))
+                let state = match self.named().current_name(&self.client).await {
+                    Ok(None) => "the copy does not continue".to_owned(),
+                    Ok(Some(name)) if name != *self.order.table() => format!(
+                        "the table is called {name} by now; `store-admin table info {name}` shows its copies"
+                    ),
+                    _ => self.state_after(&error, &way_back).await,
+                };
+                Err(Failure::new(format_args!("{error}; {state}")))
             }
         }
+    }
+
+    fn named(&self) -> NamedTable {
+        NamedTable::new(self.order.table(), self.table.id)
     }
 
     fn moved_from(&self) -> Option<&NodeName> {
@@ -179,13 +191,20 @@ impl CopyCommand<'_> {
 
     /// `warnings` are printed already.
     async fn show_result(&self, result: CopyResult, mut warnings: Vec<String>) -> Outcome {
+        let table = &result.renamed_to.clone().unwrap_or_else(|| self.order.table().clone());
         let mut further = self.consequences.clone();
-        further.extend(few_disks(&self.client, Some(self.order.table())).await);
+        further.extend(
+            result
+                .renamed_to
+                .iter()
+                .map(|name| format!("table {} was renamed to {name} during the copy", self.order.table())),
+        );
+        further.extend(few_disks(&self.client, Some(table)).await);
         warn_of(&further);
         warnings.extend(further);
 
         let document = CopyDocument {
-            table: self.order.table(),
+            table,
             to: self.order.target(),
             mode: self.mode,
             moved_from: self.moved_from(),
@@ -216,7 +235,9 @@ pub(super) async fn warn_of_memory(client: &AdminClient, table: &TableName, mode
 /// Deletes a node's copy.
 pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
     let client = connect(global).await?;
+    let named = NamedTable::resolve(&client, &args.table).await?;
     let warnings = CopyReview::new(client.detailed_status().await?).deletion(&args.table, &args.on);
+    named.check(&client).await?;
     let title = format!("delete the copy of {} on {}", args.table, args.on);
     with_bar(&title, global, async |progress| client.delete_copy(&args.table, &args.on, progress).await)
         .await?;

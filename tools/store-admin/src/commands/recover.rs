@@ -8,6 +8,7 @@ use tabularaft::admin::AdminClient;
 use tabularaft::recover::{Consequences, DamagedNode, Plan, Survivor};
 use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, NodeName, TableName};
 
+use super::live_majority::MajorityCheck;
 use crate::args::{GlobalArgs, RecoverArgs};
 use crate::failure::{Failure, Outcome};
 use crate::files::node_file;
@@ -21,14 +22,15 @@ pub(super) async fn run(global: &GlobalArgs, args: RecoverArgs) -> Outcome {
     match args.from_cluster.clone() {
         Some(peer) => rebuild(global, &args, &peer).await,
         None => {
-            let done = tokio::task::spawn_blocking(move || keep(&args));
+            let check = MajorityCheck::new(global);
+            let done = tokio::task::spawn_blocking(move || keep(&args, &check));
             done.await.map_err(Failure::new)?
         }
     }
 }
 
 /// Recovers without the majority, or without `--yes` shows the consequences.
-fn keep(args: &RecoverArgs) -> Outcome {
+fn keep(args: &RecoverArgs, check: &MajorityCheck) -> Outcome {
     let survivor = Survivor::open(&args.data_dir).map_err(|error| Failure::of(&error))?;
     let planned = survivor.plan(&args.keep).and_then(|plan| Ok((plan, survivor.consequences()?)));
     let (plan, expected) = match planned {
@@ -38,6 +40,13 @@ fn keep(args: &RecoverArgs) -> Outcome {
             return Err(Failure::of(&error));
         }
     };
+    if !args.ignore_live_majority
+        && let Err(refusal) = check.run(&survivor, &plan)
+    {
+        survivor.leave();
+        return Err(refusal);
+    }
+
     if !args.yes {
         survivor.leave();
         show(args, &plan, &expected)?;

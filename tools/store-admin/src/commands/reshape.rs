@@ -11,8 +11,7 @@ use tabularaft::schema::__private::{Definition, Loss, LossKind, losses};
 use tabularaft::schema::{Layout, RecordShape, TableDef};
 
 use super::changed_table::{ChangedTable, Part, shards_text};
-use super::copy_table::warn_of_few_disks;
-use super::copy_table::warn_of_memory;
+use super::copy_table::{warn_of_few_disks, warn_of_memory};
 use super::stored_indexes::notes_on_settings;
 use crate::args::{ContractArgs, GlobalArgs, OrNone, SetArgs};
 use crate::failure::{Failure, Outcome};
@@ -129,6 +128,7 @@ async fn set_part(table: &ChangedTable<'_>, plan: PartPlan<'_>, args: &SetArgs) 
 
     // After a checked change this only waits for the nodes.
     if let Some(mode) = args.to.copy {
+        table.check_name().await?;
         let title = format!("hold {} as {mode}", args.table);
         table
             .operate(plan.part, &title, async |progress| client.set_copy_mode(name, mode, progress).await)

@@ -5,16 +5,15 @@ use std::path::Path;
 use tabularaft::schema::__private::{Mark, Named};
 use tabularaft::schema::{CopyMode, Layout, TableDef, TableName, TableOptions, read_json};
 
+use super::changed_table::{ChangedTable, REPETITION, warn_at_interrupted_change};
+use super::named_table::NamedTable;
+use super::stored_indexes::{IndexStorage, no_effect_note};
+use super::{reshape, table_listings, transform};
 use crate::args::{CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, TableCommand, over_path};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
-use crate::output;
 use crate::session::connect;
-use crate::sharded;
-
-use super::changed_table::{ChangedTable, REPETITION, warn_at_interrupted_change};
-use super::stored_indexes::{IndexStorage, no_effect_note};
-use super::{reshape, table_listings, transform};
+use crate::{output, sharded};
 
 pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
     match command {
@@ -39,7 +38,9 @@ async fn drop_table(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
     let table = &args.table;
     let client = connect(global).await?;
     let Some(sharded) = sharded::named(global, &client, table).await? else {
+        let named = NamedTable::resolve(&client, table).await?;
         output::confirm(args.confirmed, &format!("Drop table {table} with all its records, on every node?"))?;
+        named.check(&client).await?;
         client.drop_table(table).await?;
         sharded::warn_of_namesake(global, &client, table).await;
         return output::print(&format!("dropped {table}\n"));

@@ -47,6 +47,7 @@ struct State {
     full: bool,
     /// The size of the volume, if it has one.
     capacity_bytes: Option<u64>,
+    is_sparse: bool,
     fail_next_read: bool,
     fail_next_sync: bool,
     /// How many lookups of a name or of a directory's content succeed before one fails.
@@ -134,6 +135,7 @@ impl SimDisk {
             locks: BTreeMap::new(),
             full: false,
             capacity_bytes: None,
+            is_sparse: false,
             fail_next_read: false,
             fail_next_sync: false,
             fail_lookup_after: None,
@@ -153,6 +155,11 @@ impl SimDisk {
     /// Switches "no space left" on or off.
     pub fn set_full(&self, full: bool) {
         self.state().full = full;
+    }
+
+    /// From now on only the written parts of a file take space, as on Linux. Otherwise a file takes its whole length.
+    pub fn make_sparse(&self) {
+        self.state().is_sparse = true;
     }
 
     /// Makes the volume so small that this many bytes are free now; `None` lifts the limit.
@@ -313,7 +320,11 @@ impl State {
     }
 
     fn used_bytes(&self) -> u64 {
-        let bytes = |item: &Item| if let Item::File(content) = item { content.lock().len() } else { 0 };
+        let bytes = |item: &Item| match item {
+            Item::File(content) if self.is_sparse => content.lock().written_bytes(),
+            Item::File(content) => content.lock().len(),
+            Item::Dir => 0,
+        };
         self.names.values().map(bytes).sum()
     }
 

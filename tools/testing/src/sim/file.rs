@@ -1,10 +1,13 @@
 //! The content of a simulated file: the data, and what a power loss would undo.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 /// Disks write whole sectors: each one survives a power loss completely or not at all.
 const SECTOR_BYTES: u64 = 512;
+
+/// A file system gives space in blocks.
+const BLOCK_BYTES: u64 = 4096;
 
 type Sector = Box<[u8; SECTOR_BYTES as usize]>;
 
@@ -13,6 +16,8 @@ type Sector = Box<[u8; SECTOR_BYTES as usize]>;
 pub(super) struct Content {
     sectors: BTreeMap<u64, Sector>,
     len: u64,
+    /// The blocks that were written, if only with zeros. All others are holes.
+    blocks: BTreeSet<u64>,
     /// What the sectors that were written since the last sync held before.
     unsynced: BTreeMap<u64, Option<Sector>>,
     /// How long it was at the last sync.
@@ -21,7 +26,20 @@ pub(super) struct Content {
     pub(super) last_read_at: u64,
 }
 
+fn blocks_of(start: u64, end: u64) -> std::ops::Range<u64> {
+    start / BLOCK_BYTES..end.div_ceil(BLOCK_BYTES)
+}
+
 impl Content {
+    /// What the file takes of a volume with sparse files.
+    pub(super) fn written_bytes(&self) -> u64 {
+        self.blocks.len() as u64 * BLOCK_BYTES
+    }
+
+    pub(super) fn hole_bytes(&self, start: u64, end: u64) -> u64 {
+        blocks_of(start, end).filter(|block| !self.blocks.contains(block)).count() as u64 * BLOCK_BYTES
+    }
+
     pub(super) fn len(&self) -> u64 {
         self.len
     }
@@ -48,6 +66,8 @@ impl Content {
     }
 
     pub(super) fn write(&mut self, bytes: &[u8], offset: u64) {
+        self.blocks.extend(blocks_of(offset, offset + bytes.len() as u64));
+
         let mut at = offset;
         let mut rest = bytes;
         while !rest.is_empty() {
@@ -86,6 +106,7 @@ impl Content {
         if len < self.len {
             let cut = vec![0; (len.next_multiple_of(SECTOR_BYTES).min(self.len) - len) as usize];
             self.write(&cut, len);
+            drop(self.blocks.split_off(&len.div_ceil(BLOCK_BYTES)));
             for (number, sector) in self.sectors.split_off(&len.div_ceil(SECTOR_BYTES)) {
                 self.unsynced.entry(number).or_insert(Some(sector));
             }

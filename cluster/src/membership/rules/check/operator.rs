@@ -9,7 +9,8 @@ use tabularaft_schema::TableId;
 use tabularaft_store::Position;
 
 use super::model::{Cluster, Machine, Process, Records, VOTERS_MAX};
-use crate::membership::rules::advising::{Advice, Situation, Step, advice};
+use crate::membership::rules::advice_steps::{Advice, LiveRecords, Situation, Step};
+use crate::membership::rules::advising::advice;
 use crate::membership::rules::cluster_facts::{Attendance, ClusterFacts, MemberFacts, TableFacts};
 use crate::membership::rules::recovering::is_needless;
 
@@ -20,6 +21,7 @@ struct Operator {
     backups: BTreeMap<u64, Records>,
     /// The newest backup that is to be restored if the table starts empty.
     kept_for_empty_table: Records,
+    has_stopped_clients: bool,
 }
 
 pub(super) fn follow_advice(cluster: &Cluster) -> Result<(), &'static str> {
@@ -27,6 +29,7 @@ pub(super) fn follow_advice(cluster: &Cluster) -> Result<(), &'static str> {
         cluster: cluster.clone(),
         backups: BTreeMap::new(),
         kept_for_empty_table: Records::Absent,
+        has_stopped_clients: false,
     };
     if !cluster.0.iter().any(Machine::runs) {
         return Ok(());
@@ -94,6 +97,16 @@ impl Operator {
             Step::AddDisk(_) => self.cluster.0.push(Machine::joiner(true)),
             Step::Restore { from, only_if_empty: true, .. } => {
                 self.kept_for_empty_table = self.kept_for_empty_table.max(self.backup_of(from)?);
+            }
+            Step::StopClients(_) => self.has_stopped_clients = true,
+            Step::StartClients(_) => self.has_stopped_clients = false,
+            Step::Restore { live_records: LiveRecords::Replaced, .. } if !self.has_stopped_clients => {
+                return Err("a table is replaced while clients write");
+            }
+            Step::Restore { live_records: LiveRecords::Kept, .. }
+                if self.cluster.loadable() == Records::Stale =>
+            {
+                return Err("a merge keeps outdated records");
             }
             Step::Restore { from, .. } => {
                 self.cluster.leader().ok_or("an advised restore finds no leader")?;
@@ -169,6 +182,9 @@ fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
         applied: machine.runs().then(|| if machine.is_behind { Position::new(1, 3) } else { machine.last() }),
         fault: None,
         gives_advice: true,
+        may_answer_leader: false,
+        lacks_room: false,
+        awaits_newer_log: false,
     });
 
     let absent = cluster.ids(|it| !it.runs() && it.writes_to_disk()).pop_first().map(AwaitedHolder::Absent);
@@ -185,8 +201,9 @@ fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
         members: members.collect(),
         tables: LiteMap::from_iter([(
             TableId(1),
-            TableFacts { copies: cluster.copies(), is_restorable: true, awaited },
+            TableFacts { copies: cluster.copies(), is_restorable: true, is_read_only: false, awaited },
         )]),
         has_waiting_table: awaited.is_some(),
+        stays_leaderless: false,
     }
 }

@@ -179,8 +179,10 @@ impl OpenFile {
     }
 
     /// Locking a data directory needs no space.
-    fn take_space(&self, upto: u64) -> io::Result<()> {
-        let more = upto.saturating_sub(self.len()?);
+    fn take_space(&self, from: u64, upto: u64) -> io::Result<()> {
+        let is_sparse = self.mounted.state()?.is_sparse;
+        let more =
+            if is_sparse { self.content()?.hole_bytes(from, upto) } else { upto.saturating_sub(self.len()?) };
         let mut state = self.mounted.state()?;
         if self.lock.is_some() { Ok(()) } else { state.take_space(more) }
     }
@@ -201,14 +203,14 @@ impl DiskFile for OpenFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.take_space(offset + bytes.len() as u64)?;
+        self.take_space(offset, offset + bytes.len() as u64)?;
         self.content()?.write(bytes, offset);
         Ok(())
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {
         if bytes > self.len()? {
-            self.take_space(bytes)?;
+            self.take_space(bytes, bytes)?;
         }
         self.content()?.set_len(bytes);
         Ok(())
@@ -216,7 +218,12 @@ impl DiskFile for OpenFile {
 
     /// Only checks for space: a simulated file takes as much of the volume as it is long.
     fn reserve(&self, bytes: u64) -> io::Result<()> {
-        self.take_space(bytes)
+        self.take_space(0, bytes)
+    }
+
+    fn hole_bytes_before(&self, end: u64) -> u64 {
+        let is_sparse = self.mounted.state().is_ok_and(|state| state.is_sparse);
+        if is_sparse { self.content.lock().hole_bytes(0, end).min(end) } else { 0 }
     }
 
     fn sync_data(&self) -> io::Result<()> {

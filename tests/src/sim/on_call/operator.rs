@@ -1,0 +1,162 @@
+//! An operator who does what the status says, and nothing else. The operator knows only which machines are lost.
+
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::admin::{AdvisedAction, NextStep};
+use tabularaft::{BackupOptions, OnExisting, RemoveOptions, RestoreOptions};
+
+use super::faults::LastingFault;
+use super::site::Site;
+use crate::sim::driver::Simulation;
+use crate::sim::network::Host;
+use crate::sim::restores::recoveries::recover_offline;
+
+const READ_EVERY_MS: u64 = 5_000;
+/// Limit: a fault gets its step within a minute (status.md, "The next step").
+const STEP_WITHIN_MS: u64 = 60_000;
+
+impl Site {
+    /// Returns when no fault is left, and the status has no step.
+    pub(super) fn follow_status(&mut self) -> Result<(), String> {
+        let mut progressed_at_ms = self.world.now_ms();
+        loop {
+            self.pass(READ_EVERY_MS)?;
+            let faults_before = self.faults.len();
+            let step = self.next_step()?;
+            match &step {
+                Some(step) => self.follow(step)?,
+                None if self.faults.is_empty() => return Ok(()),
+                None => {}
+            }
+
+            if self.faults.len() < faults_before {
+                progressed_at_ms = self.world.now_ms();
+            } else if self.world.now_ms() > progressed_at_ms + STEP_WITHIN_MS {
+                return Err(format!("no step ends the faults {:?}; the last step is {step:?}", self.faults));
+            }
+        }
+    }
+
+    fn next_step(&mut self) -> Result<Option<NextStep>, String> {
+        let host = self.any_sound_member();
+        let step = self.status(host)?.next_step;
+        match step.iter().flat_map(|step| step.actions.first()).find(|action| action.code == "read-status") {
+            Some(referral) => Ok(self.status(self.host_named(&referral.node))?.next_step),
+            None => Ok(step),
+        }
+    }
+
+    fn follow(&mut self, step: &NextStep) -> Result<(), String> {
+        self.world.note(format_args!("the next step is {}", step.code));
+        step.actions.iter().try_for_each(|action| self.take(action))?;
+
+        let are_lost = step
+            .members
+            .iter()
+            .all(|name| self.faults.get(&self.host_named(name)) == Some(&LastingFault::Lost));
+        if step.members.is_empty() || !are_lost {
+            return Ok(());
+        }
+        self.accept_risk(&step.tables_at_risk);
+        step.last_resort.iter().try_for_each(|action| self.take(action))
+    }
+
+    /// Fails if the action is refused.
+    fn take(&mut self, action: &AdvisedAction) -> Result<(), String> {
+        let AdvisedAction { code, text, command, .. } = action;
+        let host = self.host_named(&action.node);
+        self.world.note(format_args!("  {code}: {text} | {}", command.join(" ")));
+
+        match (code.as_str(), self.faults.get(&host).copied()) {
+            ("start" | "remove-cause", Some(fault)) if fault.is_named_by(code, text) => {
+                self.end_fault(host)?
+            }
+            ("start", None) if !self.world.machine(host).has_process() => self.start(host, None)?,
+            ("start" | "remove-cause" | "read-status", _) => {}
+            ("stop", _) => self.world.machine(host).kill(),
+            ("stop-clients" | "start-clients", _) => self.clients.are_writing = code == "start-clients",
+            ("back-up-if-running", _) if !self.is_ready(host) => {}
+            ("back-up" | "back-up-if-running", _) => self.back_up(action)?,
+            // No client deletes, so the operator need not find out whether the table has restarted.
+            ("restore-if-empty", _) if !self.wait_up_to(READ_EVERY_MS, |site| site.is_ready(host))? => {}
+            ("restore" | "restore-if-empty", _) => self.restore(action)?,
+            ("recover", _) => self.recover(host)?,
+            ("rebuild", _) => self.rebuild(host, action)?,
+            ("remove", _) => self.remove(host, action)?,
+            _ => return Err(format!("the action {code} does not fit the state")),
+        }
+
+        // The clients write while the operator types.
+        let typing_ms = self.random.below(2_000);
+        self.pass(typing_ms)
+    }
+
+    fn back_up(&mut self, action: &AdvisedAction) -> Result<(), String> {
+        let file = self.folder.path().join(value_after(action, "backup")?);
+        let options =
+            BackupOptions { tables: action.tables.keys().cloned().collect(), read: ReadMode::Local };
+        if file.try_exists().map_err(|error| error.to_string())? {
+            return Ok(());
+        }
+        self.must(self.host_after(action, "--node")?, "the advised backup", |node| async move {
+            Ok(node.backup(file, &options).await.map(drop)?)
+        })
+    }
+
+    fn restore(&mut self, action: &AdvisedAction) -> Result<(), String> {
+        let file = self.folder.path().join(value_after(action, "restore")?);
+        let on_existing = match action.command.last().map(String::as_str) {
+            Some("--replace") => OnExisting::Replace,
+            Some("--only-absent") => OnExisting::OnlyAbsent,
+            _ => OnExisting::Refuse,
+        };
+        let options = RestoreOptions {
+            tables: action.tables.keys().cloned().collect(),
+            on_existing,
+            ..RestoreOptions::default()
+        };
+
+        self.count("advised restores");
+        self.must(self.host_after(action, "--node")?, "the advised restore", |node| async move {
+            Ok(node.restore(file, &options).await.map(drop)?)
+        })
+    }
+
+    fn recover(&mut self, host: Host) -> Result<(), String> {
+        self.count("advised recoveries");
+        self.members = [host].into();
+        self.faults.retain(|_, fault| *fault != LastingFault::Lost);
+        recover_offline(self.world.machine(host))
+            .map_err(|error| format!("the advised recovery is refused: {error}"))
+    }
+
+    fn rebuild(&mut self, host: Host, action: &AdvisedAction) -> Result<(), String> {
+        self.members.insert(host);
+        self.world.machine(host).disk.wipe();
+        self.start(host, Some(self.host_after(action, "--from-cluster")?))
+    }
+
+    fn remove(&mut self, host: Host, action: &AdvisedAction) -> Result<(), String> {
+        self.count("advised removals");
+        self.members.remove(&host);
+        self.faults.remove(&host);
+
+        let name = action.node.clone();
+        self.must(self.host_after(action, "--node")?, "the advised removal", |node| async move {
+            Ok(node.remove(&name, RemoveOptions::default()).await.map(drop)?)
+        })
+    }
+
+    fn host_after(&self, action: &AdvisedAction, flag: &str) -> Result<Host, String> {
+        let address = value_after(action, flag)?;
+        self.world
+            .machines()
+            .iter()
+            .position(|machine| machine.address.to_string() == address)
+            .ok_or(format!("no machine has the address {address}"))
+    }
+}
+
+fn value_after<'a>(action: &'a AdvisedAction, word: &str) -> Result<&'a str, String> {
+    let value = action.command.iter().skip_while(|other| *other != word).nth(1);
+    value.map(String::as_str).ok_or(format!("the command {:?} lacks {word}", action.command))
+}
