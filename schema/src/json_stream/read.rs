@@ -8,7 +8,7 @@ use super::integers::unmark;
 use super::split::{JsonFault, each_item, each_member};
 use crate::error::RecordError;
 use crate::layout::table_layout::Layout;
-use crate::logical::json::give_field;
+use crate::logical::given_fields::GivenFields;
 use crate::logical::logical_type::{LogicalType, Named};
 use crate::logical::tagged_input::complete;
 use crate::record::json_text::{json_text, read_json, tokens};
@@ -77,10 +77,10 @@ impl Encoder {
     }
 
     pub(super) fn fields(&self, fields: &[Named], object: &str) -> Encoded {
-        let mut given = vec![None; fields.len()];
-        each_member(object, &mut |name, text| Ok(give_field(fields, &mut given, name, text)?))?;
+        let mut given = GivenFields::new(fields);
+        each_member(object, &mut |name, text| Ok(given.give(name, text)?))?;
         let mut out = Vec::new();
-        for (field, text) in fields.iter().zip(given) {
+        for (field, text) in fields.iter().zip(given.into_values()) {
             let named = |error: RecordError| error.within_name(&field.name);
             match text {
                 Some(text) => self.value(&field.of, text, &mut out).map_err(|fault| fault.within(named))?,

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
+use super::given_fields::GivenFields;
 use super::integer::Whole;
 use super::logical_type::{LogicalType, Named};
 use super::marks::Mark;
@@ -23,30 +24,13 @@ pub(crate) fn fields_to_json(fields: &[Named], values: &[Value]) -> Result<Json,
 
 /// The values of the fields in an object. Those that are optional or have a default may be left out.
 pub(crate) fn parse_fields(fields: &[Named], object: &Map<String, Json>) -> Result<Vec<Value>, RecordError> {
-    let mut given: Vec<Option<&Json>> = vec![None; fields.len()];
-    object.iter().try_for_each(|(name, json)| give_field(fields, &mut given, name, json))?;
+    let mut given = GivenFields::new(fields);
+    object.iter().try_for_each(|(name, json)| given.give(name, json))?;
     let field = |(field, given): (&Named, Option<&Json>)| {
         let value = given.map_or_else(|| field.when_left_out(), |json| field.of.parse_json(json));
         value.map_err(|error| error.within_name(&field.name))
     };
-    fields.iter().zip(given).map(field).collect()
-}
-
-/// Puts a member of an object at the place of its field.
-pub(crate) fn give_field<T>(
-    fields: &[Named],
-    given: &mut [Option<T>],
-    name: &str,
-    value: T,
-) -> Result<(), RecordError> {
-    let unknown = || RecordError::UnknownField { field: String::new(), known: Named::names(fields) };
-    let place = Named::position(fields, name).and_then(|place| given.get_mut(place));
-    if place.ok_or_else(|| unknown().within_name(name))?.replace(value).is_none() {
-        return Ok(());
-    }
-    let found = "a second one: it is given twice, perhaps under another name".to_owned();
-    Err(RecordError::Mistyped { field: String::new(), expected: "one value".to_owned(), found }
-        .within_name(name))
+    fields.iter().zip(given.into_values()).map(field).collect()
 }
 
 impl Named {
@@ -63,7 +47,8 @@ impl Named {
 
 impl LogicalType {
     /// Whether a value is one string, number or boolean in JSON, so that it can be the key of an object.
-    pub(crate) fn is_one_word(&self) -> bool {
+    #[must_use]
+    pub fn is_one_word(&self) -> bool {
         self.is_unit_enum() || (self.children().is_empty() && self.has_order())
     }
 

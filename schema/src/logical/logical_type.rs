@@ -128,7 +128,9 @@ impl Named {
             .collect()
     }
 
-    pub(crate) fn has_alias(&self, name: &str) -> bool {
+    /// Whether JSON may use this name too.
+    #[must_use]
+    pub fn has_alias(&self, name: &str) -> bool {
         self.aliases.iter().any(|alias| alias == name)
     }
 

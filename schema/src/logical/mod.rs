@@ -13,6 +13,7 @@ pub(crate) mod convert;
 pub(crate) mod deserializer;
 pub(crate) mod expansion;
 mod finite;
+pub(crate) mod given_fields;
 pub(crate) mod integer;
 mod items;
 pub(crate) mod json;
