@@ -6,14 +6,14 @@ use std::path::Path;
 
 use tabularaft::Progress;
 use tabularaft::schema::{TableDef, TableName};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use super::in_flight::{InFlight, KeyedBatch, Sent, keys};
 use super::repeated_keys::RepeatedKeys;
 use super::restore;
 use crate::args::{GlobalArgs, LoadArgs};
 use crate::failure::{Context, Failure, Outcome};
-use crate::files::records::{BadLine, Batches, Format, ReadOptions, RecordReader};
+use crate::files::records::{BadLine, Batches, FileReport, Format, ReadOptions, RecordReader};
 use crate::files::text_dump;
 use crate::output::{self, Bar};
 use crate::session::OpenTable;
@@ -51,14 +51,17 @@ pub(super) async fn one(
     let input = Input::open(file)?;
     let table = OpenTable::open_to_write(global, name).await?;
     let mut bar = Bar::new(&format!("load {name}"), global.progress);
-    let loaded = load(table, file, input, format, options, &mut bar).await;
+    let mut report = FileReport::default();
+    let loaded = load(table, file, input, format, options, &mut bar, &mut report).await;
     bar.finish();
-    let (written, warning) = loaded?;
-    warning.iter().for_each(|warning| output::warn(warning));
+
+    report.notes.iter().for_each(|note| output::note(note));
+    report.warnings.iter().for_each(|warning| output::warn(warning));
+    let written = loaded?;
     output::print(&format!("wrote {} to {name}\n", output::records(written)))
 }
 
-/// The number of written records, and a warning if keys are repeated.
+/// Returns the number of written records. The report covers these records also if the load then fails.
 async fn load(
     table: OpenTable,
     file: &Path,
@@ -66,12 +69,14 @@ async fn load(
     format: Option<Format>,
     options: ReadOptions,
     bar: &mut Bar,
-) -> Outcome<(u64, Option<String>)> {
+    report: &mut FileReport,
+) -> Outcome<u64> {
     let bytes_total = input.bytes.unwrap_or(0);
     let batches = Batches::open(input.lines, format, RecordReader::new(&table).with(options))
         .context(format_args!("cannot read {}", file.display()))?;
     let unit = batches.unit;
-    let mut batches = parse(batches, table.info.def.clone());
+    let (reporter, mut reported) = oneshot::channel();
+    let mut batches = parse(batches, table.info.def.clone(), reporter);
     let mut repeated = RepeatedKeys::new(table.info.def.clone());
     let mut in_flight = InFlight::new(table);
     let mut bad = None;
@@ -90,25 +95,38 @@ async fn load(
         }
     }
     let sent = in_flight.end().await;
+    if sent.written > 0 || bad.is_none() {
+        *report = reported.try_recv().unwrap_or_default();
+    }
+
     match (sent.failure(file, unit), bad) {
         (Some(failure), _) => Err(failure),
         (None, Some(bad)) => Err(bad_line(file, unit, &bad, sent.written)),
-        (None, None) => Ok((sent.written, repeated.warning(unit))),
+        (None, None) => {
+            report.warnings.extend(repeated.warning(unit));
+            Ok(sent.written)
+        }
     }
 }
 
 /// Reads the input on a thread of its own, which is ahead of the network by some batches. The program does not
 /// wait for the thread when it ends: standard input may never end.
-fn parse(mut lines: Batches<'static>, def: TableDef) -> mpsc::Receiver<Result<KeyedBatch, BadLine>> {
+fn parse(
+    mut lines: Batches<'static>,
+    def: TableDef,
+    reporter: oneshot::Sender<FileReport>,
+) -> mpsc::Receiver<Result<KeyedBatch, BadLine>> {
     let (parsed, batches) = mpsc::channel(PARSED_MAX);
     std::thread::spawn(move || {
         while let Some(batch) = lines.next().transpose() {
             let is_bad = batch.is_err();
             let batch = batch.map(|batch| KeyedBatch { keys: keys(&def, &batch.records), batch });
             if parsed.blocking_send(batch).is_err() || is_bad {
-                return;
+                break;
             }
         }
+        // The report leaves before the channel of the batches closes.
+        let _ = reporter.send(lines.report());
     });
     batches
 }

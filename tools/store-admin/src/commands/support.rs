@@ -38,7 +38,7 @@ pub(super) async fn gather(global: &GlobalArgs, path: &Path, overwrite: bool) ->
         "locks": part(client.locks(all()).await),
         "singletons": part(client.singletons(all()).await),
     });
-    file.write_line(&format!("{document:#}"))?;
+    format!("{document:#}").lines().try_for_each(|line| file.write_line(line))?;
     file.finish()?;
     if path == Path::new("-") {
         return Ok(());

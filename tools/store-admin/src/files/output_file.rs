@@ -8,10 +8,13 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
 use crate::failure::{Context, Failure, Outcome};
+use crate::output::escaped;
 
 /// The destination of a command's lines.
 pub(crate) enum OutputFile {
     Stdout(BufWriter<io::Stdout>),
+    /// Gets control characters as escapes.
+    Terminal(Box<Self>),
     /// A pipe or device, which cannot be replaced.
     InPlace(BufWriter<File>, PathBuf),
     /// Dropping it before it is complete deletes the file.
@@ -39,12 +42,13 @@ impl OutputFile {
     /// A new file, an existing pipe or device, or stdout if the path is `-`.
     pub(crate) fn open(path: &Path, overwrite: bool) -> Outcome<Self> {
         if path == Path::new("-") {
-            return Ok(Self::Stdout(BufWriter::new(io::stdout())));
+            return Ok(Self::Stdout(BufWriter::new(io::stdout())).escaping_if(io::stdout().is_terminal()));
         }
         check_free(path, overwrite)?;
         if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
             let file = File::options().write(true).open(path).context(cannot_write(path))?;
-            return Ok(Self::InPlace(BufWriter::new(file), path.into()));
+            let is_terminal = file.is_terminal();
+            return Ok(Self::InPlace(BufWriter::new(file), path.into()).escaping_if(is_terminal));
         }
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         // Only its owner may read it; the permissions stay when it gets its name.
@@ -53,16 +57,14 @@ impl OutputFile {
         Ok(Self::File { out, path: path.into(), overwrite })
     }
 
-    pub(crate) fn is_terminal(&self) -> bool {
-        match self {
-            Self::Stdout(out) => out.get_ref().is_terminal(),
-            Self::InPlace(out, _) => out.get_ref().is_terminal(),
-            Self::File { .. } => false,
-        }
+    fn escaping_if(self, is_terminal: bool) -> Self {
+        if is_terminal { Self::Terminal(Box::new(self)) } else { self }
     }
 
     pub(crate) fn write_line(&mut self, line: &str) -> Outcome {
         match self {
+            // A row of CSV ends with a carriage return.
+            Self::Terminal(out) => out.write_line(&escaped(line.strip_suffix('\r').unwrap_or(line))),
             Self::Stdout(out) => writeln!(out, "{line}").map_err(|error| Failure::on_stdout(&error)),
             Self::InPlace(out, path) => writeln!(out, "{line}").context(cannot_write(path)),
             Self::File { out, path, .. } => {
@@ -74,6 +76,7 @@ impl OutputFile {
     /// Gives the file its name.
     pub(crate) fn finish(self) -> Outcome {
         match self {
+            Self::Terminal(out) => out.finish(),
             Self::Stdout(mut out) => out.flush().map_err(|error| Failure::on_stdout(&error)),
             Self::InPlace(mut out, path) => out.flush().context(cannot_write(&path)),
             Self::File { out, path, overwrite } => {

@@ -5,9 +5,13 @@ use std::io::{self, BufRead};
 
 use bytes::Bytes;
 
-use super::csv_reader::CsvRows;
+use super::cell::RowSource;
+use super::csv_reader::CsvRecords;
+use super::escaped_rows::EscapedRows;
 use super::format::{Format, Head};
 use super::json_array::ArrayItems;
+use super::quoted_rows::QuotedRows;
+use super::remarks::FileReport;
 use super::source::{RecordReader, Source};
 use crate::files::lines::Lines;
 
@@ -65,14 +69,31 @@ impl<'i> Batches<'i> {
         reader: RecordReader,
     ) -> io::Result<Self> {
         let head = Head::read(&mut input)?;
-        let format = format.unwrap_or_else(|| head.format(&reader.layout));
+        let is_escaped = reader.options.escaped_tsv;
+        let format =
+            format.or(is_escaped.then_some(Format::Csv)).unwrap_or_else(|| head.format(&reader.layout));
         let bytes_max = reader.text_bytes_max();
         let (source, unit): (Box<dyn Source>, _) = match format {
             Format::Ndjson => (Box::new(Lines::new(head.before(input), bytes_max)), "line"),
             Format::Json => (Box::new(ArrayItems::new(head.before(input), bytes_max)), "item"),
-            Format::Csv => (Box::new(CsvRows::new(head.separator()?, head.before(input), &reader)), "line"),
+            Format::Csv => {
+                let separator = head.separator()?;
+                let rows: Box<dyn RowSource> = if is_escaped {
+                    Box::new(EscapedRows::new(head.before(input), bytes_max))
+                } else {
+                    Box::new(QuotedRows::new(separator, head.before(input), bytes_max))
+                };
+                (Box::new(CsvRecords::new(rows, separator, &reader.options)), "line")
+            }
         };
         Ok(Self { source, reader, unit })
+    }
+
+    /// What the user should know about the part of the file that was read.
+    pub(crate) fn report(&self) -> FileReport {
+        let mut report = self.source.report();
+        report.warnings.extend(self.reader.skipped.warnings());
+        report
     }
 
     /// The next batch, or nothing at the end. Empty lines are skipped.
@@ -81,7 +102,7 @@ impl<'i> Batches<'i> {
         let mut batch = Batch { first_line, ..Batch::default() };
         let mut bytes = 0;
         while batch.records.len() < BATCH_RECORDS && bytes < BATCH_BYTES {
-            let record = self.source.next(&self.reader);
+            let record = self.source.next(&mut self.reader);
             let record = record.map_err(|why| BadLine { first_line, line: self.source.number(), why })?;
             let Some(record) = record else { break };
             bytes += record.len();

@@ -1,8 +1,10 @@
 //! The value of a field as the text of a CSV cell, and back. The field's type decides what a cell means.
 
 use serde_json::Value as Json;
-use tabularaft::schema::__private::{LogicalType, Named};
-use tabularaft::schema::{FieldType, Layout, RecordError, Value};
+use tabularaft::schema::__private::LogicalType;
+use tabularaft::schema::{RecordError, Value};
+
+use super::exported_values::in_own_form;
 
 /// Before the text of a cell, it keeps a spreadsheet from running the text as a formula.
 pub(super) const TEXT_MARK: char = '\'';
@@ -19,20 +21,13 @@ pub(super) fn marked(text: &str) -> String {
     if needs_mark(text) { format!("{TEXT_MARK}{text}") } else { text.to_owned() }
 }
 
-fn unmarked(cell: &str) -> &str {
+pub(super) fn unmarked(cell: &str) -> &str {
     cell.strip_prefix(TEXT_MARK).filter(|text| needs_mark(text)).unwrap_or(cell)
 }
 
-/// The field that a cell of the first row names, with any case and with blanks around it. A space or a hyphen may stand
-/// for an underscore.
-pub(super) fn field_of<'l>(layout: &'l Layout, cell: &str) -> Option<&'l Named> {
-    let name = unmarked(cell.trim());
-    let spellings = [name.to_owned(), name.replace([' ', '-'], "_")];
-    layout.field(name).map(|(_, field)| field).or_else(|| {
-        spellings
-            .iter()
-            .find_map(|name| layout.fields().iter().find(|field| field.name.eq_ignore_ascii_case(name)))
-    })
+/// Whether empty text is a value of the type.
+pub(super) const fn may_be_empty(of: &LogicalType) -> bool {
+    matches!(of, LogicalType::String | LogicalType::Bytes)
 }
 
 pub(super) fn is_number(of: &LogicalType) -> bool {
@@ -53,13 +48,17 @@ pub(super) fn from_cell(of: &LogicalType, cell: &str) -> Result<Option<Json>, Re
     let required = of.required();
     let is_text = matches!(required, LogicalType::String | LogicalType::Char);
     let cell = if is_text { cell } else { cell.trim() };
-    let text = match required.stored() {
-        _ if cell.is_empty() && required != of => return Ok(Some(Json::Null)),
-        _ if cell.is_empty() && !matches!(of, LogicalType::String | LogicalType::Bytes) => return Ok(None),
-        FieldType::Bool => cell.to_ascii_lowercase(),
-        _ => unmarked(cell).to_owned(),
-    };
-    required.to_json(&required.parse_text(&text)?).map(Some)
+    match cell {
+        "" if required != of => Ok(Some(Json::Null)),
+        "" if !may_be_empty(of) => Ok(None),
+        _ => from_text(required, unmarked(cell)).map(Some),
+    }
+}
+
+/// The JSON form of text in the type's own form, or else in a form of other programs.
+pub(super) fn from_text(of: &LogicalType, text: &str) -> Result<Json, RecordError> {
+    let value = of.parse_text(text).or_else(|error| of.parse_text(&in_own_form(of, text).ok_or(error)?))?;
+    of.to_json(&value)
 }
 
 /// One row, separated by commas. Cells with the separators of other regions are quoted too.

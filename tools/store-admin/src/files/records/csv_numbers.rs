@@ -22,24 +22,26 @@ pub(super) struct Numbers {
 const OPTION: &str = "name the decimal mark with --decimal-mark point or --decimal-mark comma";
 
 impl Numbers {
-    pub(super) fn new(given: Option<DecimalMark>, separator: Option<u8>) -> Self {
-        let usual = (separator == Some(b',')).then_some(DecimalMark::Point);
+    pub(super) fn new(given: Option<DecimalMark>, is_point_usual: bool) -> Self {
+        let usual = is_point_usual.then_some(DecimalMark::Point);
         Self { mark: given.or(usual), is_given: given.is_some() }
     }
 
     /// The number with a point and without separators. Text that is no number in any notation stays as it is.
-    pub(super) fn plain(&mut self, cell: &str) -> Result<String, String> {
+    pub(super) fn plain(&mut self, cell: &str, is_integer: bool) -> Result<String, String> {
         let with_point = read(cell, '.', ',');
         let with_comma = read(cell, ',', '.');
         if with_point == with_comma {
             return Ok(cell.to_owned());
         }
+        // In a column of integers, 1.000 may mean a thousand whatever the other numbers show.
+        let is_mark_known = self.is_given || (self.mark.is_some() && !is_integer);
         let mark = match (self.mark, &with_point, &with_comma) {
-            (Some(mark), ..) => mark,
-            (None, Some(one), Some(other)) => {
+            (_, Some(one), Some(other)) if !is_mark_known => {
                 return Err(format!("{cell} may mean {one} or {other}; {OPTION}"));
             }
-            (None, Some(_), None) => DecimalMark::Point,
+            (Some(mark), ..) => mark,
+            (None, Some(_), _) => DecimalMark::Point,
             (None, None, _) => DecimalMark::Comma,
         };
         self.mark = Some(mark);
@@ -79,10 +81,10 @@ mod tests {
     use super::*;
 
     fn all(given: Option<DecimalMark>, cells: &str) -> Result<String, String> {
-        let mut numbers = Numbers::new(given, Some(b';'));
+        let mut numbers = Numbers::new(given, false);
         cells
             .split(' ')
-            .map(|cell| numbers.plain(cell))
+            .map(|cell| numbers.plain(cell, false))
             .collect::<Result<Vec<_>, _>>()
             .map(|all| all.join(" "))
     }

@@ -1,26 +1,27 @@
-//! CSV as spreadsheets save it: a row with the names of the fields, then a row for each record.
+//! Records from rows of cells: a row with the names of the fields, then a row for each record.
 
-use std::io::BufRead;
+use serde_json::{Map, Value as Json};
+use tabularaft::schema::__private::{LogicalType, Named};
 
-use csv_core::{ReadFieldResult, ReaderBuilder};
-use serde_json::Map;
-use tabularaft::schema::__private::Named;
-
-use super::csv_cells::{field_of, from_cell, is_number};
+use super::cell::{Cell, CellForm, RowSource, shown};
+use super::column_names::field_of;
+use super::csv_cells::{from_cell, from_text, is_number, may_be_empty};
 use super::csv_numbers::Numbers;
-use super::source::{NO_COMMENTS, RecordReader, Source};
+use super::escaped_rows::unescaped;
+use super::export_advice::{self, with_way_out};
+use super::remarks::{FileReport, Remark, Remarks};
+use super::source::{NO_COMMENTS, ReadOptions, RecordReader, Source};
 
-/// The separator for a file with one column: a byte that UTF-8 does not have.
-const NO_SEPARATOR: u8 = 0xff;
-
-pub(super) struct CsvRows<R> {
-    input: R,
-    parser: csv_core::Reader,
+pub(super) struct CsvRecords<'i> {
+    rows: Box<dyn RowSource + 'i>,
     numbers: Numbers,
-    bytes_max: u64,
-    position: Position,
     /// Empty before the first row.
     columns: Vec<Column>,
+    /// Tabs separate the cells, and the file is read as CSV.
+    may_be_escaped: bool,
+    /// A program that quotes every name in the header means nothing by its quotes.
+    quotes_all_text: bool,
+    remarks: Remarks,
 }
 
 #[derive(PartialEq)]
@@ -30,83 +31,32 @@ enum Column {
     Unnamed,
 }
 
-#[derive(Default)]
-struct Position {
-    bytes: u64,
-    ended_lines: u64,
-    last_byte: u8,
-    /// The line in which the last row began.
-    row_line: u64,
-    /// Bytes of the present row; 0 before it begins.
-    row_bytes: u64,
-}
-
-impl Position {
-    fn advance(&mut self, read: &[u8]) {
-        for byte in read {
-            let is_line_end = matches!(byte, b'\r' | b'\n');
-            if self.row_bytes == 0 && !is_line_end {
-                self.row_line = self.ended_lines + 1;
-            }
-            self.row_bytes += u64::from(self.row_bytes > 0 || !is_line_end);
-            self.ended_lines += u64::from(is_line_end && (self.last_byte, *byte) != (b'\r', b'\n'));
-            self.last_byte = *byte;
-        }
-        self.bytes += read.len() as u64;
-    }
-}
-
-impl<R: BufRead> CsvRows<R> {
-    pub(super) fn new(separator: Option<u8>, input: R, reader: &RecordReader) -> Self {
-        let parser = ReaderBuilder::new().delimiter(separator.unwrap_or(NO_SEPARATOR)).build();
-        let numbers = Numbers::new(reader.options.decimal_mark, separator);
+impl<'i> CsvRecords<'i> {
+    pub(super) fn new(rows: Box<dyn RowSource + 'i>, separator: Option<u8>, options: &ReadOptions) -> Self {
         Self {
-            input,
-            parser,
-            numbers,
-            bytes_max: reader.text_bytes_max(),
-            position: Position::default(),
+            rows,
+            numbers: Numbers::new(options.decimal_mark, options.escaped_tsv || separator == Some(b',')),
             columns: Vec::new(),
+            may_be_escaped: separator == Some(b'\t') && !options.escaped_tsv,
+            quotes_all_text: false,
+            remarks: Remarks::default(),
         }
     }
 
-    /// The cells of the next row; nothing at the end.
-    fn row(&mut self) -> Result<Option<Vec<String>>, String> {
-        let (mut cells, mut cell, mut piece) = (Vec::new(), Vec::new(), [0; 1_024]);
-        self.position.row_bytes = 0;
-        while self.position.row_bytes <= self.bytes_max {
-            let input = self.input.fill_buf().map_err(|error| format!("cannot be read: {error}"))?;
-            let is_at_end = input.is_empty();
-            // At the end a line break completes the last row, unless a quote is open.
-            let (result, read, written) =
-                self.parser.read_field(if is_at_end { b"\n" } else { input }, &mut piece);
-            if !is_at_end {
-                self.position.advance(input.get(..read).unwrap_or_default());
-                self.input.consume(read);
-            }
-            cell.extend(piece.iter().take(written));
-            match result {
-                ReadFieldResult::Field { record_end } => {
-                    let text = String::from_utf8(std::mem::take(&mut cell));
-                    cells.push(text.map_err(|_| "the text is not in UTF-8: save the file as \"CSV UTF-8\"")?);
-                    if record_end {
-                        return Ok(Some(cells));
-                    }
-                }
-                _ if is_at_end && written > 0 => {
-                    return Err("a quote that opens a cell is never closed".into());
-                }
-                _ if is_at_end => return Ok(None),
-                _ => {}
-            }
+    fn read_header(&mut self, cells: &[Cell], reader: &mut RecordReader) -> Result<(), String> {
+        let names = cells.iter().map(|cell| cell.text().map(str::trim)).collect::<Result<Vec<_>, _>>();
+        let names = names
+            .map_err(|why| format!("{why}; the first row must name the fields; {}", export_advice::HEADER))?;
+        // Excel names the separator in such a line.
+        if names.first() != Some(&"sep=") {
+            self.columns = columns(&names, reader)?;
+            self.quotes_all_text = cells.iter().all(|cell| cell.form == CellForm::Quoted);
+            self.may_be_escaped &= !self.quotes_all_text;
         }
-        Err(format!(
-            "the row is longer than {} bytes, which is more than any record needs; a quote may be unclosed",
-            self.bytes_max
-        ))
+        Ok(())
     }
 
-    fn record(&mut self, cells: &[String], reader: &RecordReader) -> Result<Vec<u8>, String> {
+    fn record(&mut self, cells: &[Cell], reader: &RecordReader) -> Result<Vec<u8>, String> {
         let named =
             self.columns.iter().rposition(|column| *column != Column::Unnamed).map_or(0, |last| last + 1);
         if cells.len() < named {
@@ -115,53 +65,110 @@ impl<R: BufRead> CsvRows<R> {
                 cells.len()
             ));
         }
-        let mut object = Map::new();
+
+        let mut object = Map::with_capacity(named);
         for (at, cell) in cells.iter().enumerate() {
             match self.columns.get(at) {
                 Some(Column::Skipped) => {}
                 Some(Column::Field(field)) => {
-                    let has_marks = is_number(&field.of) && cell.contains(['.', ',']);
-                    let number = has_marks.then(|| self.numbers.plain(cell.trim())).transpose();
-                    let number = number.map_err(|why| format!("field `{}`: {why}", field.name))?;
-                    let value = from_cell(&field.of, number.as_ref().unwrap_or(cell));
-                    let value = value.map_err(|error| error.within(&field.name).to_string())?;
+                    let value = value_of(cell, field, &mut self.numbers);
+                    let value =
+                        value.map_err(|why| format!("column {} has {}: {why}", at + 1, cell.shown()))?;
                     object.extend(value.map(|value| (field.name.clone(), value)));
                 }
-                _ if cell.trim().is_empty() => {}
+                _ if cell.is_blank() => {}
                 _ => {
+                    let way_out = if at < named {
+                        export_advice::INDEX_COLUMN
+                    } else {
+                        "a cell that contains the separator needs quotes"
+                    };
                     return Err(format!(
-                        "column {} has no name in the first row; a cell that contains the separator needs quotes",
-                        at + 1
+                        "column {} has no name in the first row, but has {}; {way_out}",
+                        at + 1,
+                        cell.shown()
                     ));
                 }
             }
         }
         reader.of_json(&object.into())
     }
+
+    /// Spreadsheets save rows of blank cells. A database exports such a row only for a record.
+    fn is_filler(&self, cells: &[Cell], options: &ReadOptions) -> bool {
+        cells.iter().all(Cell::is_blank) && !(options.escaped_tsv && cells.len() == self.columns.len())
+    }
+
+    fn remark_on(&self, cell: &Cell, column: &Column) -> Option<Remark> {
+        let is_quoted = cell.form == CellForm::Quoted;
+        if is_quoted && cell.has_any_of(b"\r\n") {
+            return Some(Remark::SpansLines);
+        }
+
+        let Column::Field(field) = column else { return None };
+        if self.may_be_escaped && looks_escaped(cell) {
+            return Some(Remark::LooksEscaped);
+        }
+
+        let is_empty_text = is_quoted && cell.content.is_empty() && !self.quotes_all_text;
+        let is_optional_text = matches!(&field.of, LogicalType::Optional(inner) if may_be_empty(inner));
+        (is_empty_text && is_optional_text).then_some(Remark::QuotedEmpty)
+    }
+
+    fn with_flag_advice(&self, why: String, cells: &[Cell]) -> String {
+        let has_sign = cells.iter().any(|cell| cell.form == CellForm::Quoted || cell.has_any_of(b"\\"));
+        if self.may_be_escaped && has_sign && !why.contains(export_advice::ESCAPED_TSV) {
+            return format!("{why}; {}", export_advice::ESCAPED_TSV);
+        }
+        why
+    }
 }
 
-fn columns(names: &[String], reader: &RecordReader) -> Result<Vec<Column>, String> {
-    let is_comment = names.first().is_some_and(|first| first.starts_with('#'))
-        && names.iter().all(|name| field_of(&reader.layout, name).is_none());
+/// Whether the cell has quotes that CSV does not need, or backslashes that all are escapes.
+fn looks_escaped(cell: &Cell) -> bool {
+    match cell.form {
+        CellForm::Quoted => !cell.content.is_empty() && !cell.has_any_of(b"\t\""),
+        _ => cell.has_any_of(b"\\") && unescaped(&cell.content).is_some(),
+    }
+}
 
+/// `None` leaves the field to its default.
+fn value_of(cell: &Cell, field: &Named, numbers: &mut Numbers) -> Result<Option<Json>, String> {
+    let of = field.of.required();
+    let is_binary = matches!(of, LogicalType::Bytes | LogicalType::ByteArray(_));
+    let text = cell.text().map_err(|why| if is_binary { export_advice::BYTES } else { why })?;
+
+    let has_marks = is_number(of) && text.contains(['.', ',']);
+    let number =
+        has_marks.then(|| numbers.plain(text.trim(), matches!(of, LogicalType::Integer(_)))).transpose();
+    let number = number.map_err(|why| format!("field `{}`: {why}", field.name))?;
+    let text = number.as_deref().unwrap_or(text);
+
+    let value = match cell.form {
+        CellForm::Null => Ok((*of != field.of).then_some(Json::Null)),
+        CellForm::Escaped if may_be_empty(of) || *of == LogicalType::Char => from_text(of, text).map(Some),
+        _ => from_cell(&field.of, text),
+    };
+    match value {
+        Ok(None) if field.default.is_none() => {
+            Err(format!("field `{}` is missing: expected {of}", field.name))
+        }
+        Ok(value) => Ok(value),
+        Err(error) => Err(with_way_out(&error.within(&field.name).to_string(), of, text.trim())),
+    }
+}
+
+fn columns(names: &[&str], reader: &mut RecordReader) -> Result<Vec<Column>, String> {
+    let skipped = reader.skipped.among(names, &reader.layout);
     let mut columns = Vec::new();
-    for name in names.iter().map(|name| name.trim()) {
-        let is_skipped = reader.options.skipped.iter().any(|skipped| skipped.eq_ignore_ascii_case(name));
+    for name in names {
         let field = field_of(&reader.layout, name).map(|field| Column::Field(Box::new(field.clone())));
-        let name: String = name.chars().take(64).collect();
         columns.push(match field {
-            _ if is_skipped => Column::Skipped,
+            _ if skipped.iter().any(|skipped| skipped == name) => Column::Skipped,
             None if name.is_empty() => Column::Unnamed,
-            None if is_comment => return Err(NO_COMMENTS.to_owned()),
-            None => {
-                return Err(format!(
-                    "there is no field `{name}`; the first row of a CSV file names the fields, which are {}; \
-                     --skip-column leaves a column out",
-                    reader.field_names()
-                ));
-            }
+            None => return Err(unknown_column(name, names, reader)),
             Some(field) if columns.contains(&field) => {
-                return Err(format!("the column `{name}` occurs twice"));
+                return Err(format!("the column {} occurs twice", shown(name)));
             }
             Some(field) => field,
         });
@@ -169,25 +176,55 @@ fn columns(names: &[String], reader: &RecordReader) -> Result<Vec<Column>, Strin
     Ok(columns)
 }
 
-impl<R: BufRead + Send> Source for CsvRows<R> {
-    fn next(&mut self, reader: &RecordReader) -> Result<Option<Vec<u8>>, String> {
-        while let Some(cells) = self.row()? {
-            match cells.first().map(String::as_str) {
-                _ if cells.iter().all(|cell| cell.trim().is_empty()) => {}
-                // Excel names the separator in such a line.
-                Some("sep=") if self.columns.is_empty() => {}
-                _ if self.columns.is_empty() => self.columns = columns(&cells, reader)?,
-                _ => return self.record(&cells, reader).map(Some),
+fn unknown_column(name: &str, header: &[&str], reader: &RecordReader) -> String {
+    let way_out = match name {
+        _ if header.iter().any(|name| field_of(&reader.layout, name).is_some()) => {
+            "--skip-column leaves a column out"
+        }
+        _ if name.starts_with('#') => return NO_COMMENTS.to_owned(),
+        _ if name.contains('|') => export_advice::BARS,
+        _ => export_advice::HEADER,
+    };
+    format!(
+        "there is no field {}; the first row of a CSV file names the fields, which are {}; {way_out}",
+        shown(name),
+        reader.field_names()
+    )
+}
+
+impl Source for CsvRecords<'_> {
+    fn next(&mut self, reader: &mut RecordReader) -> Result<Option<Vec<u8>>, String> {
+        while let Some(cells) = self.rows.row()? {
+            if self.is_filler(&cells, &reader.options) {
+                if !self.columns.is_empty() && self.record(&cells, reader).is_ok() {
+                    self.remarks.add(Remark::BlankRow, self.rows.line());
+                }
+            } else if self.columns.is_empty() {
+                self.read_header(&cells, reader)?;
+            } else {
+                for (cell, column) in cells.iter().zip(&self.columns) {
+                    if let Some(remark) = self.remark_on(cell, column) {
+                        self.remarks.add(remark, self.rows.line());
+                    }
+                }
+                return self
+                    .record(&cells, reader)
+                    .map(Some)
+                    .map_err(|why| self.with_flag_advice(why, &cells));
             }
         }
         Ok(None)
     }
 
     fn number(&self) -> u64 {
-        self.position.row_line
+        self.rows.line()
     }
 
     fn input_bytes(&self) -> u64 {
-        self.position.bytes
+        self.rows.input_bytes()
+    }
+
+    fn report(&self) -> FileReport {
+        self.remarks.report(self.may_be_escaped)
     }
 }

@@ -6,11 +6,28 @@ use clap::ValueEnum;
 use tabularaft::schema::Layout;
 use tabularaft::text_file;
 
-use super::csv_cells::field_of;
+use super::column_names::field_of;
 
 pub(super) const BYTE_ORDER_MARK: &str = "\u{feff}";
 const SEPARATORS: [u8; 3] = [b',', b';', b'\t'];
 const HEAD_BYTES_MAX: usize = 1 << 16;
+
+/// The first bytes of files that are no text, each with the way out.
+const FOREIGN_FILES: [(&[u8], &str); 3] = [
+    (
+        b"PK\x03\x04",
+        "the file is a spreadsheet (.xlsx, .ods) or a zip archive; in your spreadsheet program choose \
+         File > Save As > \"CSV UTF-8\", or unpack the archive",
+    ),
+    (
+        b"\xd0\xcf\x11\xe0",
+        "the file is a spreadsheet (.xls); in your spreadsheet program choose File > Save As > \"CSV UTF-8\"",
+    ),
+    (
+        b"SQLite format 3\0",
+        "the file is a SQLite database; export a table with `sqlite3 -json FILE 'select * from TABLE'`",
+    ),
+];
 
 /// `--format`
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -38,7 +55,10 @@ impl Head {
             head.0.extend_from_slice(next);
             input.consume(length);
         }
-        Ok(head)
+        match FOREIGN_FILES.iter().find(|(start, _)| head.0.starts_with(start)) {
+            Some((_, why)) => Err(io::Error::other(*why)),
+            None => Ok(head),
+        }
     }
 
     fn content(&self) -> &[u8] {

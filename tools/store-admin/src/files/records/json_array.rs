@@ -57,7 +57,7 @@ impl<R: BufRead> ArrayItems<R> {
 }
 
 impl<R: BufRead + Send> Source for ArrayItems<R> {
-    fn next(&mut self, reader: &RecordReader) -> Result<Option<Vec<u8>>, String> {
+    fn next(&mut self, reader: &mut RecordReader) -> Result<Option<Vec<u8>>, String> {
         if self.has_ended {
             return Ok(None);
         }
@@ -74,7 +74,7 @@ impl<R: BufRead + Send> Source for ArrayItems<R> {
         }
         match text.trim_ascii() {
             [] if self.has_ended => Ok(None),
-            item => reader.record(item).map(Some),
+            item => reader.exported_record(item).map(Some),
         }
     }
 

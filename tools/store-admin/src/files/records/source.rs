@@ -3,9 +3,13 @@
 use std::io::BufRead;
 use std::sync::Arc;
 
+use tabularaft::schema::__private::LogicalType;
 use tabularaft::schema::{Layout, read_json};
 
+use super::column_names::SkippedColumns;
 use super::csv_numbers::DecimalMark;
+use super::remarks::FileReport;
+use super::{export_advice, exported_json};
 use crate::files::lines::{Lines, line_bytes_max, without_line};
 use crate::session::OpenTable;
 
@@ -15,18 +19,27 @@ pub(super) const NO_COMMENTS: &str =
 /// The records of a file in one format.
 pub(super) trait Source: Send {
     /// The next encoded record; nothing at the end.
-    fn next(&mut self, reader: &RecordReader) -> Result<Option<Vec<u8>>, String>;
+    fn next(&mut self, reader: &mut RecordReader) -> Result<Option<Vec<u8>>, String>;
 
     /// The number of the line or item that was read last, counted from 1.
     fn number(&self) -> u64;
 
     /// Bytes read so far.
     fn input_bytes(&self) -> u64;
+
+    fn report(&self) -> FileReport {
+        FileReport::default()
+    }
 }
 
 impl<R: BufRead + Send> Source for Lines<R> {
-    fn next(&mut self, reader: &RecordReader) -> Result<Option<Vec<u8>>, String> {
-        Self::next(self)?.map(|line| reader.record(line)).transpose()
+    fn next(&mut self, reader: &mut RecordReader) -> Result<Option<Vec<u8>>, String> {
+        let is_first = self.line == 0;
+        match Self::next(self) {
+            Ok(line) => line.map(|line| reader.exported_record(line)).transpose(),
+            Err(why) if is_first => Err(format!("{why}; {}", export_advice::ORIENT)),
+            Err(why) => Err(why),
+        }
     }
 
     fn number(&self) -> u64 {
@@ -43,6 +56,7 @@ pub(crate) struct RecordReader {
     pub(super) layout: Arc<Layout>,
     pub(super) record_bytes_max: u32,
     pub(super) options: ReadOptions,
+    pub(super) skipped: SkippedColumns,
 }
 
 /// What the user says about a file.
@@ -58,6 +72,12 @@ pub(crate) struct ReadOptions {
     /// Ignore this CSV column or JSON field; repeat for several
     #[arg(long = "skip-column", value_name = "NAME", conflicts_with = "all")]
     pub(crate) skipped: Vec<String>,
+    /// Read tab-separated text without quoting, as PostgreSQL and MySQL write it.
+    ///
+    /// A quote is ordinary text, `\N` is a missing value, and a backslash begins an escape such as `\t`.
+    /// The first row names the fields.
+    #[arg(long, conflicts_with_all = ["all", "format"])]
+    pub(crate) escaped_tsv: bool,
 }
 
 impl RecordReader {
@@ -68,11 +88,11 @@ impl RecordReader {
 
     /// For records of this layout and size.
     pub(crate) fn of(layout: Arc<Layout>, record_bytes_max: u32) -> Self {
-        Self { layout, record_bytes_max, options: ReadOptions::default() }
+        Self { layout, record_bytes_max, options: ReadOptions::default(), skipped: SkippedColumns::default() }
     }
 
     pub(crate) fn with(self, options: ReadOptions) -> Self {
-        Self { options, ..self }
+        Self { skipped: SkippedColumns::new(&options.skipped, &self.layout), options, ..self }
     }
 
     /// The longest text that a record needs.
@@ -82,15 +102,42 @@ impl RecordReader {
 
     /// The encoded record of a JSON object, or why it does not match the table.
     pub(crate) fn record(&self, json: &[u8]) -> Result<Vec<u8>, String> {
-        if json.trim_ascii_start().starts_with(b"#") {
-            return Err(NO_COMMENTS.to_owned());
+        self.of_json(&self.parse(json)?)
+    }
+
+    /// As [`record`](Self::record), without the skipped members, and with the forms of values that other programs export.
+    pub(super) fn exported_record(&mut self, text: &[u8]) -> Result<Vec<u8>, String> {
+        let mut json = self.parse(text).map_err(|why| self.with_export_advice(why, text))?;
+        if let Some(object) = json.as_object_mut().filter(|_| !self.skipped.is_empty()) {
+            let names: Vec<_> = object.keys().map(String::as_str).collect();
+            let skipped = self.skipped.among(&names, &self.layout);
+            object.retain(|name, _| !skipped.contains(name));
         }
 
-        let mut json = read_json(json).map_err(|error| self.no_json(&error))?;
-        if let Some(object) = json.as_object_mut() {
-            self.options.skipped.iter().for_each(|name| drop(object.shift_remove(name)));
+        self.of_json(&json).or_else(|why| {
+            exported_json::convert(json.as_object_mut().ok_or(why)?, text, &self.layout)?;
+            self.of_json(&json)
+        })
+    }
+
+    fn with_export_advice(&self, why: String, text: &[u8]) -> String {
+        let has_bytes = self.layout.fields().iter().any(|field| *field.of.required() == LogicalType::Bytes);
+        match text.first() {
+            Some(b'{') if has_bytes && std::str::from_utf8(text).is_err() => {
+                format!("{why}; {}", export_advice::BYTES)
+            }
+            Some(first) if *first != b'{' && text.contains(&b'|') => {
+                format!("{why}; {}", export_advice::BARS)
+            }
+            _ => why,
         }
-        self.of_json(&json)
+    }
+
+    fn parse(&self, text: &[u8]) -> Result<serde_json::Value, String> {
+        if text.trim_ascii_start().starts_with(b"#") {
+            return Err(NO_COMMENTS.to_owned());
+        }
+        read_json(text).map_err(|error| self.no_json(&error))
     }
 
     pub(super) fn of_json(&self, json: &serde_json::Value) -> Result<Vec<u8>, String> {

@@ -8,22 +8,30 @@ use tabularaft::schema::Layout;
 use super::*;
 use crate::files::output_file::OutputFile;
 
-fn layout(fields: &str) -> Arc<Layout> {
+pub(super) fn layout(fields: &str) -> Arc<Layout> {
     let field =
         |text: &str| text.split_once(':').map(|(name, of)| Named::new(name, of.parse().unwrap())).unwrap();
     Arc::new(Layout::new(1, fields.split(' ').map(field).collect()))
 }
 
 fn read(layout: &Arc<Layout>, input: &[u8]) -> Result<Vec<Value>, (u64, String)> {
+    read_with(layout, input, ReadOptions::default()).map(|(records, _)| records)
+}
+
+pub(super) fn read_with(
+    layout: &Arc<Layout>,
+    input: &[u8],
+    options: ReadOptions,
+) -> Result<(Vec<Value>, FileReport), (u64, String)> {
     // A small buffer, so that cells and line ends lie across its borders.
     let input = std::io::BufReader::with_capacity(3, input);
-    let mut batches = Batches::open(input, None, RecordReader::of(Arc::clone(layout), 1_000))
+    let mut batches = Batches::open(input, None, RecordReader::of(Arc::clone(layout), 1_000).with(options))
         .map_err(|error| (0, error.to_string()))?;
     let mut records = Vec::new();
     while let Some(batch) = batches.next().map_err(|bad| (bad.line, bad.why))? {
         records.extend(batch.records.iter().map(|record| layout.to_json(record).unwrap()));
     }
-    Ok(records)
+    Ok((records, batches.report()))
 }
 
 fn written(layout: &Arc<Layout>, format: Format, records: &[Value]) -> String {

@@ -10,7 +10,6 @@ use super::csv_cells::{TEXT_MARK, marked, row, to_cell};
 use super::format::{BYTE_ORDER_MARK, Format};
 use crate::failure::Outcome;
 use crate::files::output_file::OutputFile;
-use crate::output::escaped;
 
 pub(crate) struct RecordWriter {
     out: OutputFile,
@@ -82,7 +81,8 @@ impl RecordWriter {
     pub(crate) fn finish(mut self) -> Outcome {
         self.begin()?;
         if self.format == Format::Json {
-            self.out.write_line(&self.held.map_or_else(|| "[]".to_owned(), |last| format!("{last}\n]")))?;
+            self.held.iter().try_for_each(|last| self.out.write_line(last))?;
+            self.out.write_line(if self.held.is_some() { "]" } else { "[]" })?;
         }
         self.out.finish()
     }
@@ -98,6 +98,6 @@ impl RecordWriter {
     }
 
     fn write_row(&mut self, row: &str) -> Outcome {
-        self.out.write_line(&if self.out.is_terminal() { escaped(row) } else { format!("{row}\r") })
+        self.out.write_line(&format!("{row}\r"))
     }
 }

@@ -1,0 +1,102 @@
+//! Matches the names in a file with the fields of a table, and with the names of `--skip-column`.
+
+use tabularaft::schema::__private::Named;
+use tabularaft::schema::Layout;
+
+use super::cell::shown;
+use super::csv_cells::unmarked;
+
+/// Case does not count, and a space or a hyphen may stand for an underscore.
+fn is_same_name(one: &str, other: &str) -> bool {
+    one.len() == other.len() && one.bytes().map(plain_letter).eq(other.bytes().map(plain_letter))
+}
+
+const fn plain_letter(letter: u8) -> u8 {
+    if matches!(letter, b' ' | b'-') { b'_' } else { letter.to_ascii_lowercase() }
+}
+
+/// The field that a cell of the first row names. The closest spelling wins.
+pub(super) fn field_of<'l>(layout: &'l Layout, cell: &str) -> Option<&'l Named> {
+    let name = unmarked(cell.trim());
+    layout.field(name).map(|(_, field)| field).or_else(|| {
+        let similar = layout.fields().iter().filter(|field| is_same_name(&field.name, name));
+        similar.min_by_key(|field| (!field.name.eq_ignore_ascii_case(name), field.name.contains('-')))
+    })
+}
+
+/// The names of `--skip-column`, with what each name has matched so far.
+#[derive(Default)]
+pub(super) struct SkippedColumns {
+    names: Vec<SkippedName>,
+    has_seen_names: bool,
+}
+
+struct SkippedName {
+    given: String,
+    /// The field that the name means, which a file may call by an alias.
+    field: Option<Named>,
+    is_in_file: bool,
+    /// Another spelling that was skipped for this name.
+    other_spelling: Option<String>,
+}
+
+impl SkippedColumns {
+    pub(super) fn new(given: &[String], layout: &Layout) -> Self {
+        let names = given.iter().map(|given| SkippedName {
+            given: given.clone(),
+            field: field_of(layout, given).cloned(),
+            is_in_file: false,
+            other_spelling: None,
+        });
+        Self { names: names.collect(), has_seen_names: false }
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.names.is_empty()
+    }
+
+    /// The skipped names of a header or of a JSON object. If the file has the very name that the user gave, a field in
+    /// another spelling stays: `--skip-column ID` keeps the first column of `id,ID`.
+    pub(super) fn among(&mut self, names: &[&str], layout: &Layout) -> Vec<String> {
+        self.has_seen_names = true;
+        let mut found = Vec::new();
+        for skipped in &mut self.names {
+            skipped.is_in_file |= names.contains(&skipped.given.as_str());
+            for name in names {
+                if *name == skipped.given {
+                    found.push((*name).to_owned());
+                } else if skipped.means(name) && !(skipped.is_in_file && field_of(layout, name).is_some()) {
+                    skipped.other_spelling = Some((*name).to_owned());
+                    found.push((*name).to_owned());
+                }
+            }
+        }
+        found
+    }
+
+    pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.names.iter().filter(|_| self.has_seen_names).filter_map(|skipped| {
+            let given = shown(&skipped.given);
+            match (skipped.is_in_file, &skipped.other_spelling) {
+                (false, None) => {
+                    Some(format!("--skip-column {given} matches no column of the file; check the spelling"))
+                }
+                (true, Some(other)) => {
+                    Some(format!("--skip-column {given} has also left out {}", shown(other)))
+                }
+                _ => None,
+            }
+        })
+    }
+}
+
+impl SkippedName {
+    fn means(&self, name: &str) -> bool {
+        let name = unmarked(name.trim());
+        is_same_name(self.given.trim(), name)
+            || self
+                .field
+                .as_ref()
+                .is_some_and(|field| is_same_name(&field.name, name) || field.has_alias(name))
+    }
+}

@@ -1,0 +1,42 @@
+//! Names the flag or the export option with which a refused file loads.
+
+use tabularaft::schema::__private::LogicalType;
+
+pub(super) const ESCAPED_TSV: &str =
+    "give --escaped-tsv for tab-separated text without quoting, as PostgreSQL and MySQL write it";
+pub(super) const HEADER: &str = "psql writes that row with the option `header`, and sqlite3 with -header";
+pub(super) const BARS: &str =
+    "if `|` separates the cells, export with `psql --csv` or `sqlite3 -csv -header`";
+pub(super) const INDEX_COLUMN: &str =
+    "give --skip-column '' to leave the column out, or export from pandas with index=False";
+pub(super) const ORIENT: &str = "pandas writes one object for each record with to_json(orient=\"records\")";
+pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits: `iif(COLUMN is null, null, '\\x' || hex(COLUMN))` in \
+     sqlite3, and `.map(lambda b: '\\\\x' + b.hex(), na_action='ignore')` in pandas";
+
+const ZONE: &str = "a time needs the year first and a zone, as in 2026-03-01 12:00:00+01; if your times are in UTC, \
+     export `COLUMN at time zone 'UTC'` in psql, `COLUMN || 'Z'` in sqlite3, and `.dt.tz_localize('UTC')` in pandas";
+const UNIT: &str = "a number does not show its unit, so export the value as text: to_json(date_format=\"iso\", \
+     date_unit=\"us\") in pandas, and `datetime(COLUMN, 'unixepoch') || 'Z'` for seconds in sqlite3";
+const ROUNDED: &str = "a large number with a decimal mark or an exponent may be rounded, so export all its digits, \
+     in pandas with the type Int64";
+const MISSING: &str = "export a missing value as an empty cell";
+
+/// The reason for which the type refuses the text, followed by the way out if one is known.
+pub(super) fn with_way_out(why: &str, of: &LogicalType, text: &str) -> String {
+    way_out(of.required(), text).map_or_else(|| why.to_owned(), |way_out| format!("{why}; {way_out}"))
+}
+
+fn way_out(of: &LogicalType, text: &str) -> Option<&'static str> {
+    let number = text.parse::<f64>().ok();
+    Some(match of {
+        _ if text == "\\N" || text.starts_with("\\\\x") => ESCAPED_TSV,
+        _ if ["NULL", "NA", "<NA>", "NaT", "None"].contains(&text) => MISSING,
+        _ if text == "null" => return None,
+        _ if text.starts_with("{\"") && of.is_one_word() => ORIENT,
+        LogicalType::Timestamp | LogicalType::SystemTime | LogicalType::Date if number.is_some() => UNIT,
+        LogicalType::Timestamp | LogicalType::SystemTime => ZONE,
+        LogicalType::Bytes | LogicalType::ByteArray(_) => BYTES,
+        LogicalType::Integer(_) if text.contains(['.', 'e', 'E']) && number?.abs() >= 1e11 => ROUNDED,
+        _ => return None,
+    })
+}

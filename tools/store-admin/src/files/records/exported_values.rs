@@ -1,0 +1,107 @@
+//! Values as other programs export them. A form is read only if the form has exactly one value in the field's type.
+
+use chrono::{DateTime, SecondsFormat};
+use tabularaft::schema::__private::LogicalType;
+use tabularaft::schema::Value;
+
+/// From here on a floating-point number may be the rounding of another integer.
+const EXACT_FLOAT_END: u64 = 1 << 53;
+/// From here on a spreadsheet shows an integer with an exponent, and saves only the digits that it shows.
+const EXACT_EXPONENT_END: u64 = 100_000_000_000;
+
+/// The text in the form that the type reads. `None` if the text has no value, or several possible values.
+pub(super) fn in_own_form(of: &LogicalType, text: &str) -> Option<String> {
+    match of.required() {
+        LogicalType::Bool => truth(text).map(|truth| truth.to_string()),
+        LogicalType::Integer(_) => Decimal::parse(text)?.integer(),
+        LogicalType::F32 | LogicalType::F64 => Some(Decimal::parse(text)?.as_json()),
+        LogicalType::Timestamp | LogicalType::SystemTime => time(text),
+        LogicalType::Date => day_of_midnight(text).map(str::to_owned),
+        LogicalType::Bytes | LogicalType::ByteArray(_) => {
+            LogicalType::Bytes.to_text(&Value::Bytes(hex_bytes(text)?)).ok()
+        }
+        _ => None,
+    }
+}
+
+fn truth(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "t" | "yes" | "y" | "on" | "1" | "1.0" => Some(true),
+        "false" | "f" | "no" | "n" | "off" | "0" | "0.0" => Some(false),
+        _ => None,
+    }
+}
+
+/// Needs a zone, such as `+01`, `+0100` or `UTC`.
+fn time(text: &str) -> Option<String> {
+    let (day, clock) = day_and_clock(text)?;
+    let text = format!("{day} {}", clock.replace("UTC", "Z"));
+    let formats = ["%F %T%.f %#z", "%F %R %#z"];
+    let time = formats.iter().find_map(|format| DateTime::parse_from_str(&text, format).ok())?;
+    Some(time.to_rfc3339_opts(SecondsFormat::AutoSi, true))
+}
+
+/// pandas has no type for a day.
+fn day_of_midnight(text: &str) -> Option<&str> {
+    let (day, clock) = day_and_clock(text)?;
+    (clock.starts_with("00:00") && clock.bytes().all(|byte| b"0:.".contains(&byte))).then_some(day)
+}
+
+/// The year must come first, with four digits.
+fn day_and_clock(text: &str) -> Option<(&str, &str)> {
+    text.split_once(['T', ' ']).filter(|(day, _)| day.find('-') == Some(4))
+}
+
+/// PostgreSQL's `\x00ff`. Without that prefix, hexadecimal digits may be base64 too.
+fn hex_bytes(text: &str) -> Option<Vec<u8>> {
+    let pairs = text.strip_prefix("\\x")?.as_bytes().chunks(2);
+    let bytes = pairs.map(|pair| match *pair {
+        [high, low] => u8::try_from(char::from(high).to_digit(16)? * 16 + char::from(low).to_digit(16)?).ok(),
+        _ => None,
+    });
+    bytes.collect()
+}
+
+/// A number with a decimal point, kept as digits so that nothing is rounded.
+struct Decimal<'t> {
+    sign: &'static str,
+    whole: &'t str,
+    fraction: &'t str,
+    exponent: Option<i16>,
+}
+
+impl<'t> Decimal<'t> {
+    fn parse(text: &'t str) -> Option<Self> {
+        let sign = if text.starts_with('-') { "-" } else { "" };
+        let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+        let (digits, exponent) = match unsigned.split_once(['e', 'E']) {
+            Some((digits, exponent)) => (digits, Some(exponent.parse().ok()?)),
+            None => (unsigned, None),
+        };
+
+        let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+        let is_number = whole.len() + fraction.len() > 0
+            && whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+        is_number.then_some(Self { sign, whole: whole.trim_start_matches('0'), fraction, exponent })
+    }
+
+    fn as_json(&self) -> String {
+        let point = if self.fraction.is_empty() { "" } else { "." };
+        let exponent = self.exponent.map(|exponent| format!("e{exponent}")).unwrap_or_default();
+        format!("{}{:0>1}{point}{}{exponent}", self.sign, self.whole, self.fraction)
+    }
+
+    fn integer(&self) -> Option<String> {
+        let digits = [self.whole, self.fraction].concat();
+        let significant = digits.trim_end_matches('0');
+        if significant.is_empty() {
+            return Some("0".to_owned());
+        }
+
+        let places = self.whole.len().checked_add_signed(self.exponent.unwrap_or(0).into())?;
+        let zeros = u32::try_from(places.checked_sub(significant.len())?).ok()?;
+        let number = significant.parse::<u64>().ok()?.checked_mul(10_u64.checked_pow(zeros)?)?;
+        let end = if self.exponent.is_some() { EXACT_EXPONENT_END } else { EXACT_FLOAT_END };
+        (number < end).then(|| format!("{}{number}", self.sign))
+    }
+}
