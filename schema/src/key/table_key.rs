@@ -123,7 +123,8 @@ impl TableDef {
 
     /// The bytes that the wanted keys start with. Plain text means all keys whose first field starts with it; for
     /// compound keys a JSON array means all keys whose first fields are exactly these. A first field of bytes takes
-    /// its prefix as base64.
+    /// its prefix as base64. The empty array `[]` is plain text if the first field is a string, and otherwise means all
+    /// compound keys.
     ///
     /// A scan by prefix runs from these bytes up to their [successor](Key::successor_of_prefix).
     ///

@@ -52,6 +52,17 @@ impl Layout {
         }
     }
 
+    /// As `key_prefix`, but `[]` selects every compound key. For the command line and HTTP.
+    pub fn key_prefix_or_all(&self, def: &TableDef, text: &str) -> Result<Key, KeyError> {
+        let is_empty_array = text.starts_with('[')
+            && matches!(read_json(text.as_bytes()), Ok(Json::Array(parts)) if parts.is_empty());
+        if def.key.len() > 1 && is_empty_array {
+            self.key_of_json(def, &[])
+        } else {
+            self.key_prefix(def, text)
+        }
+    }
+
     pub fn key_prefix(&self, def: &TableDef, text: &str) -> Result<Key, KeyError> {
         if def.key.len() == 1 || !text.starts_with('[') {
             return self.text_prefix(def, text);

@@ -160,7 +160,8 @@ impl OpenTable {
 
     /// The common prefix of the encodings of all keys that begin with `text`.
     pub(crate) fn key_prefix(&self, text: &str) -> Outcome<Bytes> {
-        let prefix = self.layout.key_prefix(&self.info.def, text).map_err(|error| Failure::of(&error))?;
+        let prefix =
+            self.layout.key_prefix_or_all(&self.info.def, text).map_err(|error| Failure::of(&error))?;
         Ok(Bytes::from(prefix.into_bytes()))
     }
 

@@ -54,7 +54,7 @@ impl OpenTable {
     }
 
     pub(super) fn prefix(&self, text: &str) -> Result<Bytes, AdminError> {
-        Ok(self.layout.key_prefix(&self.def, text).map_err(AdminError::invalid)?.into_bytes().into())
+        Ok(self.layout.key_prefix_or_all(&self.def, text).map_err(AdminError::invalid)?.into_bytes().into())
     }
 
     /// The key and the bytes of a record in JSON.

@@ -166,7 +166,8 @@ impl<R: Record> Table<R> {
 
     /// The records whose first key field, a string, starts with `prefix`, in key order. For a compound key a JSON
     /// array of its first values, as in `["kitchen"]`, selects all keys that begin with these values; any other
-    /// text, such as `[::1]`, is text. For a set in memory the whole table is scanned.
+    /// text, such as `[::1]`, is text. So is the empty array `[]` if the first key field is a string; the prefix `""` selects
+    /// all keys then. For a set in memory the whole table is scanned.
     ///
     /// # Errors
     ///

@@ -77,7 +77,7 @@ pub(crate) struct KeyRange {
     /// Only keys that begin with this prefix.
     ///
     /// For a compound key, a JSON array such as `'["kitchen"]'` selects the keys whose first fields have
-    /// exactly these values.
+    /// exactly these values. So `'[]'` selects every compound key.
     #[arg(long, conflicts_with_all = ["from", "to"])]
     pub(crate) prefix: Option<String>,
 }

@@ -157,6 +157,7 @@ fn a_deletion_refuses_a_slip_that_would_match_every_record() {
     for slip in ["role!=\"admin\"", "role!==admin", "role>'guest'", "role!=admin and id=1"] {
         assert!(node.refused(&["delete", "user", "--yes", "--where", slip]).contains("nothing was deleted"));
     }
+    assert_eq!(node.done("scan user --count --prefix []"), "3\n");
     let unquoted = node.admin("delete user --yes --prefix [admin]");
     assert!(String::from_utf8_lossy(&unquoted.stderr).contains("quote a JSON array"), "{unquoted:?}");
     assert_eq!(
