@@ -91,7 +91,12 @@ pub(crate) struct HeldScan {
     pub(super) view: Arc<View>,
     /// Storage keys of a set in memory, which has no order of its own. They are sorted for the second page and kept for
     /// the pages after it, if the budget has room.
-    pub(super) sorted: OnceLock<(Vec<Vec<u8>>, Share)>,
+    pub(super) sorted: Mutex<Option<Arc<SortedKeys>>>,
+}
+
+pub(crate) struct SortedKeys {
+    pub(super) keys: Vec<Vec<u8>>,
+    pub(super) _share: Share,
 }
 
 /// A backup between two of its parts.

@@ -64,6 +64,17 @@ impl<T: Clone + Send + 'static> ViewLeases<T> {
         Some(view.view.clone())
     }
 
+    /// The views that nobody has used for this long. Does not count as a use.
+    pub fn idle_for(&self, time: Duration) -> Vec<T> {
+        let now = runtime::now();
+        self.held
+            .lock()
+            .values()
+            .filter(|held| held.used + time <= now)
+            .map(|held| held.view.clone())
+            .collect()
+    }
+
     /// Releases all views, because their store is stopped.
     pub fn close_all(&self) {
         self.held.lock().clear();

@@ -1,9 +1,11 @@
 //! Reads by administrative request: one key, and scans over one held view.
 
 use std::ops::Bound;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_schema::TableKind;
@@ -15,7 +17,7 @@ use crate::admin::protocol::{
     AdminReply, AdminResult, Comparison, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanPlan,
     ScanRequest, TableRef,
 };
-use crate::admin::state::{HeldScan, SCANS_MAX};
+use crate::admin::state::{HeldScan, SCANS_MAX, SortedKeys};
 use crate::admin::{AdminError, RecordFilter};
 use crate::data::paging::{PageLimits, Paged, Pager, Resume};
 use crate::data::transaction::Reading;
@@ -23,6 +25,8 @@ use crate::node::shared::NodeShared;
 
 /// What a sorted key of the usual length takes.
 const SORTED_KEY_BYTES: usize = 64;
+/// A scan that has asked for no page for this long loses its sorted keys to a scan that lacks room.
+const IDLE_SCAN: Duration = Duration::from_millis(500);
 
 pub(crate) async fn get(
     node: &Arc<NodeShared>,
@@ -120,27 +124,33 @@ impl HeldScan {
             true => store.lease_of(|copy| copy.id() == scan.table.id),
             false => store.lease_with_indexes(scan.table.id),
         };
-        Self { view, sorted: OnceLock::new() }
+        Self { view, sorted: Mutex::default() }
     }
 
-    /// Without room for the sorted keys, each page of a set looks at all of them.
-    fn sort_keys(
+    /// Without room for the sorted keys, each page of a set looks at all keys.
+    fn sorted_keys(
         &self,
         node: &NodeShared,
         copy: &TableView,
         bounds: KeyBounds<'_>,
-    ) -> Result<(), AdminError> {
-        let mut share = node.transport.budget.share(Part::Keys);
-        if !copy.is_ordered()
-            && self.sorted.get().is_none()
-            && share.try_resize(copy.len() as usize * SORTED_KEY_BYTES)
-        {
-            let keys = copy.in_key_order(bounds, false, None);
-            let keys =
-                keys.map(|stored| stored.map(|stored| stored.key().to_vec())).collect::<Result<_, _>>();
-            let _ = self.sorted.set((keys.map_err(AdminError::internal)?, share));
+    ) -> Result<Option<Arc<SortedKeys>>, AdminError> {
+        let known = self.sorted.lock().clone();
+        if known.is_some() || copy.is_ordered() {
+            return Ok(known);
         }
-        Ok(())
+
+        let mut share = node.transport.budget.share(Part::Keys);
+        let mut idle_scans = node.admin.scans.idle_for(IDLE_SCAN);
+        while !share.try_resize(copy.len() as usize * SORTED_KEY_BYTES) {
+            let Some(idle) = idle_scans.pop() else { return Ok(None) };
+            *idle.sorted.lock() = None;
+        }
+
+        let keys = copy.in_key_order(bounds, false, None);
+        let keys = keys.map(|stored| stored.map(|stored| stored.key().to_vec())).collect::<Result<_, _>>();
+        let sorted = Arc::new(SortedKeys { keys: keys.map_err(AdminError::internal)?, _share: share });
+        *self.sorted.lock() = Some(Arc::clone(&sorted));
+        Ok(Some(sorted))
     }
 }
 
@@ -153,8 +163,11 @@ fn page(
 ) -> Result<Page, AdminError> {
     let (token, after) = resumed_at.map(|resumed_at| (resumed_at.view, resumed_at.key)).unzip();
     let Paged { records, next: more_after } = held.read(node, scan, comparisons, after.as_deref())?;
-    if let Some(token) = token.filter(|_| more_after.is_none()) {
-        node.admin.scans.close(token);
+    match token {
+        Some(token) if more_after.is_none() => node.admin.scans.close(token),
+        // A sort takes long, and the scan is idle only from now on.
+        Some(token) => drop(node.admin.scans.get(token)),
+        None => {}
     }
 
     let records = records.into_iter().map(|(_, found)| found.record.into()).collect();
@@ -179,12 +192,14 @@ impl HeldScan {
         let mut pager = Pager::new(Reading::of(copy), limits, scan.reverse, resume).in_held_view();
 
         // Most scans have no second page.
-        if after.is_some() && path.is_scan() {
-            self.sort_keys(node, copy, keys.as_bytes())?;
-        }
+        let sorted = if after.is_some() && path.is_scan() {
+            self.sorted_keys(node, copy, keys.as_bytes())?
+        } else {
+            None
+        };
         let passes = |_: &[u8], record: &[u8]| Ok(filter.passes(copy.def(), record));
-        let filled = match self.sorted.get() {
-            Some((sorted, _)) => pager.read_listed(sorted, keys, &passes),
+        let filled = match &sorted {
+            Some(sorted) => pager.read_listed(&sorted.keys, keys, &passes),
             None => path.fill(&mut pager, &passes),
         };
         filled.map_err(AdminError::internal)?;

@@ -119,8 +119,7 @@ impl<'t> Deletion<'t> {
     }
 
     async fn delete_keys(&mut self) -> Outcome {
-        let mut pages = self.pages();
-        while let Some(records) = pages.next().await? {
+        let deleting = self.pages().for_each(async |records| {
             let def = &self.table.info.def;
             let keys =
                 records.iter().map(|record| def.key_of_record(record).map(|key| key.into_bytes().into()));
@@ -130,22 +129,24 @@ impl<'t> Deletion<'t> {
             if !keys.is_empty() {
                 self.write(Writes::Delete(keys)).await?;
             }
-        }
-        Ok(())
+            Ok(())
+        });
+        deleting.await
     }
 
     /// A record is deleted only as it was read. One that has changed may still match, so another pass looks again.
     async fn delete_matches(&mut self) -> Outcome {
         for _ in 0..PASSES_MAX {
             let mut has_missed = false;
-            let mut pages = self.pages();
-            while let Some(records) = pages.next().await? {
+            let deleting = self.pages().for_each(async |records| {
                 let found = records.len() as u64;
                 if found > 0 {
                     has_missed |=
                         self.write(Writes::DeleteRecords(self.table.shape(), records)).await? < found;
                 }
-            }
+                Ok(())
+            });
+            deleting.await?;
 
             if !has_missed {
                 return Ok(());

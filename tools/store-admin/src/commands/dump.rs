@@ -3,10 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tabularaft::BackupOptions;
-use tabularaft::Progress;
 use tabularaft::schema::TableName;
 use tabularaft::store::IndexBounds;
+use tabularaft::{BackupOptions, Progress};
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
@@ -74,20 +73,18 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
     let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[]).map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
-    let mut pages = Pages::between(&table, args.read.mode.into(), IndexBounds::ALL);
-    let dumped: Outcome = async {
-        while let Some(records) = pages.next().await? {
-            for record in &records {
-                let text = target.text(record).map_err(|error| table.unreadable(record, error))?;
-                amount.records += 1;
-                amount.bytes += text.len() as u64 + 1;
-                target.push(text)?;
-            }
-            bar.show(amount);
+    let pages = Pages::between(&table, args.read.mode.into(), IndexBounds::ALL);
+    let dumping = pages.for_each(async |records| {
+        for record in &records {
+            let text = target.text(record).map_err(|error| table.unreadable(record, error))?;
+            amount.records += 1;
+            amount.bytes += text.len() as u64 + 1;
+            target.push(text)?;
         }
+        bar.show(amount);
         Ok(())
-    }
-    .await;
+    });
+    let dumped = dumping.await;
     bar.finish();
     dumped?;
     target.finish()?;

@@ -51,7 +51,7 @@ pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
 /// Returns how many records the pages had.
 async fn print(
     table: &OpenTable,
-    mut pages: Pages<'_>,
+    pages: Pages<'_>,
     mut sorted: SortedRecords,
     args: &ScanArgs,
 ) -> Outcome<u64> {
@@ -61,7 +61,7 @@ async fn print(
         .context(format_args!("table {}", args.table))?;
 
     let mut found = 0;
-    while let Some(records) = pages.next().await? {
+    let printed = pages.for_each(async |records| {
         found += records.len() as u64;
         for record in records {
             if args.order_by.is_empty() {
@@ -70,7 +70,9 @@ async fn print(
                 sorted.push(record.clone()).map_err(|error| table.unreadable(&record, error))?;
             }
         }
-    }
+        Ok(())
+    });
+    printed.await?;
 
     for record in sorted.into_records() {
         write_record(table, &mut writer, &record)?;
@@ -159,20 +161,25 @@ impl<'t> Pages<'t> {
         Self::new(table, read, Selection::of_keys(table.shape(), keys))
     }
 
-    /// Further records; nothing at the end.
-    pub(super) async fn next(&mut self) -> Outcome<Option<Vec<Bytes>>> {
-        if self.selection.limit == 0 {
-            if let Some(cursor) = self.after.take() {
-                self.records.release(cursor).await;
-            }
-            return Ok(None);
+    /// Hands on the records of each page. Releases the node's cursor also if `take` fails, as it does at a closed pipe.
+    pub(super) async fn for_each(mut self, mut take: impl AsyncFnMut(Vec<Bytes>) -> Outcome) -> Outcome {
+        let mut taken = Ok(());
+        while taken.is_ok() && self.selection.limit > 0 {
+            taken = take(self.next().await?).await;
         }
 
+        if let Some(cursor) = self.after {
+            self.records.release(cursor).await;
+        }
+        taken
+    }
+
+    async fn next(&mut self) -> Outcome<Vec<Bytes>> {
         let page = self.records.page(self.selection.clone(), self.after.take()).await?;
         let records: Vec<_> =
             page.rows.into_iter().take(self.selection.limit).map(|row| row.record).collect();
         self.selection.limit = if page.next.is_some() { self.selection.limit - records.len() } else { 0 };
         self.after = page.next;
-        Ok(Some(records))
+        Ok(records)
     }
 }
