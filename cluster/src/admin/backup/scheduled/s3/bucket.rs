@@ -63,12 +63,27 @@ impl Bucket {
         limit: Duration,
         request: impl Future<Output = object_store::Result<T>>,
     ) -> Result<T, BackupFailure> {
+        self.get_credentials().await.map_err(|why| self.failure(verb, &why))?;
+
         let why = match runtime::within(limit, request).await {
             Some(Ok(done)) => return Ok(done),
             Some(Err(error)) => self.secrets.cause(&error),
             None => format!("the store has not answered within {} s", limit.as_secs()),
         };
         Err(self.failure(verb, &why))
+    }
+
+    /// The library keeps the credentials until they near their expiry, so the request that follows asks only the store.
+    async fn get_credentials(&self) -> Result<(), String> {
+        let why = match runtime::within(SHORT_TIMEOUT, self.client.credentials().get_credential()).await {
+            Some(Ok(_)) => return Ok(()),
+            Some(Err(error)) => self.secrets.cause_of_no_credentials(&error),
+            None => format!("the credential service has not answered within {} s", SHORT_TIMEOUT.as_secs()),
+        };
+        Err(format!(
+            "this machine gets no credentials: {why}; give the machine or its pod a role, or set AWS_ACCESS_KEY_ID and \
+             AWS_SECRET_ACCESS_KEY"
+        ))
     }
 
     fn failure(&self, verb: &str, why: &str) -> BackupFailure {

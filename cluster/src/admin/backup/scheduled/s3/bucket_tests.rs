@@ -149,3 +149,27 @@ fn a_certificate_for_another_host_is_explained_without_the_host() {
     let why = TlsFailure::of(&error).to_string();
     assert!(why.contains("subjectAltName") && !why.contains("hidden"), "{why}");
 }
+
+#[tokio::test]
+async fn missing_credentials_are_not_blamed_on_the_store() {
+    for answers in [
+        vec![answer(200, "", "token"), answer(404, "", "")],
+        vec![error(403, "AccessDenied", "No role")],
+        vec![],
+    ] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let variables =
+            ["AWS_METADATA_ENDPOINT", "AWS_ENDPOINT_URL"].map(|name| (name.to_owned(), url.clone()));
+        let bucket = Bucket::with_variables("b", "p", &variables.into(), true).unwrap();
+
+        let listed = runtime::unless(serve(listener, &answers, &mut Vec::new()), bucket.list()).await;
+        let said = listed.unwrap().unwrap_err().to_string();
+        assert!(
+            said.contains("gets no credentials")
+                && !said.contains("the store")
+                && !said.contains("127.0.0.1"),
+            "{said}"
+        );
+    }
+}

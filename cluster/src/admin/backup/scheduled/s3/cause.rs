@@ -88,13 +88,32 @@ impl Secrets {
         }
 
         let text = error.to_string();
-        let answer = text.split_once("status code: ").map(|(_, answer)| answer);
-        match answer.and_then(|answer| answer.get(..3)?.parse().ok()) {
+        match status_in(&text) {
             Some(status) => self.explained(&Refusal { status, region: None, body: text }),
             None => {
                 let innermost = causes.last().map(ToString::to_string).unwrap_or_default();
                 format!("the store does not answer as S3 does: {}", self.blanked(&innermost))
             }
+        }
+    }
+
+    /// Why the metadata service or the token service has given no credentials.
+    pub(super) fn cause_of_no_credentials(&self, error: &object_store::Error) -> String {
+        let causes: Vec<_> =
+            std::iter::successors(Some(error as &dyn Error), |error| (*error).source()).collect();
+        let refusal = causes.iter().find_map(|cause| cause.downcast_ref::<Refusal>());
+        let text = refusal.map_or_else(|| error.to_string(), |refusal| refusal.body.clone());
+
+        match refusal.map(|refusal| refusal.status).or_else(|| status_in(&text)) {
+            Some(status) => {
+                let message =
+                    element(&text, "Message").map(|message| format!(" ({})", self.blanked(message)));
+                format!("the credential service answers {status}{}", message.unwrap_or_default())
+            }
+            // The connector calls each server the store.
+            None => self
+                .blanked(&causes.last().map(ToString::to_string).unwrap_or_default())
+                .replace("the store", "the credential service"),
         }
     }
 
@@ -145,6 +164,11 @@ impl Secrets {
         }
         shown.trim_start().chars().filter(|it| !it.is_control()).take(MESSAGE_CHARS_MAX).collect()
     }
+}
+
+/// The HTTP status in an error text of the library.
+fn status_in(text: &str) -> Option<u16> {
+    text.split_once("status code: ")?.1.get(..3)?.parse().ok()
 }
 
 /// Whether no credential has this character, even if it is encoded for a URL.
