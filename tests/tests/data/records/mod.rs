@@ -9,6 +9,7 @@ mod index_build_space;
 mod index_option;
 mod lent;
 mod losses;
+mod mnesia;
 mod new_ends;
 mod random_definitions;
 mod random_operations;

@@ -1,0 +1,163 @@
+//! A database of a real Mnesia arrives whole, and the structs that the export prints read it.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde::{Deserialize, Serialize};
+use tabularaft::Record;
+use tabularaft_processes::has_program;
+use tempfile::TempDir;
+
+use crate::records::support::{Admin, def_of, node, says};
+
+const ACCOUNTS: i64 = 2_000;
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "cache", kind = "set", copy = "ram")]
+struct Cache {
+    #[key]
+    key: String,
+    value: String,
+}
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "account", kind = "set", copy = "disc")]
+struct Account {
+    #[key]
+    id: i64,
+    name: String,
+    city: String, // from printable lists; see --as-list
+    #[index]
+    r#type: String,
+    home: Option<(i64, Option<String>)>,
+    avatar: Vec<u8>,
+}
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "score", kind = "ordered-set", copy = "disc")]
+struct Score {
+    #[key]
+    place_1: String,
+    #[key]
+    place_2: i64,
+    points: f64,
+    tags: Vec<i64>,
+    limits: std::collections::BTreeMap<String, i128>,
+}
+
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "route", kind = "bag", copy = "disc-only")]
+#[record(index(name = "target", fields(target_1, target_2)))]
+struct Route {
+    #[key]
+    topic: String, // from printable lists; see --as-list
+    target_1: String,
+    target_2: bool,
+    owner: Vec<u8>,
+}
+
+/// The stdout and stderr of a script that succeeds, or the stderr of a script that fails.
+fn escript(dir: &Path, script: &str, words: &str) -> Result<[String; 2], String> {
+    let script = format!("{}/../tools/mnesia/{script}.escript", env!("CARGO_MANIFEST_DIR"));
+    let output =
+        Command::new("escript").arg(script).args(words.split(' ')).current_dir(dir).output().unwrap();
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    if output.status.success() { Ok([stdout, stderr]) } else { Err(stderr) }
+}
+
+fn database(accounts: i64) -> Option<TempDir> {
+    let dir = has_program("escript").then(|| tempfile::tempdir().unwrap())?;
+    escript(dir.path(), "sample-database", &accounts.to_string()).unwrap();
+    Some(dir)
+}
+
+fn files(dir: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+    let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    paths.map(|path| (path.clone(), fs::read(path).ok())).collect()
+}
+
+async fn assert_arrives_whole(accounts: i64) {
+    let Some(dir) = database(accounts) else { return };
+    let source_files = files(&dir.path().join("db"));
+
+    for source in ["db", "busy.bup"] {
+        let words = format!("{source} {source}.dump --as-bytes route.owner");
+        let [structs, _] = escript(dir.path(), "mnesia-export", &words).unwrap();
+        assert_eq!(
+            structs.trim().split("\n\n").filter(|text| include_str!("mnesia.rs").contains(text)).count(),
+            4,
+            "{structs}"
+        );
+
+        let node = node().await;
+        Admin::of(&node).line(&format!("load --all {}/{source}.dump", dir.path().display()));
+        for declared in [Cache::table_def(), Account::table_def(), Score::table_def(), Route::table_def()] {
+            assert_eq!(*def_of(&node, declared.name.as_str()), declared);
+        }
+
+        node.create_table::<Account>().await.unwrap();
+        let table = node.table::<Account>().unwrap();
+        assert_eq!(table.count().unwrap(), accounts.unsigned_abs());
+        for id in 1..=accounts {
+            let found = table.get(id).unwrap().unwrap();
+            let wanted = match id % 2 {
+                0 => ("Zoë \"\\\n", "Łódź", "admin", Some((id, None)), vec![255, 0]),
+                _ => ("", "", "guest", None, b"a".to_vec()),
+            };
+            assert_eq!((&*found.name, &*found.city, &*found.r#type, found.home, found.avatar), wanted);
+        }
+
+        let scores = node.table::<Score>().unwrap().prefix("eu").unwrap().map(Result::unwrap);
+        assert_eq!(
+            Vec::from_iter(scores.map(|it| (
+                it.place_2,
+                it.points,
+                it.tags,
+                it.limits.get("daily").copied()
+            ))),
+            [(-1, 1.0, vec![65, 66], None), (2, 0.1, vec![1], Some(1 << 100))]
+        );
+        let routes = node.table::<Route>().unwrap().prefix("a/#").unwrap().map(Result::unwrap);
+        assert_eq!(routes.filter(|route| route.target_2 && route.owner[0] == 131).count(), 4);
+    }
+    assert!(files(&dir.path().join("db")) == source_files, "the source has changed");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_directory_and_a_backup_taken_during_writes_arrive_whole() {
+    assert_arrives_whole(ACCOUNTS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
+async fn a_million_records_of_mnesia_arrive_whole() {
+    assert_arrives_whole(1_000_000).await;
+}
+
+#[test]
+fn what_cannot_arrive_whole_is_refused_and_leaves_no_file() {
+    let Some(dir) = database(ACCOUNTS) else { return };
+    let dir = dir.path();
+    let backup = fs::read(dir.join("busy.bup")).unwrap();
+    fs::write(dir.join("cut.bup"), &backup[..backup.len() - 3]).unwrap();
+    fs::remove_file(dir.join("db/route.DAT")).unwrap();
+    let files_before = files(dir);
+
+    for (words, cause) in [
+        ("busy.bup out", "table route, key \"a/#\", field owner"),
+        ("busy.bup out --skip-field route.onwer", "names no field"),
+        ("busy.bup cut.bup", "is not overwritten"),
+        ("cut.bup out", "cut short"),
+        ("db out", "lacks the records of table route"),
+        ("db/account.DCD out", "no Mnesia backup"),
+    ] {
+        says(escript(dir, "mnesia-export", words).unwrap_err(), &[cause]);
+    }
+    assert!(files(dir) == files_before);
+
+    let [_, said] =
+        escript(dir, "mnesia-export", "busy.bup out --table route --skip-field route.owner").unwrap();
+    says(said, &["2 records of bags differ only in a skipped field", "wrote 2 records"]);
+}
