@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use tabularaft_schema::TableName;
+use tabularaft_schema::{NodeId, TableName};
 use tokio::sync::Notify;
 
 use crate::membership::changes::join_checks::JoinChecks;
@@ -18,6 +18,8 @@ pub(crate) struct MembershipState {
     pub(crate) join_checks: JoinChecks,
     /// See [`NodeBuilder::hold_only`](crate::NodeBuilder::hold_only). It includes the tables that the copy hooks ask for.
     pub(crate) held_tables: Option<BTreeSet<TableName>>,
+    /// The cluster and the id under which that list was applied. A restart of the store alone keeps what an operator has changed.
+    pub(crate) held_tables_applied: Mutex<Option<(Option<u128>, NodeId)>>,
     pub(crate) reachability: ReachabilityHub,
     /// Notified when the reachability or the own status has changed.
     pub(crate) downing_wake: Arc<Notify>,
@@ -51,6 +53,7 @@ impl MembershipState {
             formation,
             join_checks,
             held_tables: held_tables.map(with_wanted_tables),
+            held_tables_applied: Mutex::default(),
             reachability: ReachabilityHub::new(),
             downing_wake: Arc::default(),
             holds_lease: AtomicBool::new(false),

@@ -435,10 +435,7 @@ impl NodeStorage {
     /// Decides that the node continues with its new incarnation, and deletes the retired data. After an error that
     /// data is still complete.
     pub(crate) fn discard(&self, retired: Option<&Retired>) -> Result<(), StartError> {
-        if let (Some(dir), Some(retired)) = (self.dir(), retired) {
-            dir.discard(retired)?;
-        }
-        Ok(())
+        self.dir().zip(retired).map_or(Ok(()), |(dir, retired)| Ok(dir.discard(retired)?))
     }
 }
 

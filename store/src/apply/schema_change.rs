@@ -8,7 +8,7 @@ use tabularaft_schema::{CopyMode, Schema, SchemaChange, SchemaError, Table, Tabl
 use crate::apply::writer_state::State;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
-use crate::room::{PageFill, Room};
+use crate::room::{PageFill, Room, TableSize};
 use crate::store_shared::Shared;
 use crate::table::catch_up_buffer::CatchUpBuffer;
 use crate::table::first_save::FirstSave;
@@ -216,7 +216,7 @@ impl State {
             _ => 0,
         };
 
-        match Room::outside_file(shared).take(id, &table.def.name, 0, needed_bytes) {
+        match Room::outside_file(shared).take(id, &table.def.name, TableSize::default(), needed_bytes) {
             Err(_) if matches!(table.first_save, FirstSave::GivenUp(_)) => return Ok(()),
             Err(why) => table.give_up_first_save(why),
             Ok(()) => {

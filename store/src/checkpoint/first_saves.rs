@@ -49,7 +49,7 @@ impl CheckpointJob {
             self.cluster.schema.table_by_id(table.id).expect("a checkpoint has only tables of its schema");
         let generation = table.unreferred.take().expect("a first save has a new generation");
 
-        let room = BulkWrite::new(Arc::downgrade(shared), table.id, known.def.name.clone());
+        let room = BulkWrite::new(Arc::<Shared>::downgrade(shared), table.id, known.def.name.clone());
         let tree = write_table(
             GenerationWriter::resume(file, room, generation),
             records,
@@ -88,7 +88,8 @@ impl Store {
     /// The store is closed or poisoned.
     pub fn resume_first_saves(&self) -> Result<(), StoreError> {
         for copy in self.view().tables().filter(|copy| copy.why_unsaved().is_some()) {
-            if self.room().take(copy.id(), &copy.def().name, copy.len(), copy.size().packed_bytes()).is_ok() {
+            if self.room().take(copy.id(), &copy.def().name, copy.size(), copy.size().packed_bytes()).is_ok()
+            {
                 self.resume_first_save(copy.id())?;
             }
         }

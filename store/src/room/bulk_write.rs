@@ -1,15 +1,16 @@
 //! The account of one table's bulk write.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use tabularaft_schema::{TableId, TableName};
 
 use super::no_room::NoRoom;
+use super::stored_bytes;
 use super::tree_size::{PageFill, TableSize};
-use super::volume_room::{LearnedNeed, Room};
+use super::volume_room::{LearnedNeed, Room, RoomSource};
 use crate::error::StoreError;
 use crate::maps::MemoryTable;
-use crate::store_shared::Shared;
 use crate::table::row::RowRef;
 
 #[cfg(feature = "test-hooks")]
@@ -22,17 +23,31 @@ thread_local! {
 /// Says how much a new tree may still take of the volume.
 pub(crate) struct BulkWrite {
     /// Weak, so that an unfinished copy keeps no closed store.
-    store: Weak<Shared>,
+    store: Weak<dyn RoomSource>,
     pub(crate) id: TableId,
     name: TableName,
     /// Of the whole table.
     size: TableSize,
     written: PageFill,
+    /// The tables of a snapshot begin together, so they count as one write, however small each table is.
+    all_written_bytes: Arc<AtomicU64>,
+    written_before_bytes: u64,
 }
 
 impl BulkWrite {
-    pub(crate) fn new(store: Weak<Shared>, id: TableId, name: TableName) -> Self {
-        Self { store, id, name, size: TableSize::default(), written: PageFill::default() }
+    pub(crate) fn new(store: Weak<dyn RoomSource>, id: TableId, name: TableName) -> Self {
+        let all_written_bytes =
+            store.upgrade().map(|store| Arc::clone(&store.rules().lock().written_bytes)).unwrap_or_default();
+        let written_before_bytes = all_written_bytes.load(Ordering::Relaxed);
+        Self {
+            store,
+            id,
+            name,
+            size: TableSize::default(),
+            written: PageFill::default(),
+            all_written_bytes,
+            written_before_bytes,
+        }
     }
 
     /// Fails if a table of this size would not fit even in full pages.
@@ -49,40 +64,38 @@ impl BulkWrite {
 
     /// How much the next transaction may take.
     pub(crate) fn spare_bytes(&self) -> u64 {
-        let Some(shared) = self.store() else { return u64::MAX };
-        let spare_bytes = Room::outside_file(&shared).spare_bytes(self.written.size.packed_bytes());
+        let Some(store) = self.store() else { return u64::MAX };
+        let written_bytes = self.all_written_bytes.load(Ordering::Relaxed) - self.written_before_bytes;
+        let spare_bytes = Room::outside_file(&*store).spare_bytes(written_bytes);
 
         // The changes that wait for a checkpoint were accepted when the volume had more room.
-        let volume = shared.volume.get();
-        let promised_bytes = shared.volume.promised_bytes();
-        if promised_bytes > 2 * volume.step_bytes() {
-            shared.control.signal();
-        }
-        spare_bytes.min(volume.free_bytes.saturating_sub(promised_bytes) / 4 * 3)
+        spare_bytes.min(store.unpromised_bytes() / 4 * 3)
     }
 
     pub(crate) fn note_written(&mut self, key: &[u8], row: RowRef<'_>) {
         self.written.push(key, row);
+        self.all_written_bytes.fetch_add(stored_bytes(key, row), Ordering::Relaxed);
     }
 
     /// The error of a write that has used its room up.
     pub(crate) fn give_up(&self) -> StoreError {
-        let Some(shared) = self.store() else { return StoreError::Closed };
+        let Some(store) = self.store() else { return StoreError::Closed };
         let tree_bytes = self.written.extended_to(self.size).max(self.written.tree_bytes);
-        let found_bytes = Room::of(&shared).reusable_bytes().saturating_sub(self.written.tree_bytes);
+        let found_bytes = Room::of(&*store).reusable_bytes().saturating_sub(self.written.tree_bytes);
 
         // Each further attempt needs more room, so the attempts end whatever has made this one fail.
-        let before = shared.room_rules.lock().given_up.get(&self.id).copied();
+        let before = store.rules().lock().given_up.get(&self.id).copied();
         let raised_bytes =
             before.map_or(0, |before| before.unusable_bytes + before.unusable_bytes.max(tree_bytes) / 8);
-        self.remember(&shared, tree_bytes, found_bytes.max(raised_bytes));
+        self.remember(&*store, tree_bytes, found_bytes.max(raised_bytes));
 
-        let refusal = Room::of(&shared).take(self.id, &self.name, self.size.records, tree_bytes).err();
+        let refusal = Room::of(&*store).take(self.id, &self.name, self.size, tree_bytes).err();
         let missing_bytes = tree_bytes / 8;
         StoreError::NoRoom(refusal.unwrap_or(NoRoom {
             table: self.name.clone(),
             needed_bytes: tree_bytes,
             missing_bytes,
+            further_bytes: 0,
         }))
     }
 
@@ -91,23 +104,23 @@ impl BulkWrite {
     }
 
     fn require(&self, tree_bytes: u64) -> Result<(), StoreError> {
-        let Some(shared) = self.store() else { return Ok(()) };
-        let Err(refusal) = Room::of(&shared).take(self.id, &self.name, self.size.records, tree_bytes) else {
+        let Some(store) = self.store() else { return Ok(()) };
+        let Err(refusal) = Room::of(&*store).take(self.id, &self.name, self.size, tree_bytes) else {
             return Ok(());
         };
 
         let unusable_bytes =
-            shared.room_rules.lock().given_up.get(&self.id).map_or(0, |before| before.unusable_bytes);
-        self.remember(&shared, refusal.needed_bytes, unusable_bytes);
+            store.rules().lock().given_up.get(&self.id).map_or(0, |before| before.unusable_bytes);
+        self.remember(&*store, refusal.needed_bytes, unusable_bytes);
         Err(StoreError::NoRoom(refusal))
     }
 
-    fn remember(&self, shared: &Shared, tree_bytes: u64, unusable_bytes: u64) {
-        let learned = LearnedNeed { records: self.size.records, tree_bytes, unusable_bytes };
-        shared.room_rules.lock().given_up.insert(self.id, learned);
+    fn remember(&self, store: &dyn RoomSource, tree_bytes: u64, unusable_bytes: u64) {
+        let learned = LearnedNeed { packed_bytes: self.size.packed_bytes(), tree_bytes, unusable_bytes };
+        store.rules().lock().given_up.insert(self.id, learned);
     }
 
-    fn store(&self) -> Option<Arc<Shared>> {
+    fn store(&self) -> Option<Arc<dyn RoomSource>> {
         #[cfg(feature = "test-hooks")]
         if IGNORES_ROOM.get() {
             return None;

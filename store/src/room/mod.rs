@@ -4,10 +4,12 @@
 //!
 //! - Each transaction of a bulk write fits into the free space that was measured right before it (`bulk_write.rs`). Estimates
 //!   only refuse early, which matters because the database file keeps the pages of a write that is given up.
-//! - A bulk write that was given up begins again only with more room, or with fewer records (`volume_room.rs`).
+//! - A bulk write that was given up begins again only with more room, or with a smaller table (`volume_room.rs`).
 
 mod bulk_write;
 mod no_room;
+mod sampled_size;
+mod store_room;
 mod tree_size;
 mod volume_room;
 

@@ -5,9 +5,7 @@
 
 use crate::checkpoint::PAGE_BYTES;
 use crate::maps::MemoryTable;
-use crate::table::bounds::ALL_KEYS;
 use crate::table::row::RowRef;
-use crate::table::view::TableView;
 
 /// The checksum of a record, and its two offsets in the page.
 const FRAME_BYTES: u64 = 12;
@@ -16,9 +14,6 @@ const ROW_HEADER_BYTES: u64 = 8;
 const PAGE_HEADER_BYTES: u64 = 4;
 /// What a branch has for each page besides a key.
 const LINK_BYTES: u64 = 28;
-/// How much of each end of a table an estimate reads.
-const SAMPLE_RECORDS_MAX: usize = 4_000;
-const SAMPLE_BYTES_MAX: u64 = 8 << 20;
 
 /// The size of a table's content.
 #[doc(hidden)]
@@ -97,29 +92,6 @@ impl PageFill {
             true => scaled(self.tree_bytes, whole.packed_bytes(), self.size.packed_bytes()),
             false => self.tree_bytes + rest.likely_bytes(),
         }
-    }
-}
-
-#[doc(hidden)]
-impl TableView {
-    pub fn size(&self) -> TableSize {
-        TableSize::new(self.len(), self.payload_bytes())
-    }
-
-    /// About how much of a database file a new copy of the records takes. It may read some megabytes from the disk.
-    pub fn tree_bytes(&self) -> u64 {
-        let records_max = SAMPLE_RECORDS_MAX.min(self.len().div_ceil(2) as usize);
-        let mut sample = PageFill::default();
-
-        for (is_reverse, bytes_max) in [(false, SAMPLE_BYTES_MAX), (true, 2 * SAMPLE_BYTES_MAX)] {
-            for record in self.range(ALL_KEYS, is_reverse, Some(records_max)).map_while(Result::ok) {
-                sample.push(record.key(), record.row());
-                if sample.size.bytes >= bytes_max {
-                    break;
-                }
-            }
-        }
-        sample.extended_to(self.size())
     }
 }
 

@@ -9,6 +9,7 @@ pub(crate) mod dirty_keys;
 pub(crate) mod disk_overlay;
 pub(crate) mod disk_records;
 pub(crate) mod first_save;
+mod first_save_steps;
 pub(crate) mod gaps;
 pub(crate) mod key_deletion;
 pub(crate) mod load_disc_only;

@@ -11,7 +11,6 @@ use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 
 use super::follower_faults::FollowerFaults;
-use super::handle::RaftHandle;
 use super::types::LogId;
 use crate::base::runtime;
 use crate::base::text::joined;
@@ -57,16 +56,13 @@ impl Deliveries {
 
         state.under_way > 0 && !state.has_failed
     }
-}
 
-impl RaftHandle {
-    /// The followers that have lastingly failed to acknowledge this leader's log, each with the last error.
-    pub fn follower_errors(&self) -> Vec<(NodeId, String)> {
-        let deliveries = self.network.deliveries.0.lock().clone();
+    pub(super) fn lasting_errors(&self) -> Vec<(NodeId, String)> {
+        let deliveries = self.0.lock().clone();
         let errors = deliveries.into_iter().filter_map(|(follower, delivery)| {
             Some((follower, delivery.upgrade()?.0.lock().faults.lasting_error(runtime::now())?.to_owned()))
         });
-        errors.filter(|_| self.leads()).collect()
+        errors.collect()
     }
 }
 

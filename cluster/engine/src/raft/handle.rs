@@ -318,6 +318,11 @@ impl RaftHandle {
         others.map(|(node, at)| (*node, at.as_ref().and_then(|at| now.checked_sub(at.elapsed())))).collect()
     }
 
+    /// The followers that have lastingly failed to acknowledge this leader's log, each with the last error.
+    pub fn follower_errors(&self) -> Vec<(NodeId, String)> {
+        if self.leads() { self.network.deliveries.lasting_errors() } else { Vec::new() }
+    }
+
     /// Whether this node is the leader of its term, even if it is not ready to decide writes yet.
     pub fn leads(&self) -> bool {
         self.metrics.borrow_watched().state.is_leader()

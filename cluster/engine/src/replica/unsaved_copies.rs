@@ -12,6 +12,11 @@ impl Reconcile for UnsavedCopies {
     const PAUSE_MS: u64 = 1_000;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        // A store that has restarted with an unsaved table learns only from a checkpoint whether the table fits.
+        if replica.store.view().tables().any(|copy| copy.is_being_saved()) {
+            let _ = replica.store.checkpoint_now(false);
+            return Next::Soon;
+        }
         if replica.store.view().tables().all(|copy| copy.why_unsaved().is_none()) {
             return Next::OnChange;
         }

@@ -49,6 +49,14 @@ pub fn awaited_holders(replica: &Replica) -> LiteMap<TableId, AwaitedHolder<Node
     holders.collect()
 }
 
+/// The tables that wait for space on this node now.
+pub fn without_room(replica: &Replica) -> Vec<TableId> {
+    let view = replica.store.view();
+    let obstacles = replica.loading.obstacles.lock();
+    let cramped = obstacles.iter().filter(|(_, obstacle)| matches!(obstacle.cause, ObstacleCause::NoRoom(_)));
+    cramped.map(|(id, _)| *id).filter(|id| view.table(*id).is_some_and(|copy| !copy.is_ready())).collect()
+}
+
 fn explain(table: &TableName, Obstacle { cause, absent }: &Obstacle) -> Waiting {
     let awaited = match cause {
         ObstacleCause::NoRoom(why) => {

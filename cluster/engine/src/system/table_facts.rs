@@ -27,6 +27,24 @@ impl DroppedTable {
     }
 }
 
+/// The last table of this name was dropped while its records expired by this field.
+///
+/// Persistent: the order of the fields is the format.
+#[derive(Record, Serialize, Deserialize)]
+#[record(table = "tabularaft_dropped_expiry", kind = "ordered-set", read_only, crate = "tabularaft_schema")]
+#[doc(hidden)]
+pub struct DroppedExpiry {
+    #[key]
+    pub name: String,
+    pub field: String,
+}
+
+impl DroppedExpiry {
+    pub fn field_of(view: &View, table: &TableName) -> Option<String> {
+        Some(read::get::<Self>(view, table.as_str()).ok()??.field)
+    }
+}
+
 /// A table of this name has restarted empty, because no member had its records.
 ///
 /// Persistent: the order of the fields is the format.

@@ -306,9 +306,18 @@ impl OpenedCopy {
     /// The node keeps the copies that it has until all new ones are complete.
     fn check_room(&self, store: &Store, staging: &Staging) -> Result<(), NoRoom> {
         let mut room = store.room();
-        for held in staging.tables() {
+        let mut on_disk = staging.tables();
+        on_disk.retain(|held| held.mode.is_on_disk());
+        // A refusal names the space with which all tables are likely to fit.
+        let offered = on_disk.iter().filter_map(|held| self.offers(held.id));
+        let mut further_bytes =
+            offered.map(|offered| offered.size().likely_bytes()).fold(0, u64::saturating_add);
+
+        for held in on_disk {
             if let Some((table, offered)) = staging.schema().table_by_id(held.id).zip(self.offers(held.id)) {
-                take_least_room(&mut room, staging.schema(), table, held.mode, offered.size())?;
+                further_bytes = further_bytes.saturating_sub(offered.size().packed_bytes());
+                take_least_room(&mut room, staging.schema(), table, held.mode, offered.size())
+                    .map_err(|refusal| refusal.with_further(further_bytes))?;
             }
         }
         Ok(())

@@ -24,7 +24,7 @@ pub(crate) fn take_least_room(
         mode if mode.is_on_disk() => size.packed_bytes(),
         _ => 0,
     };
-    room.take(table.id, &table.def.name, size.records, needed_bytes)
+    room.take(table.id, &table.def.name, size, needed_bytes)
 }
 
 /// What the stored indexes of a table take at least.

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use futures::future::BoxFuture;
 use tabularaft::remote::raw::{self, Insertions, SLOTS, Selection, Shape, UntypedTable as _, Writes};
-use tabularaft::sharded_rules::{ABSENT_ARE_UNCOUNTED, RestoredExpiry};
+use tabularaft::sharded_rules::{ABSENT_ARE_UNCOUNTED, DroppedRules, RestoredExpiry};
 use tabularaft::store::IndexBounds;
 use tabularaft::{Progress, Record as _};
 
@@ -255,16 +255,20 @@ impl<'a> Restore<'a> {
             return Ok(RestoredExpiry::AsSaved);
         }
 
-        let mut remembered = BTreeSet::new();
+        let mut agreed: Option<DroppedRules> = None;
         for holder in &self.holders {
-            let ttl_ms = holder.shard.facts(table).await?.dropped_ttl_ms;
+            let own = DroppedRules::from(&holder.shard.facts(table).await?);
             // A newer shard may never have had the table.
-            if ttl_ms.is_some() || self.files.iter().any(|file| file.key == holder.shard.name) {
-                remembered.insert(ttl_ms);
+            if own.ttl_ms.is_some()
+                || own.expires.is_some()
+                || self.files.iter().any(|file| file.key == holder.shard.name)
+            {
+                let agreed = agreed.get_or_insert_with(|| own.clone());
+                agreed.ttl_ms.take_if(|ttl_ms| own.ttl_ms != Some(*ttl_ms));
+                agreed.expires.take_if(|field| own.expires.as_ref() != Some(field));
             }
         }
-        let agreed = remembered.pop_first().filter(|_| remembered.is_empty());
-        Ok(RestoredExpiry::AfterDrop(agreed.flatten()))
+        Ok(RestoredExpiry::AfterDrop(agreed.unwrap_or_default()))
     }
 
     /// A file of format 1 does not name its home.

@@ -88,7 +88,8 @@ impl RollCall<'_> {
                 ),
             ),
             Step::RemoveCause(node) => ("remove-cause", self.cause_text(*node, name)),
-Step::FreeSpace(node) => ("remove-cause", self.room_text(*node, name)),
+            Step::AdoptSettings(_) => ("remove-cause", self.settings_text(name)),
+            Step::FreeSpace(node) => ("remove-cause", self.room_text(*node, name)),
 Step::StopClients(_) => ("stop-clients", "stop the clients, and keep the application from writing, also in the nodes that you start: a restore below discards such writes".to_owned()),
 Step::StartClients(_) => ("start-clients", "let the clients and the application write again".to_owned()),
 Step::BackUp(_) => ("back-up", format!("save the tables of {name}, unless you have this file")),
@@ -139,6 +140,14 @@ Step::Rebuild { .. } => (
             Some(error) if self.is_incompatible(node) => {
                 format!("give {name} the same settings as the other members, and restart it: {error}")
             }
+            Some(error)
+                if self.description(node).is_none()
+                    && self.report(node).is_none_or(|it| it.details.last_error.is_none()) =>
+            {
+                format!(
+                    "wait until {name} has started; if its log shows no progress, remove the cause that the log names: {error}"
+                )
+            }
             Some(error) => {
                 format!("remove the cause of the error at {name}, which then resumes by itself: {error}")
             }
@@ -146,6 +155,15 @@ Step::Rebuild { .. } => (
                 "check that {name} and the other voters all reach each other; the status at each voter has its errors"
             ),
         }
+    }
+
+    fn settings_text(&self, name: &str) -> String {
+        let refusal =
+            self.errors.iter().find(|(node, _)| self.is_incompatible(**node)).map(|(_, error)| error);
+        format!(
+            "give {name} the same settings as the majority of the voters, and restart only {name}: {}",
+            joined(refusal, "")
+        )
     }
 
     fn room_text(&self, node: NodeId, name: &str) -> String {

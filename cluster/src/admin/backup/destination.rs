@@ -72,12 +72,12 @@ impl Destination {
         let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
 
         let declared: Vec<_> = programs.iter().map(|(own, _)| *own).collect();
-        let dropped_ttl_ms = self.facts(&table.def.name).and_then(|facts| facts.dropped_ttl_ms);
+        let dropped = self.facts(&table.def.name).map(Into::into).unwrap_or_default();
         let rules = match self.successor(table, &saved) {
             _ if settings.no_expiry => Some(ExpiryRules::none(&saved)),
             _ if settings.exact_definition => None,
             Some(live) => Some(ExpiryRules::new(&live, &declared)),
-            None => self.is_origin.then(|| ExpiryRules::without_table(&saved, &declared, dropped_ttl_ms)),
+            None => self.is_origin.then(|| ExpiryRules::without_table(&saved, &declared, &dropped)),
         };
         NewTable::new(saved, rules, &programs, self.feature_level())
     }

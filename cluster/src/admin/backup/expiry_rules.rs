@@ -6,7 +6,7 @@ use tabularaft_schema::__private::Definition;
 use tabularaft_schema::{Layout, TableDef};
 
 use crate::admin::AdminError;
-use crate::admin::protocol::restore_request::ProgramType;
+use crate::admin::protocol::restore_request::{ProgramType, TableFacts};
 
 /// The definition of a table with its layout.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,6 +58,21 @@ impl FullDefinition {
     }
 }
 
+/// The expiry rules that a table is known to have had when it was dropped.
+#[derive(Debug, Clone, Default)]
+pub struct DroppedRules {
+    /// The `ttl`.
+    pub ttl_ms: Option<u64>,
+    /// The `#[expires]` field.
+    pub expires: Option<String>,
+}
+
+impl From<&TableFacts> for DroppedRules {
+    fn from(facts: &TableFacts) -> Self {
+        Self { ttl_ms: facts.dropped_ttl_ms, expires: facts.dropped_expires.clone() }
+    }
+}
+
 /// What the cluster's table and the running programs say about the expiry of a restored table.
 #[derive(Debug)]
 pub(super) struct ExpiryRules {
@@ -95,21 +110,27 @@ impl ExpiryRules {
         }
     }
 
-    /// The rules for a table that its own cluster has dropped. The rules return that a running program declares, and the backup's
-    /// `ttl` if the table still had that `ttl` when it was dropped. `programs` has the newest record version last.
+    /// The rules for a table that its own cluster has dropped. The rules return that a running program declares, and each of the
+    /// backup's rules that the table still had when it was dropped. `programs` has the newest record version last.
     pub(super) fn without_table(
         saved: &FullDefinition,
         programs: &[&ProgramType],
-        dropped_ttl_ms: Option<u64>,
+        dropped: &DroppedRules,
     ) -> Self {
         let mut declared = match programs.last() {
             Some(newest) => FullDefinition { def: newest.def.clone(), layout: Arc::clone(&newest.layout) },
             None => saved.without_expiry(),
         };
 
-        let keeps_ttl = dropped_ttl_ms.is_some() && dropped_ttl_ms == saved.def.options.ttl_ms;
+        let keeps_ttl = dropped.ttl_ms.is_some() && dropped.ttl_ms == saved.def.options.ttl_ms;
         if keeps_ttl {
-            declared.def.options.ttl_ms = dropped_ttl_ms;
+            declared.def.options.ttl_ms = dropped.ttl_ms;
+        }
+        if dropped.expires.is_some()
+            && dropped.expires.as_deref() == saved.layout.expires()
+            && declared.layout.expires().is_none()
+        {
+            declared.layout = Arc::clone(&saved.layout);
         }
         Self { basis: RuleBasis::DroppedTable { keeps_ttl }, ..Self::new(&declared, programs) }
     }

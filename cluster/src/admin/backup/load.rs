@@ -41,8 +41,8 @@ pub(super) struct Received {
     pub(super) is_uncertain: bool,
 }
 
-/// The table of a batch, and how many records were written.
-type Answered = (TableName, Result<Insertions, AdminError>);
+/// The table of a batch, its outcome, and about how many of its bytes the table had already.
+type Answered = (TableName, Result<Insertions, AdminError>, u64);
 
 /// Writes records, in no particular order.
 pub(super) struct Loader<'a> {
@@ -93,6 +93,9 @@ impl<'a> Loader<'a> {
     pub(super) async fn ask_for_room(&mut self, tables: Vec<TableRef>) -> Result<(), AdminError> {
         // First, so that the volumes show all that was loaded.
         self.finish().await?;
+        if !self.needs_room() {
+            return Ok(());
+        }
 
         let request = AdminRequest::Restore(RestoreRequest::Room { tables, loaded_bytes: self.loaded_bytes });
         let further_bytes = match ask_patiently(self.client, request).await {
@@ -124,10 +127,13 @@ impl<'a> Loader<'a> {
         let client = self.client;
         let target = target.clone();
         let bytes: usize = records.iter().map(Bytes::len).sum();
-        self.loaded_bytes += TableSize::new(records.len() as u64, bytes as u64).packed_bytes();
+        let count = records.len() as u64;
+        let packed_bytes = TableSize::new(count, bytes as u64).packed_bytes();
+        self.loaded_bytes += packed_bytes;
         let writing = Box::pin(async move {
             let written = write(client, &target, &records).await;
-            (target.table.name, written)
+            let present = written.as_ref().map_or(0, |insertions| count.saturating_sub(insertions.written));
+            (target.table.name, written, packed_bytes * present / count.max(1))
         });
         self.under_way.start(bytes, writing).await;
         Ok(())
@@ -135,7 +141,11 @@ impl<'a> Loader<'a> {
 
     /// False if no batch is under way.
     async fn await_batch(&mut self) -> Result<bool, AdminError> {
-        let Some((table, written)) = self.under_way.next_outcome().await else { return Ok(false) };
+        let Some((table, written, unwritten_bytes)) = self.under_way.next_outcome().await else {
+            return Ok(false);
+        };
+        self.loaded_bytes -= unwritten_bytes;
+
         let received = self.received.entry(table).or_default();
         match written {
             Ok(records) => received.records.include(records),

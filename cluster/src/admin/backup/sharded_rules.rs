@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use tabularaft_schema::TableName;
 
 use super::expiry_rules::ExpiryRules;
-pub use super::expiry_rules::FullDefinition;
+pub use super::expiry_rules::{DroppedRules, FullDefinition};
 use super::new_table::NewTable;
 use super::warnings;
 pub use super::warnings::ABSENT_ARE_UNCOUNTED;
@@ -14,14 +14,14 @@ use crate::admin::protocol::{AdminRequest, RestoreRequest};
 use crate::admin::{AdminClient, AdminError};
 
 /// Which expiry rules a table gets that a restore creates.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub enum RestoredExpiry {
     /// The rules of the backup.
     AsSaved,
     /// No rule.
     None,
-    /// The backup's table was dropped, and had this `ttl` then, if that is known.
-    AfterDrop(Option<u64>),
+    /// The backup's table was dropped.
+    AfterDrop(DroppedRules),
 }
 
 /// The definition in which a missing table is created, with the warnings about its expiry.
@@ -30,7 +30,7 @@ pub fn created_table(saved: FullDefinition, expiry: RestoredExpiry) -> (FullDefi
     let rules = match expiry {
         RestoredExpiry::AsSaved => None,
         RestoredExpiry::None => Some(ExpiryRules::none(&saved)),
-        RestoredExpiry::AfterDrop(ttl_ms) => Some(ExpiryRules::without_table(&saved, &[], ttl_ms)),
+        RestoredExpiry::AfterDrop(dropped) => Some(ExpiryRules::without_table(&saved, &[], &dropped)),
     };
     let table = NewTable::new(saved, rules, &[], 0);
     let warnings = warnings::of_created_table(&table);

@@ -14,7 +14,7 @@ use super::response::replica;
 use crate::admin::AdminError;
 use crate::admin::protocol::TableRef;
 use crate::admin::protocol::error::reshaped;
-use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::current_schema::catch_up;
 use crate::node::shared::NodeShared;
 
 pub(super) async fn put(

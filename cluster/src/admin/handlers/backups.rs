@@ -24,7 +24,7 @@ use super::response::{replica, same_table};
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, ReadMode, TableRef, TableSwap};
 use crate::admin::state::HeldBackup;
-use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::current_schema::catch_up;
 use crate::node::shared::NodeShared;
 
 /// The approximate size of one part, unless the client is far away.

@@ -24,11 +24,17 @@ pub(crate) fn add(node: &Arc<NodeShared>, table: TableName, index: IndexDef) -> 
     start_operation(node, "building the index", |node, reporter| async move {
         let on_progress = |progress| reporter.working("copying", &table, progress);
         let resolved = ResolvedTable::named(&*replica(&node)?, &table)?;
+        // A restore that fails drops its hidden table.
+        let sequel = if table.check_not_reserved().is_ok() {
+            "the index stays ordered"
+        } else {
+            "then repeat the restore"
+        };
         tokio::select! {
         // Both arms may be dropped: the index is still built, and the leader activates it.
         biased;
         added = indexes::add(&node, &table, index, &on_progress) => Ok(added.map(|()| Outcome::Done)?),
-        Some(why) = lack_of_room(&node, &resolved) => Err(AdminError::refused(format!("{why}; the index stays ordered"))),
+        Some(why) = lack_of_room(&node, &resolved) => Err(AdminError::refused(format!("{why}; {sequel}"))),
         }
     })
 }

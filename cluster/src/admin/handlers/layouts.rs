@@ -15,7 +15,7 @@ use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, LayoutRequest, Outcome, TableChange, TableLayout};
 use crate::data::ddl::checked::CheckedChange;
 use crate::data::ddl::contract::{Target, contract};
-use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::plan::Planner;
 use crate::data::ddl::settings::Settings;
 use crate::data::ddl::transform::Transformation;

@@ -19,7 +19,7 @@ use super::restores::{set_expiry, survey};
 use crate::admin::AdminError;
 use crate::admin::backup::guarded_tables::{SHARD_TABLES, group_refusal};
 use crate::admin::protocol::{AdminReply, AdminResult, BATCH_RECORDS_MAX, TableRef, TableSwap};
-use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::sequence::{Counter, raise_counters};
 use crate::node::shared::NodeShared;
 

@@ -1,6 +1,7 @@
 //! How much more a restore may load. Its records go through the log, which no holder can refuse, so the restore has to stop in time.
 
 use tabularaft_engine::base::concurrent::join_all;
+use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::text::size_text;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::copy_report::CopyReport;
@@ -10,7 +11,7 @@ use tabularaft_schema::CopyMode;
 use super::response::replica;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::table_ref::TableRef;
-use crate::data::ddl::spread::await_members;
+use crate::data::ddl::spread::{SPREAD_TIMEOUT, await_member};
 use crate::node::shared::NodeShared;
 
 /// A loaded byte takes room in the log, twice that in pages, and more in the pages that checkpoints copy.
@@ -19,6 +20,7 @@ const VOLUME_BYTES_PER_BYTE: u64 = 6;
 const ALLOWANCE_BYTES_MIN: u64 = 256 << 10;
 /// Other programs may fill the volume too.
 const ALLOWANCE_BYTES_MAX: u64 = 256 << 20;
+const ANSWER_MS: u64 = 2_000;
 
 /// The bytes that may be loaded before the next question. `tables` are those that are left, the present one first.
 pub(super) async fn allowance(
@@ -27,8 +29,6 @@ pub(super) async fn allowance(
     loaded_bytes: u64,
 ) -> Result<u64, AdminError> {
     let replica = replica(node)?;
-    // A holder that lags has yet to write what was loaded so far.
-    await_members(node, replica.store.view().applied_index()).await;
 
     let members = replica.peers.members();
     let allowances =
@@ -46,6 +46,19 @@ async fn allowance_at(
     let Some(table) = tables.iter().find(|table| is_on_disk_of(replica, member, table)) else {
         return Ok(u64::MAX);
     };
+    if member.id != replica.node() {
+        if replica.peers.presence_at(&member.address, replica.config.patience_ms(ANSWER_MS)).await.is_none() {
+            return Ok(u64::MAX);
+        }
+        // A holder that lags has yet to write what was loaded so far.
+        let index = replica.store.view().applied_index();
+        runtime::within(
+            replica.config.patience(SPREAD_TIMEOUT),
+            await_member(replica, &member.address, index),
+        )
+        .await;
+    }
+
     let report = CopyReport::ask(replica, member, table.id).await.unwrap_or_default();
     let Some(room) = report.room().filter(|_| !report.has_disk_fault) else { return Ok(u64::MAX) };
 

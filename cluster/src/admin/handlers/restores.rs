@@ -12,7 +12,7 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::message::{Answer, Call};
-use tabularaft_engine::system::table_facts::{DroppedTable, RestartedTable};
+use tabularaft_engine::system::table_facts::{DroppedExpiry, DroppedTable, RestartedTable};
 use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::__private::{LayoutChange, LeanSort};
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
@@ -27,7 +27,7 @@ use crate::admin::protocol::restore_request::{Program, ProgramType, Survey, Tabl
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, OperationStatus, Outcome, RestoreRequest, TableRef, TableSwap,
 };
-use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::dropping::forget_dropped;
 use crate::data::ddl::holders::await_holders;
 use crate::data::ddl::renewal;
@@ -191,6 +191,7 @@ fn facts_in(view: &View, tables: &[TableName]) -> BTreeMap<TableName, TableFacts
         let storable = indexes.filter(|index| index.def().can_be_stored());
         let facts = TableFacts {
             dropped_ttl_ms: DroppedTable::ttl_ms_of(view, name),
+            dropped_expires: DroppedExpiry::field_of(view, name),
             restarted_at: RestartedTable::log_index_of(view, name),
             own_modes: view.schema().table(name.as_str()).map(|it| it.copies.clone()).unwrap_or_default(),
             stored_index_bytes: storable.map(|index| index.build_bytes()).sum(),

@@ -138,6 +138,8 @@ pub(crate) struct Survey {
 pub struct TableFacts {
     /// The `ttl` that the last table of this name had when it was dropped.
     pub dropped_ttl_ms: Option<u64>,
+    /// The `#[expires]` field that this table had then.
+    pub dropped_expires: Option<String>,
     /// The log index at which the table last restarted empty.
     pub restarted_at: Option<u64>,
     /// The nodes that hold the table otherwise than its definition says.

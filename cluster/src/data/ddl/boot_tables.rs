@@ -6,7 +6,8 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::StartError;
 use tabularaft_store::View;
 
-use crate::data::ddl::declare::{is_refusal, view_of};
+use crate::data::ddl::current_schema::view_of;
+use crate::data::ddl::declare::is_refusal;
 use crate::data::ddl::renewal::update;
 use crate::data::ddl::wanted::{Missing, Wanted};
 use crate::node::shared::NodeShared;

@@ -16,7 +16,8 @@ use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, SchemaChange, TableId, TableName};
 use tabularaft_store::{Effect, LogIndex};
 
-use super::declare::{catch_up, follow_copy_mode, refused, view_of};
+use super::current_schema::{catch_up, refused, view_of};
+use super::declare::follow_copy_mode;
 use super::plan::{Basis, Plan, Planner, Setback, Trial};
 use super::resolved_table::name_taken;
 use super::trial::{count_ends, try_elsewhere, try_here};

@@ -11,7 +11,7 @@ use tabularaft_schema::{Layout, Record, TableName};
 use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::checked::CheckedChange;
-use super::declare::refused;
+use super::current_schema::refused;
 use super::plan::{Basis, Plan, Planner, Setback};
 use super::trial::own_type;
 use super::versions::{self, MemberVersions};

@@ -18,8 +18,8 @@ use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 
 use super::copy_room::{CopyPlan, CopyPlanner};
 use super::copy_target::{Awaited, CopyTarget, OnPhase};
-use super::declare::{catch_up, refused};
-use super::holders::await_holders;
+use super::current_schema::{catch_up, refused};
+use super::holders::{await_holders, whole};
 use super::resolved_table::ResolvedTable;
 use super::{compare, copy_room};
 use crate::node::shared::NodeShared;
@@ -286,9 +286,4 @@ async fn check_source(replica: &Replica, source: &KnownMember, table: TableId) -
         Ok(_) => Err(TableError::Copy(format!("{} holds no loaded copy to copy from", source.name))),
         Err(why) => Err(TableError::Copy(format!("{}: {why}", source.name))),
     }
-}
-
-pub(super) fn whole(copy: &ReportedCopy) -> Progress {
-    let &ReportedCopy { records, held_bytes: bytes, .. } = copy;
-    Progress { records, records_total: records, bytes, bytes_total: bytes }
 }

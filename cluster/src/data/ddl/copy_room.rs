@@ -85,7 +85,8 @@ impl CopyPlan {
 
     fn judge_disk(&mut self, table: TableId, room: Option<Room>, needed_bytes: u64) {
         self.disk_needed_bytes = Some(needed_bytes);
-        if let Some(no_room) = room.and_then(|mut room| room.take(table, &self.table, 0, needed_bytes).err())
+        if let Some(no_room) =
+            room.and_then(|mut room| room.take(table, &self.table, TableSize::default(), needed_bytes).err())
         {
             self.refusal = Some(format!("the copy does not fit on {}: {no_room}", self.to));
         }

@@ -4,40 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_engine::write::{Op, Rejection};
 use tabularaft_schema::__private::{Declaration, LeanCollect};
 use tabularaft_schema::{IndexDef, IndexFunction, IndexOn, Table};
-use tabularaft_store::View;
 use tabularaft_store::feature_level::LAYOUTS;
 
+use super::current_schema::{catch_up, refused, view_of};
 use super::holders::await_holders;
 use super::resolved_table::ResolvedTable;
 use super::wanted::{Attempt, Missing, Wanted, def_in, layout_at};
 use crate::data::indexes;
 use crate::node::shared::NodeShared;
-
-pub(super) fn refused(why: impl ToString) -> WriteError {
-    WriteError::Rejected(Rejection::Schema(why.to_string()))
-}
-
-pub(super) fn view_of(node: &NodeShared) -> Result<Arc<View>, WriteError> {
-    Ok(node.replica().ok_or(WriteError::Stopped)?.store.view())
-}
-
-/// Waits until this node has applied all that is committed.
-pub(crate) fn catch_up(node: &NodeShared) -> Boxed<'_, Result<(), WriteError>> {
-    runtime::boxed(async move {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
-        let read_index = replica.read_index().ok_or(WriteError::NoLeader)?;
-        read_index
-            .wait(runtime::after(node.config.write_timeout()))
-            .await
-            .map_err(|_| WriteError::NoLeader)?;
-        Ok(())
-    })
-}
 
 /// Whether the same declaration would fail again.
 pub(super) fn is_refusal(error: &TableError) -> bool {

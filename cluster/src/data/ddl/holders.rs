@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use tabularaft_engine::base::progress::Progress;
 use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::text::joined;
 use tabularaft_engine::error::TableError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::replica::copy_report::CopyReport;
+use tabularaft_engine::replica::copy_report::{CopyReport, ReportedCopy};
 use tabularaft_schema::{CopyMode, NodeId};
 
-use super::copies::whole;
 use super::copy_room::holders_of;
 use super::copy_target::{Awaited, CopyTarget, OnPhase, StepFailure};
 use super::resolved_table::ResolvedTable;
@@ -90,4 +90,9 @@ fn unfinished(replica: &Replica, table: &ResolvedTable, why: &str) -> TableError
     TableError::Copy(format!(
         "the copy mode of table {name} was changed, but {why}; `store-admin table set {name} --copy MODE` sets the former mode again"
     ))
+}
+
+pub(super) fn whole(copy: &ReportedCopy) -> Progress {
+    let &ReportedCopy { records, held_bytes: bytes, .. } = copy;
+    Progress { records, records_total: records, bytes, bytes_total: bytes }
 }

@@ -22,6 +22,7 @@ mod copy_comparison;
 mod copy_need;
 pub(crate) mod copy_room;
 mod copy_target;
+pub(crate) mod current_schema;
 pub(crate) mod declare;
 pub(crate) mod dropping;
 pub(crate) mod holders;

@@ -10,7 +10,7 @@ use tabularaft_schema::{FieldType, Layout, RecordShape, Table, TableDef, TableNa
 use tabularaft_store::feature_level::{DECLARATIONS, EPOCHS, LAYOUTS};
 use tabularaft_store::{Effect, View};
 
-use super::declare::{refused, view_of};
+use super::current_schema::{refused, view_of};
 use super::trial::reshaping;
 use super::versions::MemberVersions;
 use super::wanted::skipped_migration;

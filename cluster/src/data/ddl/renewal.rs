@@ -10,7 +10,8 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_schema::{TableDef, TableName};
 
-use super::declare::{ensure, ensure_reserved, is_refusal, view_of};
+use super::current_schema::view_of;
+use super::declare::{ensure, ensure_reserved, is_refusal};
 use super::sharded::declared_for;
 use super::transform::{transform, transformed};
 use super::wanted::{Attempt, Missing, Wanted};

@@ -13,7 +13,7 @@ use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::{SchemaChange, Table, TableId, TableName};
 use tabularaft_store::LogIndex;
 
-use super::declare::{catch_up, refused};
+use super::current_schema::{catch_up, refused};
 use crate::node::shared::NodeShared;
 
 /// Makes a change for the table's present name.

@@ -10,7 +10,7 @@ use tabularaft_engine::error::{ReadError, TableError, WriteError};
 use tabularaft_engine::write::{Combine, Delta, Op, Request, Update};
 use tabularaft_schema::{Record, TableDef};
 
-use super::declare::refused;
+use super::current_schema::refused;
 use crate::data::table::{Sum, Table};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;

@@ -13,7 +13,7 @@ use tabularaft_store::{Effect, LogIndex};
 use super::checked::CheckedChange;
 use super::copies::refuse_waiting;
 use super::copy_room::stored_indexes_set_by;
-use super::declare::{catch_up, refused, view_of};
+use super::current_schema::{catch_up, refused, view_of};
 use super::plan::{Basis, Plan, Planner, Setback};
 use crate::node::shared::NodeShared;
 

@@ -12,7 +12,7 @@ use tabularaft_store::LogIndex;
 use crate::node::shared::NodeShared;
 
 /// A member that hangs, or is far behind, delays the caller by this much.
-const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const SPREAD_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_MS: u64 = 10;
 
 /// Returns when each member that answers has applied the log up to `index`, or after [`SPREAD_TIMEOUT`].
@@ -27,7 +27,7 @@ pub(crate) fn await_members(node: &NodeShared, index: LogIndex) -> BoxFuture<'_,
     })
 }
 
-async fn await_member(replica: &Replica, address: &str, index: LogIndex) {
+pub(crate) async fn await_member(replica: &Replica, address: &str, index: LogIndex) {
     while let Ok(Answer::Describe(member)) = replica.peers.call(address, &Call::Describe).await
         && member.applied < index
     {

@@ -18,7 +18,7 @@ use tabularaft_store::{Effect, View};
 
 use super::checked::CheckedChange;
 use super::contract::Target;
-use super::declare::{catch_up, refused};
+use super::current_schema::{catch_up, refused};
 use super::plan::{Basis, Plan, Planner, Setback};
 use super::sharded::declared_for;
 use super::trial::reshaping;

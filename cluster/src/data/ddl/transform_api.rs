@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tabularaft_engine::error::TableError;
 use tabularaft_schema::{Record, RecordShape, TableName};
 
-use super::declare::view_of;
+use super::current_schema::view_of;
 use super::renewal::update;
 use super::transform::{after_migration, check_identity, transform, transform_shape, transformed};
 use super::wanted::Wanted;

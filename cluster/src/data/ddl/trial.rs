@@ -11,7 +11,7 @@ use tabularaft_schema::__private::{Declaration, LayoutChange, LeanSort};
 use tabularaft_schema::{Layout, SchemaError, TableName, Value};
 use tabularaft_store::{Effect, TableView, View};
 
-use super::declare::{catch_up, refused, view_of};
+use super::current_schema::{catch_up, refused, view_of};
 use super::versions::MemberVersions;
 use crate::node::shared::NodeShared;
 

@@ -15,7 +15,7 @@ use tabularaft_schema::{IndexDef, SchemaChange, TableName};
 use tabularaft_store::LogIndex;
 
 use super::report;
-use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::resolved_table::ResolvedTable;
 use crate::data::ddl::spread::await_members;
 use crate::node::handle::Node;

@@ -21,15 +21,14 @@ pub(crate) struct HeldTables {
     node: Weak<NodeShared>,
     /// A table is decided once for each name, so what an operator changes lasts until a rename or a restart.
     decided: LiteMap<TableId, TableName>,
-    /// Whether the cluster has the list, and each table from before that is decided. The leader decides all later ones.
-    is_left_to_leader: bool,
+
     /// The last warning in the log.
     warned: Option<String>,
 }
 
 impl HeldTables {
     pub(crate) fn new(node: Weak<NodeShared>) -> Self {
-        Self { node, decided: LiteMap::new(), is_left_to_leader: false, warned: None }
+        Self { node, decided: LiteMap::new(), warned: None }
     }
 
     /// Returns false if a change is to be tried again.
@@ -98,10 +97,13 @@ impl Reconcile for HeldTables {
         };
         self.log_unknown_names(&node, &replica.store.view());
 
-        if !self.is_left_to_leader && !self.decide_tables(&node, replica, list).await {
+        // Once the cluster has the list and the earlier tables are decided, the leader decides all later tables.
+        let membership = Some((replica.peers.cluster_id(), replica.node()));
+        let is_left_to_leader = *node.membership.held_tables_applied.lock() == membership;
+        if !is_left_to_leader && !self.decide_tables(&node, replica, list).await {
             return Next::Soon;
         }
-        self.is_left_to_leader = stores_lists;
+        *node.membership.held_tables_applied.lock() = membership.filter(|_| stores_lists);
         Next::OnChange
     }
 }

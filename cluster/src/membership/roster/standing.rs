@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::{runtime, simulation};
 use tabularaft_engine::raft::{Hearing, RaftHandle, Stage};
-use tabularaft_engine::replica::Replica;
+use tabularaft_engine::replica::{Replica, waiting};
 use tabularaft_engine::transfer::room::unsaved_text;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, TableId};
@@ -46,7 +46,7 @@ pub(crate) struct Standing {
     pub(crate) follower_errors: Vec<(NodeId, String)>,
     /// Why it takes no entries although it is in Raft.
     pub(crate) why_stuck: Option<String>,
-    /// The tables that it has only in memory, because their first save was given up.
+    /// The tables that are not on its disk, because their first save or their copy was given up.
     pub(crate) unsaved_tables: Vec<TableId>,
     /// About the first of those tables, and of the indexes that wait for room.
     pub(crate) room_warnings: Vec<String>,
@@ -85,6 +85,7 @@ pub(super) fn standing(
             .iter()
             .filter(|copy| copy.why_unsaved().is_some())
             .map(|copy| copy.id())
+            .chain(replica.into_iter().flat_map(waiting::without_room))
             .collect(),
         room_warnings: copies
             .iter()

@@ -30,6 +30,8 @@ pub(crate) enum Step {
     AskAt(NodeId),
     RemoveCause(NodeId),
     FreeSpace(NodeId),
+    /// Give the member the secret and the other settings of the majority.
+    AdoptSettings(NodeId),
     /// Stop the writes of the clients, until the restores through this member have ended.
     StopClients(NodeId),
     StartClients(NodeId),
@@ -95,6 +97,7 @@ impl Step {
         let (Self::AskAt(node)
         | Self::RemoveCause(node)
         | Self::FreeSpace(node)
+        | Self::AdoptSettings(node)
         | Self::StopClients(node)
         | Self::StartClients(node)
         | Self::BackUp(node)

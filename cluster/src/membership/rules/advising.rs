@@ -19,7 +19,17 @@ use super::voting;
 
 /// `None`: the cluster is sound, or heals by itself.
 pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
-    if let Some(advice) = facts.members.iter().find_map(|member| for_fault(facts, member)) {
+    // A node that runs without its data takes its former place by itself.
+    let missing =
+        facts.members.iter().filter(|it| it.is_missing() && it.attendance != Attendance::WithoutData);
+    let missing = missing.min_by_key(|member| (facts.is_stuck(member.node), !facts.votes(member.node)));
+    // A missing voter comes before a learner that is stuck or lacks room.
+    let lacks_voter = missing.is_some_and(|member| facts.votes(member.node));
+    let urgent = facts.members.iter().filter(|it| {
+        !lacks_voter || facts.votes(it.node) || it.fault.is_some_and(|fault| fault != MemberFault::Stuck)
+    });
+
+    if let Some(advice) = urgent.clone().find_map(|member| for_fault(facts, member)) {
         return Some(advice);
     }
     if lacks_quorum(facts) {
@@ -31,16 +41,13 @@ pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
         return for_waiting_tables(facts, leader);
     }
     let cramped: Vec<_> =
-        facts.running().filter(|member| member.lacks_room).map(|member| member.node).collect();
+        urgent.filter(|member| member.runs() && member.lacks_room).map(|member| member.node).collect();
     if !cramped.is_empty() {
         let steps = cramped.iter().copied().map(Step::FreeSpace).collect();
         return Some(Advice::new(Situation::LacksRoom, cramped, steps));
     }
 
-    // A node that runs without its data takes its former place by itself.
-    let missing =
-        facts.members.iter().filter(|it| it.is_missing() && it.attendance != Attendance::WithoutData);
-    missing.min_by_key(|member| !facts.votes(member.node)).map(|member| for_missing(facts, member, leader))
+    missing.map(|member| for_missing(facts, member, leader))
 }
 
 /// Whether there will be no leader without the operator.
@@ -110,6 +117,12 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     let saved: BTreeSet<_> = in_memory.keys().copied().chain(without_files).lean_collect();
 
     let mut steps: Vec<_> = saved.into_iter().map(Step::BackUp).collect();
+    // A majority that refuses this node may work well, and its restart would end the ram tables.
+    if facts.is_majority(|it| it.attendance == Attendance::Unreachable && facts.is_stuck(it.node)) {
+        steps.push(Step::AdoptSettings(facts.asked));
+        return Advice::new(Situation::NoQuorum, missing, steps);
+    }
+
     steps.extend(backups_behind_cuts(facts));
     // A diskless member that has restarted has nothing to return with.
     let returning = facts

@@ -21,7 +21,7 @@ use crate::admin::auth::caller::Caller;
 use crate::admin::auth::tokens;
 use crate::admin::protocol::TableRef;
 use crate::admin::{AdminError, AdminErrorKind, TokenRole};
-use crate::data::ddl::declare::catch_up;
+use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::sharded;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;

@@ -195,7 +195,7 @@ fn the_status_advises_a_removal_only_with_a_quorum_and_a_recovery_only_with_a_di
     for (have_disks, advised) in [
         (&[true, true, true][..], "remove n2"),
         (&[true, true], "stop n1, recover n1, start n1"),
-        (&[false, false], "back-up n1, stop n1, found n1, restore n1"),
+        (&[false, false], "stop-clients n1, back-up n1, stop n1, found n1, restore n1, start-clients n1"),
     ] {
         let mut fleet = formed(have_disks);
         fleet.until("all vote", |fleet| fleet.node(0).voters().len() == have_disks.len());
@@ -216,7 +216,10 @@ fn the_status_advises_a_backup_when_the_only_voter_has_started_on_an_empty_disk(
     fleet.world.machine(0).start(u64::MAX, |builder| builder);
     fleet.pass(10_000);
 
-    assert_eq!(last_resort(&mut fleet, 1), "back-up n2, stop n2, found n2, restore n2");
+    assert_eq!(
+        last_resort(&mut fleet, 1),
+        "stop-clients n2, back-up n2, stop n2, found n2, restore n2, start-clients n2"
+    );
 }
 
 #[test]

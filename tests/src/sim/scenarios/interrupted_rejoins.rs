@@ -8,7 +8,7 @@ use super::last_copies::{
     assert_warns, cluster, copy, details_of, is_ready, name, next_step, outline, outrun_holder, records,
     short_log, stop, table, write,
 };
-use super::rescue_advice::{back_up, restore};
+use super::rescue_advice::{back_up, restore, while_clients_stop};
 use crate::sim::network::Host;
 use crate::sim::world::World;
 
@@ -80,14 +80,14 @@ fn the_advice_rescues_a_copy_whose_deletion_the_holder_has_missed() {
     restart(&mut world, 3);
 
     let step = next_step(&mut world, 0);
-    assert_eq!(outline(&step.last_resort), ["restore n3"]);
+    assert_eq!(outline(while_clients_stop(&step)), ["restore n3"]);
     let backup = step.actions.iter().find(|action| action.code == "back-up").unwrap();
     assert!(backup.tables.contains_key(&table()), "{step:#?}");
 
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
     back_up(&mut world, HOLDER, &file, backup);
-    restore(&mut world, &file, &step.last_resort[0]);
+    restore(&mut world, &file, &while_clients_stop(&step)[0]);
 
     assert!(world.wait(60_000, |world| records(world, 0) == Some(1) && is_ready(world, HOLDER)));
 }
@@ -105,5 +105,5 @@ fn the_error_of_an_earlier_attempt_does_not_hide_the_advice_on_a_waiting_table()
         let step = in_time(&mut world, host, details_of).next_step;
         assert!(step.as_ref().is_none_or(|step| step.code != "member-error"), "{step:#?}");
     }
-    assert_eq!(outline(&next_step(&mut world, 0).last_resort), ["restore n3"]);
+    assert_eq!(outline(while_clients_stop(&next_step(&mut world, 0))), ["restore n3"]);
 }

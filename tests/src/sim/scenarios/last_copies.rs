@@ -12,6 +12,7 @@ use tabularaft::{
 
 use super::basics::{fast, form_with};
 use super::dropped_calls::{in_time, node};
+use super::rescue_advice::while_clients_stop;
 use crate::sim::network::Host;
 use crate::sim::pace::Pace;
 use crate::sim::world::World;
@@ -175,7 +176,10 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     world.start(HOLDER, None);
     assert!(!world.wait(5_000, |world| records(world, 0).is_some()));
     let step = next_step(&mut world, 0);
-    assert_eq!([outline(&step.actions), outline(&step.last_resort)], [["back-up n3"], ["restore n3"]]);
+    assert_eq!(
+        [outline(&step.actions), outline(while_clients_stop(&step))],
+        [["back-up n3"], ["restore n3"]]
+    );
     let refused = in_time(&mut world, 0, |node| async move { node.demote(&name(1)).await }).unwrap_err();
     assert!(
         refused.to_string().contains("missing: n3@localhost"),

@@ -174,7 +174,7 @@ fn a_copy_that_does_not_fit_is_refused_and_changes_nothing() {
 
     world.machine(1).disk.leave_free(Some(3_000_000));
     let refusal = copy(&mut world, CopyMode::DiscOnly).unwrap_err().to_string();
-    assert!(refusal.contains("does not fit on n2@localhost") && refusal.contains("about 6 MB"), "{refusal}");
+    assert!(refusal.contains("does not fit on n2@localhost") && refusal.contains("about 7 MB"), "{refusal}");
     world.wait(1_000, |_| false);
     assert!(!is_held(&world));
     assert_eq!(node(&world, 1).unwrap().standing().unwrap().failure, None);
@@ -225,7 +225,7 @@ fn a_join_whose_tables_do_not_fit_is_refused_before_any_table_is_copied() {
 
     let refusal =
         in_time(&mut world, 1, |node| async move { node.join(&peer).await }).unwrap_err().to_string();
-    assert!(refusal.contains("table disc_only_word needs about 6 MB"), "{refusal}");
+    assert!(refusal.contains("table disc_only_word needs about 5 MB"), "{refusal}");
     assert_eq!(counted("table copied"), copies_before);
 }
 
@@ -238,7 +238,7 @@ struct IndexedSize {
     size: u64,
 }
 
-/// The records need about 1.1 MB, and their stored index 1 MB more.
+/// The records need about 0.7 MB, and their stored index 1 MB more. A small copy may take an eighth of the free space.
 #[test]
 fn a_change_of_the_mode_counts_the_indexes_that_the_same_change_stores() {
     let mut world = form_with(1, 1, 1, fast());
@@ -248,7 +248,7 @@ fn a_change_of_the_mode_counts_the_indexes_that_the_same_change_stores() {
         node.table::<IndexedSize>().unwrap().insert_many(records).await.unwrap();
     });
     let check = |world: &mut World, options| {
-        world.machine(0).disk.leave_free(Some(1_600_000));
+        world.machine(0).disk.leave_free(Some(8_000_000));
         in_time(world, 0, move |node| async move {
             let change = TableChange::Set { options, copy: Some(CopyMode::DiscOnly) };
             let request = LayoutRequest::Check(IndexedSize::TABLE.parse().unwrap(), change);

@@ -88,7 +88,7 @@ fn no_node_advises_a_restore_over_the_successor_of_a_dropped_table() {
     let mut world = cluster_with_replaced_table();
 
     assert_successor_is_spared(&mut world);
-    let command = next_step(&mut world, 0).last_resort[0].command.join(" ");
+    let command = while_clients_stop(&next_step(&mut world, 0))[0].command.join(" ");
     assert!(command.ends_with("--table ram_word --replace"), "{command}");
 }
 
@@ -99,7 +99,7 @@ fn no_node_advises_a_restore_over_the_successor_of_a_renamed_table() {
     });
 
     assert_successor_is_spared(&mut world);
-    let command = next_step(&mut world, 0).last_resort[0].command.join(" ");
+    let command = while_clients_stop(&next_step(&mut world, 0))[0].command.join(" ");
     assert!(
         command.contains("--table disc_word") && command.ends_with("--into disc_word=former --replace"),
         "{command}"
@@ -119,7 +119,7 @@ fn without_a_leader_the_status_advises_a_replacement_only_after_a_recovery() {
     assert_eq!(step.code, "no-quorum");
     assert_eq!(outline(&step.actions), ["start n1", "start n2", "start n3"]);
 
-    let last_resort = outline(&step.last_resort);
+    let last_resort = outline(while_clients_stop(&step));
     assert_eq!(
         last_resort[..6],
         ["back-up n4", "stop n4", "stop n5", "recover n5", "start n5", "restore n4"]
@@ -199,7 +199,7 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     assert_warns(&mut world, "waits for n5@localhost, whose copy");
     let step = next_step(&mut world, 0);
     assert_eq!(outline(&step.actions), ["back-up-if-running n4", "back-up n5"]);
-    assert!(step.last_resort[0].text.contains("higher log index"), "{step:#?}");
+    assert!(while_clients_stop(&step)[0].text.contains("higher log index"), "{step:#?}");
 }
 
 /// The third voter misses writes to both tables, and alone keeps running. Only that voter has a table on disk.
@@ -236,6 +236,12 @@ fn ram_records(world: &World, host: Host) -> Option<u64> {
     node(world, host)?.table::<RamWord>().ok()?.count().ok()
 }
 
+/// The actions of the last resort between the stop of the clients, which comes first, and their start.
+pub(super) fn while_clients_stop(step: &tabularaft::admin::NextStep) -> &[AdvisedAction] {
+    assert_eq!(step.last_resort[0].code, "stop-clients");
+    &step.last_resort[1..step.last_resort.iter().position(|action| action.code == "start-clients").unwrap()]
+}
+
 pub(super) fn back_up(world: &mut World, host: Host, file: &Path, action: &AdvisedAction) {
     let file = file.to_owned();
     let options = BackupOptions { tables: action.tables.keys().cloned().collect(), read: ReadMode::Local };
@@ -243,7 +249,7 @@ pub(super) fn back_up(world: &mut World, host: Host, file: &Path, action: &Advis
 }
 
 pub(super) fn restore(world: &mut World, file: &Path, action: &AdvisedAction) {
-    let on_existing = if action.code == "restore" { OnExisting::Replace } else { OnExisting::default() };
+    let on_existing = if action.code == "restore" { OnExisting::Replace } else { OnExisting::OnlyAbsent };
     let file = file.to_owned();
     let options = RestoreOptions {
         tables: action.tables.keys().cloned().collect(),
@@ -268,7 +274,7 @@ fn assert_advice_rescues_ram_table(mut world: World) {
     let file = folder.path().join("backup");
     back_up(&mut world, 2, &file, &step.actions[0]);
 
-    for action in &step.last_resort {
+    for action in while_clients_stop(&step) {
         restore(&mut world, &file, action);
         assert!(
             world.wait(30_000, |world| (0..3).all(|host| ram_records(world, host) == ram_records(world, 0)))

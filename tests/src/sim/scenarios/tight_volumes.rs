@@ -104,6 +104,9 @@ fn a_table_whose_first_save_is_given_up_counts_as_on_no_disk_until_there_is_room
         [(CopyMode::Ram, Some(1_904)); 3]
     );
 
+    let refusal = in_time(&mut world, 0, |node| async move { node.prepare_shutdown().await }).unwrap_err();
+    assert!(refusal.to_string().contains("ram_word is on no disk"), "{refusal}");
+
     world.machines().iter().for_each(|machine| machine.disk.leave_free(None));
     world.wait(3_000, |_| false);
     assert_eq!(status(&mut world, 0).warnings, [""; 0]);

@@ -61,7 +61,7 @@ async fn a_removed_ttl_returns_only_with_the_exact_definition() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_rules_of_a_dropped_table_are_withheld_with_the_drop_as_the_reason() {
+async fn the_changed_rules_of_a_dropped_table_are_withheld_with_the_drop_as_the_reason() {
     let node = node().await;
     let admin = Admin::of(&node);
     let create = "--kind set --copy disc --field id:u64 --field ends:timestamp --key id";
@@ -70,6 +70,12 @@ async fn the_rules_of_a_dropped_table_are_withheld_with_the_drop_as_the_reason()
     set_ttl(&node, "session", Some(HOUR_MS)).await;
     let saved = Saved::of(&node).await;
     set_ttl(&node, "session", Some(2 * HOUR_MS)).await;
+    admin.line("table drop ticket");
+    admin.line(&format!("restore {} --table ticket", saved.file.display()));
+    assert!(!def_of(&node, "ticket").indexes.is_empty(), "the unchanged rule returns with its index");
+
+    admin.line("table drop ticket");
+    admin.line(&format!("table create ticket {create}"));
     admin.line("table drop ticket");
     admin.line("table drop session");
 

@@ -25,7 +25,8 @@ fn a_dry_run_changes_nothing_and_a_copy_ends_with_its_index() {
     let (voter, learner) = voter_and_learner();
 
     let plan: Value = voter.json("copy-table t --to n2@127.0.0.1 --dry-run");
-    assert_eq!((&plan["records"], &plan["memory_needed_bytes"]), (&json!(5_000), &json!(0)));
+    assert_eq!(plan["records"], 5_000);
+    assert!((1..2 << 20).contains(&plan["memory_needed_bytes"].as_u64().unwrap()), "only buffers: {plan}");
     assert!(plan["disk_needed_bytes"].as_u64() > plan["bytes"].as_u64(), "{plan}");
     let plan = voter.done("copy-table t --to n1@127.0.0.1 --copy ram --dry-run");
     assert_says(
