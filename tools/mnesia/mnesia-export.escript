@@ -23,6 +23,7 @@
               | {optional, type()} | {list, type()} | {tuple, [type()]} | {map, type(), type()}.
 -type options() :: [{string(), string()}].
 -type schema() :: #{atom() => proplists:proplist()}.
+-type modes() :: #{atom() => ram_copies | disc_copies | disc_only_copies}.
 -type text() :: unicode:chardata().
 
 %% In a key and in a bag, two different terms must stay different. Such a field is `strict'.
@@ -58,7 +59,7 @@ export(Source, Output, Options) ->
         filelib:is_file(Output) andalso refuse("~ts exists and is not overwritten; name another file", [Output]),
         must(file:make_dir(Scratch), Output),
         must(file:change_mode(Scratch, 8#700), Output),
-        try convert(Source, Scratch, Output, Options) after file:del_dir_r(Scratch) end
+        try convert(Source, Scratch, Output, Options) after application:stop(mnesia), file:del_dir_r(Scratch) end
     catch {refused, Why} -> say("error: ~ts", [Why]), halt(1)
     end.
 
@@ -106,9 +107,13 @@ back_up_directory(Source, Scratch, Options) ->
     must(dets:open_file(schema, [{file, filename:join(Scratch, "schema.DAT")}, {keypos, 2}]), "schema.DAT"),
     Schema = dets:foldl(fun({schema, Name, Def}, All) -> All#{Name => Def} end, #{}, schema),
     Names = maps:keys(selected(Schema, Options)),
-    [must(dets:insert(schema, {schema, Name, held_here(Def, local_mode(Name, Def, Files, Names))}), Scratch)
-     || {Name, Def} <- maps:to_list(Schema)],
+    Modes = maps:map(fun(Name, Def) -> local_mode(Name, Def, Files, Names) end, Schema),
+    [must(dets:insert(schema, {schema, Name, held_here(Def, Modes)}), Scratch) || {Name, Def} <- maps:to_list(Schema)],
     must(dets:close(schema), Scratch),
+    [rewrite_log(filename:join(Scratch, Log), Modes) || Log <- ["PREVIOUS.LOG", "LATEST.LOG"], lists:member(Log, Files)],
+    [check_dets(Source, Name) || Name <- Names, map_get(Name, Modes) =:= disc_only_copies],
+    length(setting(disc_copies, map_get(schema, Schema))) > 1 andalso
+        say("warning: the node was in a cluster; other nodes may have later writes, or know of undecided transactions", []),
 
     ok = application:set_env(mnesia, dir, Scratch),
     ok = application:set_env(mnesia, core_dir, Scratch),
@@ -165,11 +170,46 @@ local_mode(Name, Def, Files, Wanted) ->
                     "node's directory, or choose other tables with --table", [Name])
     end.
 
--spec held_here(proplists:proplist(), atom()) -> proplists:proplist().
-held_here(Def, Mode) ->
+%% Gives a table's definition this process as its only holder. Any other term stays as it is.
+-spec held_here(term(), modes()) -> term().
+held_here([{name, Name} | _] = Def, Modes) ->
     Kept = [name, type, attributes, record_name, storage_properties, cookie, version],
-    Modes = [{Each, [node() || Each =:= Mode]} || Each <- [ram_copies, disc_copies, disc_only_copies]],
-    [Setting || {Key, _} = Setting <- Def, lists:member(Key, Kept)] ++ Modes.
+    Holders = [{Mode, [node() || Mode =:= maps:get(Name, Modes, ram_copies)]} || Mode <- [ram_copies, disc_copies, disc_only_copies]],
+    [Setting || {Key, _} = Setting <- Def, lists:member(Key, Kept)] ++ Holders;
+held_here(Term, _) -> Term.
+
+%% A log names nodes too. Its changes of the schema would bring the holders back, and its decisions would wait for peers.
+-spec rewrite_log(string(), modes()) -> ok.
+rewrite_log(Path, Modes) ->
+    %% This repairs the torn end that a kill leaves.
+    _ = disk_log:open([{name, log}, {file, Path}]),
+    must(disk_log:close(log), Path),
+
+    must(disk_log:open([{name, log}, {file, Path ++ ".new"}]), Path),
+    fold_log(Path, fun(Entry, _) -> must(disk_log:log(log, local_entry(Entry, Modes)), Path) end, ok),
+    must(disk_log:close(log), Path),
+    must(file:rename(Path ++ ".new", Path), Path).
+
+-spec local_entry(term(), modes()) -> term().
+local_entry({commit, Node, Decision, Ram, Disc, DiscOnly, External, Changes}, Modes) ->
+    Local = [list_to_tuple([if Part =:= Node -> node(); true -> held_here(Part, Modes) end || Part <- tuple_to_list(Change)])
+             || Change <- Changes],
+    {commit, node(), local_entry(Decision, Modes), Ram, Disc, DiscOnly, External, Local};
+local_entry({decision, Id, unclear, _, _}, _) -> {decision, Id, presume_abort, [], []};
+local_entry({decision, Id, Outcome, _, _}, _) -> {decision, Id, Outcome, [], []};
+local_entry(Entry, _) -> Entry.
+
+%% Mnesia would repair a damaged file, and drop records without a word.
+-spec check_dets(string(), atom()) -> ok.
+check_dets(Source, Table) ->
+    Path = filename:join(Source, atom_to_list(Table) ++ ".DAT"),
+    Opened = [dets:open_file(Path, [{file, Path}, {keypos, 2}, {type, Kind}, {access, read}, {repair, false}]) || Kind <- [set, bag]],
+    IsWhole = lists:member({ok, Path}, Opened) andalso dets:foldl(fun(_, Count) -> Count + 1 end, 0, Path) =:= dets:info(Path, size),
+    case {IsWhole, is_unclosed(filename:join(Source, "LATEST.LOG"))} of
+        {true, _} -> ok;
+        {false, true} -> say("warning: table ~tp needs a repair, which may drop records; check their number", [Table]);
+        {false, false} -> refuse("~ts is damaged or cut short; export an intact copy", [Path])
+    end.
 
 -spec fold_log(string(), fun((term(), State) -> State), State) -> State.
 fold_log(Path, Step, State) ->
@@ -188,10 +228,10 @@ fold_chunks(Log, Place, Step, State) ->
 fold_backup(Path, Step, Start) ->
     {Items, End} = fold_log(Path, fun
         ({log_header, backup_log, _, _, _, _}, {0, State}) -> {1, State};
-        (_, {0, _}) -> must({error, {not_a_log_file, Path}}, Path);
+        (_, {0, _}) -> refuse("~ts: ~ts", [Path, cause({not_a_log_file, Path})]);
         (Item, {Position, State}) -> {Position + 1, Step(Item, Position, State)}
     end, {0, Start}),
-    Items > 1 orelse refuse("~ts is cut short; export an intact copy", [Path]),
+    Items > 1 orelse refuse("~ts is cut short, or is no Mnesia backup", [Path]),
     End.
 
 %% A backup that was taken during writes corrects its records by deletions, each followed by the key's valid records.
@@ -394,11 +434,10 @@ definition(#table{name = Name, def = Def, columns = Columns} = Table) ->
 -spec report(#table{}) -> ok.
 report(#table{name = Name, def = Def, columns = Columns, records = Records} = Table) ->
     Warnings = ["it has no records, so its fields become strings" || Records =:= 0]
-        ++ ["a ram table is in a backup only with ram_overrides_dump" || Records =:= 0, copy_mode(Def) =:= "ram"]
+        ++ ["a ram table is empty or outdated, except in a backup with ram_overrides_dump" || copy_mode(Def) =:= "ram"]
         ++ ["its local content becomes a replicated table" || setting(local_content, Def) =:= true]
         ++ [io_lib:format("the index at position ~tp is left out", [Place]) || Place <- index_places(Def), ordered_columns(Place, Table) =:= []]
-        ++ [["field ", Column, " mixes atoms, binaries or strings, which all become text"]
-            || #column{name = Column, type = Type} <- Columns, {text, [_, _ | _]} <- [required(Type)]],
+        ++ [["field ", Column, Doubt] || #column{name = Column, type = Type} <- Columns, Doubt <- lists:usort(doubts(Type))],
     say("table ~tp: ~b records", [Name, Records]),
     [say("warning: table ~tp: ~ts", [Name, Warning]) || Warning <- Warnings],
 
@@ -408,11 +447,19 @@ report(#table{name = Name, def = Def, columns = Columns, records = Records} = Ta
     io:format("struct ~s {\n~s}\n\n", [[string:titlecase(Word) || Word <- string:lexemes(valid_name(Name, ""), "_")],
                                        [rust_field(Column, Table) || Column <- Columns]]).
 
+-spec doubts(type()) -> [string()].
+doubts({text, Kinds}) ->
+    [" has lists that are taken for text; if they are numbers, such as ids or bytes of UTF-8, give --as-list" || lists:member(chars, Kinds)]
+        ++ [" mixes atoms, binaries or strings, which all become text; for nil, give --missing nil" || length(Kinds) > 1];
+doubts({tuple, Types}) -> lists:flatmap(fun doubts/1, Types);
+doubts({map, Key, Value}) -> doubts(Key) ++ doubts(Value);
+doubts({_, Type}) -> doubts(Type);
+doubts(_) -> [].
+
 -spec rust_field(#column{}, #table{}) -> text().
 rust_field(#column{name = Name, path = [Place | _], type = Type}, Table) ->
     [["    #[key]\n" || Place =:= 2], ["    #[index]\n" || lists:member({Name, [Name]}, indexes(Table))],
-     "    ", ["r#" || lists:member(binary_to_list(Name), string:lexemes(?RUST_KEYWORDS, " "))], Name, ": ", type_name(rust, Type), ",",
-     [" // from printable lists; see --as-list" || required(Type) =:= {text, [chars]}], "\n"].
+     "    ", ["r#" || lists:member(binary_to_list(Name), string:lexemes(?RUST_KEYWORDS, " "))], Name, ": ", type_name(rust, Type), ",\n"].
 
 %% Writing
 
@@ -495,10 +542,14 @@ setting(Key, Def) -> proplists:get_value(Key, Def, []).
 -spec must(term(), Subject :: string()) -> term().
 must(ok, _) -> ok;
 must({ok, Value}, _) -> Value;
-must({error, {not_a_log_file, _}}, Subject) -> refuse("~ts is damaged, or is no Mnesia backup; name a file of mnesia:backup/1, or a node's directory", [Subject]);
-must({error, {file_error, _, Reason}}, Subject) -> must({error, Reason}, Subject);
-must({error, Reason}, Subject) when is_atom(Reason) -> refuse("~ts: ~s", [Subject, file:format_error(Reason)]);
-must(Failure, Subject) -> refuse("~ts: ~0tP", [Subject, Failure, 30]).
+must(Failure, Subject) -> refuse("~ts: ~ts", [Subject, cause(Failure)]).
+
+-spec cause(term()) -> text().
+cause({error, Reason}) -> cause(Reason);
+cause({file_error, _, Reason}) -> cause(Reason);
+cause({not_a_log_file, _}) -> "damaged, or no Mnesia backup; name a file of mnesia:backup/1, or a node's directory";
+cause(Reason) when is_atom(Reason) -> file:format_error(Reason);
+cause(Reason) -> io_lib:format("~0tP", [Reason, 30]).
 
 -spec refuse(string(), [term()]) -> no_return().
 refuse(Format, Values) -> throw({refused, io_lib:format(Format, Values)}).

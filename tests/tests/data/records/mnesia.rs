@@ -28,7 +28,7 @@ struct Account {
     #[key]
     id: i64,
     name: String,
-    city: String, // from printable lists; see --as-list
+    city: String,
     #[index]
     r#type: String,
     home: Option<(i64, Option<String>)>,
@@ -52,7 +52,7 @@ struct Score {
 #[record(index(name = "target", fields(target_1, target_2)))]
 struct Route {
     #[key]
-    topic: String, // from printable lists; see --as-list
+    topic: String,
     target_1: String,
     target_2: bool,
     owner: Vec<u8>,
@@ -127,6 +127,8 @@ async fn assert_arrives_whole(accounts: i64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_and_a_backup_taken_during_writes_arrive_whole() {
+    // With few writes, Mnesia's log still has the creation of the tables.
+    assert_arrives_whole(2).await;
     assert_arrives_whole(ACCOUNTS).await;
 }
 
@@ -142,7 +144,9 @@ fn what_cannot_arrive_whole_is_refused_and_leaves_no_file() {
     let dir = dir.path();
     let backup = fs::read(dir.join("busy.bup")).unwrap();
     fs::write(dir.join("cut.bup"), &backup[..backup.len() - 3]).unwrap();
-    fs::remove_file(dir.join("db/route.DAT")).unwrap();
+    fs::remove_file(dir.join("db/score.DCD")).unwrap();
+    let routes = fs::read(dir.join("db/route.DAT")).unwrap();
+    fs::write(dir.join("db/route.DAT"), &routes[..routes.len() - 100]).unwrap();
     let files_before = files(dir);
 
     for (words, cause) in [
@@ -150,7 +154,8 @@ fn what_cannot_arrive_whole_is_refused_and_leaves_no_file() {
         ("busy.bup out --skip-field route.onwer", "names no field"),
         ("busy.bup cut.bup", "is not overwritten"),
         ("cut.bup out", "cut short"),
-        ("db out", "lacks the records of table route"),
+        ("db out", "lacks the records of table score"),
+        ("db out --table route", "route.DAT is damaged"),
         ("db/account.DCD out", "no Mnesia backup"),
     ] {
         says(escript(dir, "mnesia-export", words).unwrap_err(), &[cause]);
@@ -159,5 +164,12 @@ fn what_cannot_arrive_whole_is_refused_and_leaves_no_file() {
 
     let [_, said] =
         escript(dir, "mnesia-export", "busy.bup out --table route --skip-field route.owner").unwrap();
-    says(said, &["2 records of bags differ only in a skipped field", "wrote 2 records"]);
+    says(
+        said,
+        &[
+            "2 records of bags differ only in a skipped field",
+            "topic has lists that are taken for text",
+            "wrote 2 records",
+        ],
+    );
 }
