@@ -1,5 +1,7 @@
 //! Matches the names in a file with the fields of a table, and with the names of `--skip-column`.
 
+use std::collections::BTreeMap;
+
 use tabularaft::schema::__private::Named;
 use tabularaft::schema::Layout;
 
@@ -36,8 +38,8 @@ struct SkippedName {
     /// The field that the name means, which a file may call by an alias.
     field: Option<Named>,
     is_in_file: bool,
-    /// Another spelling that was skipped for this name.
-    other_spelling: Option<String>,
+    /// The names of the file that this name may mean, each with whether it was skipped.
+    matches: BTreeMap<String, bool>,
 }
 
 impl SkippedColumns {
@@ -46,7 +48,7 @@ impl SkippedColumns {
             given: given.clone(),
             field: field_of(layout, given).cloned(),
             is_in_file: false,
-            other_spelling: None,
+            matches: BTreeMap::new(),
         });
         Self { names: names.collect(), has_seen_names: false }
     }
@@ -63,11 +65,11 @@ impl SkippedColumns {
         for skipped in &mut self.names {
             skipped.is_in_file |= names.contains(&skipped.given.as_str());
             for name in names {
-                if *name == skipped.given {
-                    found.push((*name).to_owned());
-                } else if skipped.means(name) && !(skipped.is_in_file && field_of(layout, name).is_some()) {
-                    skipped.other_spelling = Some((*name).to_owned());
-                    found.push((*name).to_owned());
+                if *name == skipped.given || skipped.means(name) {
+                    let is_skipped =
+                        *name == skipped.given || !skipped.is_in_file || field_of(layout, name).is_none();
+                    *skipped.matches.entry((*name).to_owned()).or_default() |= is_skipped;
+                    found.extend(is_skipped.then(|| (*name).to_owned()));
                 }
             }
         }
@@ -75,17 +77,18 @@ impl SkippedColumns {
     }
 
     pub(super) fn warnings(&self) -> impl Iterator<Item = String> {
-        self.names.iter().filter(|_| self.has_seen_names).filter_map(|skipped| {
+        self.names.iter().filter(|skipped| self.has_seen_names && skipped.matches.len() != 1).map(|skipped| {
             let given = shown(&skipped.given);
-            match (skipped.is_in_file, &skipped.other_spelling) {
-                (false, None) => {
-                    Some(format!("--skip-column {given} matches no column of the file; check the spelling"))
-                }
-                (true, Some(other)) => {
-                    Some(format!("--skip-column {given} has also left out {}", shown(other)))
-                }
-                _ => None,
+            let left_out: Vec<_> = skipped
+                .matches
+                .iter()
+                .filter(|(_, is_skipped)| **is_skipped)
+                .map(|(name, _)| shown(name))
+                .collect();
+            if left_out.is_empty() {
+                return format!("--skip-column {given} matches no column of the file; check the spelling");
             }
+            format!("--skip-column {given} matches several columns, and has left out {}", left_out.join(", "))
         })
     }
 }

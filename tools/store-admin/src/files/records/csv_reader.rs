@@ -21,6 +21,8 @@ pub(super) struct CsvRecords<'i> {
     may_be_escaped: bool,
     /// A program that quotes every name in the header means nothing by its quotes.
     quotes_all_text: bool,
+    /// A space follows a separator in the header.
+    is_spaced: bool,
     remarks: Remarks,
 }
 
@@ -39,6 +41,7 @@ impl<'i> CsvRecords<'i> {
             columns: Vec::new(),
             may_be_escaped: separator == Some(b'\t') && !options.escaped_tsv,
             quotes_all_text: false,
+            is_spaced: false,
             remarks: Remarks::default(),
         }
     }
@@ -51,6 +54,7 @@ impl<'i> CsvRecords<'i> {
         if names.first() != Some(&"sep=") {
             self.columns = columns(&names, reader)?;
             self.quotes_all_text = cells.iter().all(|cell| cell.form == CellForm::Quoted);
+            self.is_spaced = cells.iter().any(|cell| cell.content.starts_with(b" "));
             self.may_be_escaped &= !self.quotes_all_text;
         }
         Ok(())
@@ -80,6 +84,8 @@ impl<'i> CsvRecords<'i> {
                 _ => {
                     let way_out = if at < named {
                         export_advice::INDEX_COLUMN
+                    } else if reader.options.escaped_tsv {
+                        "write \\t for a tab in a text"
                     } else {
                         "a cell that contains the separator needs quotes"
                     };
@@ -106,8 +112,14 @@ impl<'i> CsvRecords<'i> {
         }
 
         let Column::Field(field) = column else { return None };
-        if self.may_be_escaped && looks_escaped(cell) {
+        if (self.may_be_escaped && looks_escaped(cell))
+            || (cell.form == CellForm::Bare && cell.content == b"\\N")
+        {
             return Some(Remark::LooksEscaped);
+        }
+
+        if self.is_spaced && cell.content.starts_with(b" ") && *field.of.required() == LogicalType::String {
+            return Some(Remark::LeadingSpace);
         }
 
         let is_empty_text = is_quoted && cell.content.is_empty() && !self.quotes_all_text;
@@ -136,6 +148,14 @@ fn looks_escaped(cell: &Cell) -> bool {
 fn value_of(cell: &Cell, field: &Named, numbers: &mut Numbers) -> Result<Option<Json>, String> {
     let of = field.of.required();
     let is_binary = matches!(of, LogicalType::Bytes | LogicalType::ByteArray(_));
+    // MySQL writes a blob as it is, and such bytes may look like base64.
+    if is_binary
+        && cell.form == CellForm::Escaped
+        && !cell.content.is_empty()
+        && !cell.content.starts_with(b"\\x")
+    {
+        return Err(export_advice::ESCAPED_BYTES.to_owned());
+    }
     let text = cell.text().map_err(|why| if is_binary { export_advice::BYTES } else { why })?;
 
     let has_marks = is_number(of) && text.contains(['.', ',']);

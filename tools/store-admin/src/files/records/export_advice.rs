@@ -13,6 +13,10 @@ pub(super) const ORIENT: &str = "pandas writes one object for each record with t
 pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits: `iif(COLUMN is null, null, '\\x' || hex(COLUMN))` in \
      sqlite3, and `.map(lambda b: '\\\\x' + b.hex(), na_action='ignore')` in pandas";
 
+pub(super) const ESCAPED_BYTES: &str =
+    r"export bytes as \x with hexadecimal digits: `concat('\\x', hex(COLUMN))` in MySQL";
+const PSQL_JSON: &str = "from PostgreSQL, export JSON with `psql -At -c 'select row_to_json(TABLE) from TABLE'`, and not with \\copy";
+
 const ZONE: &str = "a time needs the year first and a zone, as in 2026-03-01 12:00:00+01; if your times are in UTC, \
      export `COLUMN at time zone 'UTC'` in psql, `COLUMN || 'Z'` in sqlite3, and `.dt.tz_localize('UTC')` in pandas";
 const UNIT: &str = "a number does not show its unit, so export the value as text: to_json(date_format=\"iso\", \
@@ -26,10 +30,30 @@ pub(super) fn with_way_out(why: &str, of: &LogicalType, text: &str) -> String {
     way_out(of.required(), text).map_or_else(|| why.to_owned(), |way_out| format!("{why}; {way_out}"))
 }
 
+/// The way out for a line that is no record in JSON.
+pub(super) fn for_json_line(line: &str) -> Option<&'static str> {
+    let is_object = line.starts_with('{');
+    let has_doubled_backslashes =
+        line.contains(r#"\\""#) || line.contains(r"\\\\x") || line.starts_with(r"\n");
+    match line {
+        _ if has_doubled_backslashes || (!is_object && line.contains("json")) => Some(PSQL_JSON),
+        _ if !is_object && line.contains('|') => Some(BARS),
+        _ if [r#"{"columns":"#, r#"{"schema":"#, r#"{"0":"#, "["]
+            .iter()
+            .any(|start| line.starts_with(start)) =>
+        {
+            Some(ORIENT)
+        }
+        _ => None,
+    }
+}
+
 fn way_out(of: &LogicalType, text: &str) -> Option<&'static str> {
     let number = text.parse::<f64>().ok();
     Some(match of {
-        _ if text == "\\N" || text.starts_with("\\\\x") => ESCAPED_TSV,
+        _ if text == "\\N" => ESCAPED_TSV,
+        // The advice on the whole row follows.
+        _ if text.starts_with("\\\\x") => return None,
         _ if ["NULL", "NA", "<NA>", "NaT", "None"].contains(&text) => MISSING,
         _ if text == "null" => return None,
         _ if text.starts_with("{\"") && of.is_one_word() => ORIENT,

@@ -92,11 +92,15 @@ fn a_refused_export_names_the_flag_or_the_option() {
         ("1,a\n", "-header"),
         ("1|a\n", "-csv"),
         (r#"{"k":{"0":1},"v":{"0":"a"}}"#, "orient"),
+        (r#"{"columns":["k","v"]}"#, "orient"),
+        (" row_to_json\n---\n", "-At"),
+        (r#"{"k":1,"v":"\\"a"}"#, "-At"),
         ("PK\x03\x04\x14", "Save As"),
     ] {
         let why = value("string", file).unwrap_err();
         assert!(why.contains(way_out), "{why}");
     }
+    assert!(read("v:bytes", "v\nabcd\n", escaped()).unwrap_err().contains("MySQL"));
     assert!(read("v:string", "v\nC:\\Users\n", escaped()).unwrap_err().contains("backslash"));
 }
 
@@ -107,6 +111,7 @@ fn valid_csv_that_may_be_meant_otherwise_is_reported() {
         ("k\tv\na\t\\N\nb\t\"c\"\n", "2 cells have kept their backslashes or lost their quotes"),
         ("k,v\na,\"\"\n", "1 cell with \"\" was loaded as a missing value"),
         ("k,v\n\"\",\n", "1 row of blank cells was skipped"),
+        ("k, v\na, b\n", "1 text has kept the space"),
         ("\"k\"\t\"v\"\n\"a\" \t\"\"\n\n", ""),
     ] {
         let (_, said) = read("k:string v:string?", file, ReadOptions::default()).unwrap();
@@ -119,7 +124,7 @@ fn a_skipped_name_matches_as_a_header_does_or_gets_a_warning() {
     for (name, file, card, warns) in [
         ("card_number", "Id,Card Number\n1,0\n", None, false),
         ("Card-Number", r#"{"id":1,"card_number":"0"}"#, None, false),
-        ("Card Number", "id,Card Number,card_number\n1,0,7\n", Some("7"), false),
+        ("Card Number", "id,Card Number,card_number\n1,0,7\n", Some("7"), true),
         ("card_numbr", "id,card_number\n1,0\n", Some("0"), true),
     ] {
         let options = ReadOptions { skipped: vec![name.to_owned()], ..ReadOptions::default() };

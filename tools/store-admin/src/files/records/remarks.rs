@@ -11,6 +11,7 @@ pub(super) enum Remark {
     LooksEscaped,
     QuotedEmpty,
     BlankRow,
+    LeadingSpace,
 }
 
 #[derive(Default)]
@@ -49,6 +50,9 @@ impl Remarks {
                 Remark::QuotedEmpty => {
                     "to keep empty text apart, export as JSON, or with psql's \\copy for --escaped-tsv"
                 }
+                Remark::LeadingSpace => {
+                    "if the spaces are no part of the text, remove them and load the file again"
+                }
                 Remark::BlankRow => "to load such a record, export as JSON",
             };
             report.warnings.push(format!("{fact}; {way_out}"));
@@ -68,6 +72,10 @@ impl Remark {
             Self::QuotedEmpty => [
                 "cell with \"\" was loaded as a missing value",
                 "cells with \"\" were loaded as missing values",
+            ],
+            Self::LeadingSpace => [
+                "text has kept the space after its separator",
+                "texts have kept the spaces after their separators",
             ],
             Self::BlankRow => ["row of blank cells was skipped", "rows of blank cells were skipped"],
         }

@@ -72,7 +72,7 @@ pub(crate) struct ReadOptions {
     /// Ignore this CSV column or JSON field; repeat for several
     #[arg(long = "skip-column", value_name = "NAME", conflicts_with = "all")]
     pub(crate) skipped: Vec<String>,
-    /// Read tab-separated text without quoting, as PostgreSQL and MySQL write it.
+    /// Read the tab-separated text of PostgreSQL or MySQL.
     ///
     /// A quote is ordinary text, `\N` is a missing value, and a backslash begins an escape such as `\t`.
     /// The first row names the fields.
@@ -107,7 +107,11 @@ impl RecordReader {
 
     /// As [`record`](Self::record), without the skipped members, and with the forms of values that other programs export.
     pub(super) fn exported_record(&mut self, text: &[u8]) -> Result<Vec<u8>, String> {
-        let mut json = self.parse(text).map_err(|why| self.with_export_advice(why, text))?;
+        self.converted_record(text).map_err(|why| self.with_export_advice(why, text))
+    }
+
+    fn converted_record(&mut self, text: &[u8]) -> Result<Vec<u8>, String> {
+        let mut json = self.parse(text)?;
         if let Some(object) = json.as_object_mut().filter(|_| !self.skipped.is_empty()) {
             let names: Vec<_> = object.keys().map(String::as_str).collect();
             let skipped = self.skipped.among(&names, &self.layout);
@@ -122,15 +126,11 @@ impl RecordReader {
 
     fn with_export_advice(&self, why: String, text: &[u8]) -> String {
         let has_bytes = self.layout.fields().iter().any(|field| *field.of.required() == LogicalType::Bytes);
-        match text.first() {
-            Some(b'{') if has_bytes && std::str::from_utf8(text).is_err() => {
-                format!("{why}; {}", export_advice::BYTES)
-            }
-            Some(first) if *first != b'{' && text.contains(&b'|') => {
-                format!("{why}; {}", export_advice::BARS)
-            }
-            _ => why,
-        }
+        let way_out = match std::str::from_utf8(text) {
+            Ok(text) => export_advice::for_json_line(text),
+            Err(_) => (has_bytes && text.starts_with(b"{")).then_some(export_advice::BYTES),
+        };
+        way_out.map(|way_out| format!("{why}; {way_out}")).unwrap_or(why)
     }
 
     fn parse(&self, text: &[u8]) -> Result<serde_json::Value, String> {
