@@ -116,7 +116,7 @@ impl BulkWrite {
     }
 
     fn remember(&self, store: &dyn RoomSource, tree_bytes: u64, unusable_bytes: u64) {
-        let learned = LearnedNeed { packed_bytes: self.size.packed_bytes(), tree_bytes, unusable_bytes };
+        let learned = LearnedNeed { size: self.size, tree_bytes, unusable_bytes };
         store.rules().lock().given_up.insert(self.id, learned);
     }
 

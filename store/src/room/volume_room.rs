@@ -55,10 +55,17 @@ pub(crate) struct RoomRules {
 /// What a bulk write has found out when it was given up.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct LearnedNeed {
-    pub(super) packed_bytes: u64,
+    pub(super) size: TableSize,
     pub(super) tree_bytes: u64,
     /// How much of the room was not to be had, such as pages that only seemed free.
     pub(super) unusable_bytes: u64,
+}
+
+impl LearnedNeed {
+    /// Not to a table that has shrunk much. Only the number of records is exact, because the bytes may be another node's estimate.
+    fn applies_to(&self, size: TableSize) -> bool {
+        size.records >= self.size.records / 2 && size.packed_bytes() >= self.size.packed_bytes() / 4
+    }
 }
 
 impl Default for RoomRules {
@@ -118,11 +125,9 @@ impl Room {
             return Ok(());
         }
 
-        let learned =
-            self.rules.given_up.get(&id).filter(|learned| size.packed_bytes() >= learned.packed_bytes / 2);
-        let needed_bytes = learned
-            .map_or(0, |it| scaled(it.tree_bytes, size.packed_bytes(), it.packed_bytes))
-            .max(estimated_bytes);
+        let learned = self.rules.given_up.get(&id).filter(|learned| learned.applies_to(size));
+        let needed_bytes =
+            learned.map_or(0, |it| scaled(it.tree_bytes, size.records, it.size.records)).max(estimated_bytes);
         // The tables before this one were a part of what the earlier attempt could not use.
         let other_bytes = self.taken_bytes.max(learned.map_or(0, |learned| learned.unusable_bytes));
 

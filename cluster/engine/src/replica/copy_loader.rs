@@ -8,7 +8,7 @@ use std::time::Instant;
 use litemap::LiteMap;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, Table, TableId, TableName};
-use tabularaft_store::{CopyState, LogIndex, MemberStatus, TableSize, View, feature_level};
+use tabularaft_store::{CopyState, LogIndex, MemberStatus, NoRoom, TableSize, View, feature_level};
 
 use super::copy_run::{Task, Wanted, copy};
 use super::copy_sources::{Source, why_waiting};
@@ -171,6 +171,13 @@ impl CopyLoader {
             }) {
                 replica.loading.note_failure(failed.wanted.table.id, error.to_string());
             }
+            if let (Some(failed), CopyError::NoRoom(no_room)) = (run.front(), &error) {
+                replica
+                    .loading
+                    .obstacles
+                    .lock()
+                    .insert(failed.wanted.table.id, lack_of_room(replica, no_room));
+            }
             // The fault of one table must not keep the others from their source.
             let failed = if is_open && !matches!(error, CopyError::Source { .. }) { 1 } else { run.len() };
             for task in run.iter_mut().take(failed) {
@@ -298,11 +305,15 @@ fn take_out_too_large(
         else {
             return true;
         };
-        let why = format!("a copy does not fit on {}: {no_room}", replica.name);
-        reasons.insert(table.id, Obstacle { cause: ObstacleCause::NoRoom(why), absent: Vec::new() });
+        reasons.insert(table.id, lack_of_room(replica, &no_room));
         false
     });
     reasons
+}
+
+fn lack_of_room(replica: &Replica, no_room: &NoRoom) -> Obstacle {
+    let why = format!("a copy does not fit on {}: {no_room}", replica.name);
+    Obstacle { cause: ObstacleCause::NoRoom(why), absent: Vec::new() }
 }
 
 /// The `hold_only` list of a learner that has restarted with another one. Until the cluster has stored the list, the

@@ -161,7 +161,8 @@ Step::Rebuild { .. } => (
         let refusal =
             self.errors.iter().find(|(node, _)| self.is_incompatible(**node)).map(|(_, error)| error);
         format!(
-            "give {name} the same settings as the majority of the voters, and restart only {name}: {}",
+            "if the status at another voter shows a leader, give {name} the settings of that voter, restart only {name}, and skip \
+             the further steps: {}",
             joined(refusal, "")
         )
     }

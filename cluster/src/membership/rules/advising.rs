@@ -117,10 +117,9 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     let saved: BTreeSet<_> = in_memory.keys().copied().chain(without_files).lean_collect();
 
     let mut steps: Vec<_> = saved.into_iter().map(Step::BackUp).collect();
-    // A majority that refuses this node may work well, and its restart would end the ram tables.
+    // A majority that refuses this node may work well, and its restart would end the ram tables. So this node comes first.
     if facts.is_majority(|it| it.attendance == Attendance::Unreachable && facts.is_stuck(it.node)) {
         steps.push(Step::AdoptSettings(facts.asked));
-        return Advice::new(Situation::NoQuorum, missing, steps);
     }
 
     steps.extend(backups_behind_cuts(facts));

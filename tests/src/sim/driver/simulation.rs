@@ -18,7 +18,7 @@ pub(in crate::sim) trait Simulation {
 
     /// What a wait that has failed reports.
     fn diagnosis(&mut self) -> String {
-        self.driver().diagnosis()
+        WorldDriver::diagnosis(self.driver())
     }
 
     fn step(&mut self) -> Result<(), String> {
