@@ -149,11 +149,17 @@ copy_files(Source, Scratch) ->
 -spec file_version(string()) -> term().
 file_version(Path) -> {filelib:file_size(Path), filelib:last_modified(Path)}.
 
-%% By the mark that disk_log writes when it opens a file.
+%% By the mark that disk_log or dets writes when it opens a file.
 -spec is_unclosed(string()) -> boolean().
 is_unclosed(Path) ->
     case file:open(Path, [read, raw, binary]) of
-        {ok, File} -> try file:read(File, 8) =:= {ok, <<1, 2, 3, 4, 6, 7, 8, 9>>} after file:close(File) end;
+        {ok, File} ->
+            try file:read(File, 12) of
+                {ok, <<1, 2, 3, 4, 6, 7, 8, 9, _/binary>>} -> true;
+                {ok, <<_:32, 16#abcdef:32, 0:32>>} -> true;
+                _ -> false
+            after file:close(File)
+            end;
         {error, _} -> false
     end.
 
@@ -205,7 +211,9 @@ check_dets(Source, Table) ->
     Path = filename:join(Source, atom_to_list(Table) ++ ".DAT"),
     Opened = [dets:open_file(Path, [{file, Path}, {keypos, 2}, {type, Kind}, {access, read}, {repair, false}]) || Kind <- [set, bag]],
     IsWhole = lists:member({ok, Path}, Opened) andalso dets:foldl(fun(_, Count) -> Count + 1 end, 0, Path) =:= dets:info(Path, size),
-    case {IsWhole, is_unclosed(filename:join(Source, "LATEST.LOG"))} of
+    %% A node that halts right after mnesia:stop/0 may leave the file open.
+    IsUnclosed = is_unclosed(Path) orelse is_unclosed(filename:join(Source, "LATEST.LOG")),
+    case {IsWhole, IsUnclosed} of
         {true, _} -> ok;
         {false, true} -> say("warning: table ~tp needs a repair, which may drop records; check their number", [Table]);
         {false, false} -> refuse("~ts is damaged or cut short; export an intact copy", [Path])

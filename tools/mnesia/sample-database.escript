@@ -24,6 +24,8 @@ main([Accounts]) ->
 
     mnesia:dirty_delete({account, 0}),
     [mnesia:dirty_write(account(Id)) || Id <- [1, 2]],
+    %% Mnesia's stop does not wait until this file is closed.
+    ok = dets:sync(route),
     stopped = mnesia:stop().
 
 create(Name, Mode, Kind, Attributes, Indexes) ->
