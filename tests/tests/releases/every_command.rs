@@ -248,7 +248,7 @@ impl Session {
             &format!("recover --data-dir data --listen {} --from-cluster FIRST", spare.address),
             &first.address,
         );
-        self.done(&spare, &recovery_beside_majority(&spare), "");
+        self.recover_beside_majority(&spare);
         self.done(first, "cluster remove n3@fleet", "");
         // A member that dialed the old address would learn that the recovered cluster has removed it.
         let former = std::mem::replace(&mut spare, new_node());
@@ -259,6 +259,15 @@ impl Session {
         self.done(&spare, "cluster leave", "");
         spare.stop();
         spare
+    }
+
+    /// Releases up to 0.1.4 need no flag for that, and know none.
+    fn recover_beside_majority(&mut self, node: &NodeProcess) {
+        const LINE: &str = "recover --data-dir data --keep n3@fleet --yes --json";
+        const FLAG: &str = " --ignore-live-majority";
+
+        let flag = if node.done("recover --help").contains(FLAG) { FLAG } else { "" };
+        self.note(LINE, &node.done(&format!("{LINE}{flag} --timeout 60")));
     }
 
     fn done(&mut self, node: &NodeProcess, line: &str, address: &str) {
@@ -283,11 +292,4 @@ impl Session {
         self.fields.extend(found);
         self.lines.push(line.to_owned());
     }
-}
-
-/// Releases up to 0.1.4 need no flag for that, and know none.
-fn recovery_beside_majority(node: &NodeProcess) -> String {
-    const FLAG: &str = " --ignore-live-majority";
-    let flag = if node.done("recover --help").contains(FLAG) { FLAG } else { "" };
-    format!("recover --data-dir data --keep n3@fleet --yes --json{flag}")
 }
