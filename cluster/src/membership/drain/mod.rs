@@ -2,3 +2,4 @@
 
 mod api;
 mod safety;
+mod unsaved_tables;

@@ -10,9 +10,10 @@ use tabularaft_engine::raft::RaftHandle;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Answer, Call};
-use tabularaft_schema::{CopyMode, NodeId};
+use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Member, MemberStatus};
 
+use super::unsaved_tables;
 use crate::membership::changes::departure_check;
 use crate::membership::changes::presence::presence_of;
 use crate::membership::roster::details::{self, Reported, drain_order};
@@ -119,42 +120,9 @@ pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFu
             Some(name) => {
                 Err(format!("{name} has no disk, so its vote would not return; stop or demote it first"))
             }
-            None => check_saved(node, replica).await,
+            None => unsaved_tables::check(node, replica).await,
         }
     })
-}
-
-/// A disc table whose first save was given up by all holders would end with the shutdown.
-async fn check_saved(node: &NodeShared, replica: &Replica) -> Result<(), String> {
-    let view = replica.store.view();
-    let own: Vec<_> =
-        view.tables().filter(|copy| copy.why_unsaved().is_some()).map(|copy| copy.id()).collect();
-    let schema = view.schema().clone();
-    drop(view);
-
-    let mut disks = Vec::from_iter((!node.storage.is_diskless()).then(|| (node.name.clone(), own)));
-    for member in replica.peers.members().into_iter().filter(|member| member.id != replica.node()) {
-        let its = details::of_other(replica, member, replica.config.patience_ms(ANSWER_MS)).await;
-        if !its.is_diskless {
-            disks.push((its.details.name, its.standing.unwrap_or_default().unsaved_tables));
-        }
-    }
-
-    for table in schema.tables() {
-        let holders = disks.iter().filter(|(name, _)| table.mode_on(name).is_some_and(CopyMode::is_on_disk));
-        let (unsaved, saved): (Vec<_>, Vec<_>) =
-            holders.partition(|(_, unsaved)| unsaved.contains(&table.id));
-        if let Some((name, _)) =
-            unsaved.first().filter(|_| saved.is_empty() || table.def.options.local_content)
-        {
-            return Err(format!(
-                "table {} is on no disk, because the table does not fit on {name}; free some space there, or back the \
-                 table up and change its copy mode to ram",
-                table.def.name
-            ));
-        }
-    }
-    Ok(())
 }
 
 /// Why the quorum cannot count on this voter.

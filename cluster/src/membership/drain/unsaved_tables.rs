@@ -1,0 +1,81 @@
+//! Keeps the shutdown of all members from ending a disc table whose first save was given up.
+
+use tabularaft_engine::replica::Replica;
+use tabularaft_schema::{CopyMode, NodeName, Table};
+use tabularaft_store::View;
+
+use crate::membership::roster::details::{self, Reported};
+use crate::node::shared::NodeShared;
+
+const ANSWER_MS: u64 = 5_000;
+
+/// What is known about a holder's copy on disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum SaveState {
+    GivenUp,
+    Unreported,
+    Saved,
+}
+
+pub(super) async fn check(node: &NodeShared, replica: &Replica) -> Result<(), String> {
+    let reports = details::of_all(node, replica, replica.config.patience_ms(ANSWER_MS)).await;
+    let view = replica.store.view();
+
+    for table in view.schema().tables() {
+        let holders: Vec<_> = reports.iter().filter_map(|report| holder(&view, table, report)).collect();
+        let Some((state, holder)) = obstacle(&holders, table.def.options.local_content) else { continue };
+
+        let table = &table.def.name;
+        return Err(match state {
+            SaveState::GivenUp => format!(
+                "table {table} is on no disk, because the table does not fit on {holder}; free some space there, or back the \
+                 table up and change its copy mode to ram"
+            ),
+            _ => format!("{holder} has not reported whether table {table} is on its disk; try again"),
+        });
+    }
+    Ok(())
+}
+
+/// `None` for a member that has no copy to save, or has stopped already.
+fn holder<'r>(view: &View, table: &Table, report: &'r Reported) -> Option<(SaveState, &'r NodeName)> {
+    let name = &report.details.name;
+    if report.is_diskless || !table.mode_on(name).is_some_and(CopyMode::is_on_disk) {
+        return None;
+    }
+
+    if report.details.version.is_none() {
+        let (_, member) = view.system().member_named(name)?;
+        return member.status.is_active().then_some((SaveState::Unreported, name));
+    }
+
+    let has_given_up = report.standing.as_ref().is_some_and(|its| its.unsaved_tables.contains(&table.id));
+    Some((if has_given_up { SaveState::GivenUp } else { SaveState::Saved }, name))
+}
+
+/// The holder with which records may end. With local content, no other holder has those records.
+fn obstacle<Name: Copy>(holders: &[(SaveState, Name)], is_local: bool) -> Option<(SaveState, Name)> {
+    if !is_local && holders.iter().any(|(state, _)| *state == SaveState::Saved) {
+        return None;
+    }
+    holders.iter().copied().filter(|(state, _)| *state != SaveState::Saved).min_by_key(|(state, _)| *state)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::SaveState::{GivenUp, Saved, Unreported};
+    use super::*;
+
+    #[test]
+    fn only_a_reported_save_protects_a_table() {
+        assert_eq!(obstacle(&[(Unreported, 1), (GivenUp, 2)], false), Some((GivenUp, 2)));
+        assert_eq!(obstacle(&[(Unreported, 1)], false), Some((Unreported, 1)));
+        assert_eq!(obstacle(&[(Unreported, 1), (GivenUp, 2), (Saved, 3)], false), None);
+    }
+
+    #[test]
+    fn each_holder_has_to_save_its_local_content() {
+        assert_eq!(obstacle(&[(Saved, 1), (GivenUp, 2)], true), Some((GivenUp, 2)));
+        assert_eq!(obstacle(&[(Saved, 1), (Saved, 2)], true), None);
+    }
+}
