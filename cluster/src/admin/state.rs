@@ -92,6 +92,8 @@ pub(crate) struct HeldScan {
     /// Storage keys of a set in memory, which has no order of its own. They are sorted for the second page and kept for
     /// the pages after it, if the budget has room.
     pub(super) sorted: Mutex<Option<Arc<SortedKeys>>>,
+    /// Whether another scan has taken the room of those keys.
+    pub(super) has_lost_keys: AtomicBool,
 }
 
 pub(crate) struct SortedKeys {

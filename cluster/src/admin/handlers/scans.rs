@@ -2,6 +2,7 @@
 
 use std::ops::Bound;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -124,7 +125,7 @@ impl HeldScan {
             true => store.lease_of(|copy| copy.id() == scan.table.id),
             false => store.lease_with_indexes(scan.table.id),
         };
-        Self { view, sorted: Mutex::default() }
+        Self { view, sorted: Mutex::default(), has_lost_keys: false.into() }
     }
 
     /// Without room for the sorted keys, each page of a set looks at all keys.
@@ -140,10 +141,12 @@ impl HeldScan {
         }
 
         let mut share = node.transport.budget.share(Part::Keys);
-        let mut idle_scans = node.admin.scans.idle_for(IDLE_SCAN);
+        // Two slow scans would otherwise take each other's room, and sort again for each page.
+        let may_take_room = !self.has_lost_keys.load(Ordering::Relaxed);
+        let mut idle_scans = if may_take_room { node.admin.scans.idle_for(IDLE_SCAN) } else { Vec::new() };
         while !share.try_resize(copy.len() as usize * SORTED_KEY_BYTES) {
             let Some(idle) = idle_scans.pop() else { return Ok(None) };
-            *idle.sorted.lock() = None;
+            idle.has_lost_keys.fetch_or(idle.sorted.lock().take().is_some(), Ordering::Relaxed);
         }
 
         let keys = copy.in_key_order(bounds, false, None);
