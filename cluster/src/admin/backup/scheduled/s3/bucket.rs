@@ -64,7 +64,15 @@ impl Bucket {
         request: impl Future<Output = object_store::Result<T>>,
     ) -> Result<T, BackupFailure> {
         self.get_credentials().await.map_err(|why| self.failure(verb, &why))?;
+        self.answer_to(verb, limit, request).await
+    }
 
+    async fn answer_to<T>(
+        &self,
+        verb: &str,
+        limit: Duration,
+        request: impl Future<Output = object_store::Result<T>>,
+    ) -> Result<T, BackupFailure> {
         let why = match runtime::within(limit, request).await {
             Some(Ok(done)) => return Ok(done),
             Some(Err(error)) => self.secrets.cause(&error),
@@ -117,7 +125,7 @@ impl Bucket {
                     .into_stream()
             }
         };
-        let piece = self.step("read from", SILENCE_MAX, body.try_next()).await?;
+        let piece = self.answer_to("read from", SILENCE_MAX, body.try_next()).await?;
         let piece = piece.ok_or_else(|| self.failure("read from", "the store has ended a download early"))?;
         download.body = Some(body);
         Ok(piece)
