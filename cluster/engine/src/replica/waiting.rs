@@ -4,6 +4,7 @@ use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeName, TableId, TableName};
+use tabularaft_store::TableView;
 
 use super::Replica;
 use super::awaited_holder::AwaitedHolder;
@@ -22,39 +23,46 @@ pub struct Waiting {
     pub lacks_room: bool,
 }
 
-/// The tables that wait now, by name. An obstacle can outlive its table, because the loader may be busy with a long copy.
+/// The tables that wait now, by name.
 pub fn tables(replica: &Replica) -> Vec<(TableName, Waiting)> {
-    let view = replica.store.view();
-
-    let obstacles = replica.loading.obstacles.lock();
-    let current = obstacles.iter().filter_map(|(id, obstacle)| {
-        let name = &view.table(*id).filter(|copy| !copy.is_ready())?.def().name;
-        Some((name.clone(), explain(name, obstacle)))
+    let mut waiting = Vec::new();
+    each_obstacle(replica, &mut |copy, obstacle| {
+        waiting.push((copy.def().name.clone(), explain(&copy.def().name, obstacle)))
     });
-
-    let mut waiting: Vec<_> = current.collect();
     waiting.lean_sort_by(|(first, _), (second, _)| first.cmp(second));
     waiting
 }
 
 /// The tables that wait for a member now.
 pub fn awaited_holders(replica: &Replica) -> LiteMap<TableId, AwaitedHolder<NodeName>> {
-    let view = replica.store.view();
-    let obstacles = replica.loading.obstacles.lock();
-    let current = obstacles.iter().filter(|(id, _)| view.table(**id).is_some_and(|copy| !copy.is_ready()));
-    let holders = current.filter_map(|(id, obstacle)| match &obstacle.cause {
-        ObstacleCause::Holder(holder) => Some((*id, holder.clone())),
-        ObstacleCause::NoRoom(_) => None,
+    let mut holders = LiteMap::new();
+    each_obstacle(replica, &mut |copy, obstacle| {
+        if let ObstacleCause::Holder(holder) = &obstacle.cause {
+            holders.insert(copy.id(), holder.clone());
+        }
     });
-    holders.collect()
+    holders
 }
 
 /// The tables that wait for space on this node now.
 pub fn without_room(replica: &Replica) -> Vec<TableId> {
+    let mut tables = Vec::new();
+    each_obstacle(replica, &mut |copy, obstacle| {
+        if matches!(obstacle.cause, ObstacleCause::NoRoom(_)) {
+            tables.push(copy.id());
+        }
+    });
+    tables
+}
+
+/// An obstacle can outlive its table, because the loader may be busy with a long copy.
+fn each_obstacle(replica: &Replica, visit: &mut dyn FnMut(&TableView, &Obstacle)) {
     let view = replica.store.view();
-    let obstacles = replica.loading.obstacles.lock();
-    let cramped = obstacles.iter().filter(|(_, obstacle)| matches!(obstacle.cause, ObstacleCause::NoRoom(_)));
-    cramped.map(|(id, _)| *id).filter(|id| view.table(*id).is_some_and(|copy| !copy.is_ready())).collect()
+    for (id, obstacle) in replica.loading.obstacles.lock().iter() {
+        if let Some(copy) = view.table(*id).filter(|copy| !copy.is_ready()) {
+            visit(copy, obstacle);
+        }
+    }
 }
 
 fn explain(table: &TableName, Obstacle { cause, absent }: &Obstacle) -> Waiting {

@@ -63,3 +63,26 @@ impl RestartedTable {
         Some(read::get::<Self>(view, table.as_str()).ok()??.log_index)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_stored_bytes_of_the_facts_stay_readable() {
+        let dropped = DroppedTable::decode(b"\x01t\x07").unwrap();
+        assert_eq!((DroppedTable::TABLE, &*dropped.name, dropped.ttl_ms), ("tabularaft_dropped", "t", 7));
+
+        let expiry = DroppedExpiry::decode(b"\x01t\x03end").unwrap();
+        assert_eq!(
+            (DroppedExpiry::TABLE, &*expiry.name, &*expiry.field),
+            ("tabularaft_dropped_expiry", "t", "end")
+        );
+
+        let restarted = RestartedTable::decode(b"\x01t\x09").unwrap();
+        assert_eq!(
+            (RestartedTable::TABLE, &*restarted.name, restarted.log_index),
+            ("tabularaft_restarted", "t", 9)
+        );
+    }
+}
