@@ -8,17 +8,17 @@ use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::base::runtime::unix_ms;
 use tabularaft_engine::replica::copy_report::{CopyReport, tree_bytes};
 use tabularaft_engine::replica::description::describe;
+use tabularaft_engine::replica::forwarded_writes::ForwardedWrites;
 use tabularaft_engine::replica::read_index::read_index;
 use tabularaft_engine::replica::{Replica, informants};
 use tabularaft_engine::rpc::learned_addresses::{ADDRESSES_MAX, NodeAddress};
-use tabularaft_engine::rpc::message::{Answer, Call, Electorate, GROUP, Presence, WriteBatch, that_fit};
+use tabularaft_engine::rpc::message::{Answer, Call, Electorate, GROUP, Presence};
 use tabularaft_engine::transport::fault_log::PeerFaults;
 use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
 use tabularaft_engine::transport::{Peer, Reply, Role, Session};
 use tabularaft_engine::write::{Work, lock_local};
 use tabularaft_schema::{NodeId, NodeName, TableId};
 use tabularaft_store::{LogIndex, RemovalReason};
-use tokio::sync::{mpsc, oneshot};
 
 use crate::admin::AdminError;
 use crate::admin::handlers::watch_elsewhere;
@@ -34,26 +34,26 @@ use crate::membership::roster::{details, leadership};
 use crate::node::health;
 use crate::node::shared::NodeShared;
 
-/// Write batches of one peer that may wait for the sequencer; a peer sends a handful at once.
-const BATCHES_WAITING_MAX: usize = 64;
-
 pub(crate) struct CallsSession {
     executor: Executor,
     node: Weak<NodeShared>,
     peer: Peer,
     /// The peer's address as text, which the admission of each request needs.
     peer_address: Arc<str>,
-    /// Write batches, in the order of their arrival.
-    batches: mpsc::Sender<(Arc<WriteBatch>, Reply)>,
+    writes: ForwardedWrites,
     faults: PeerFaults,
 }
 
 impl CallsSession {
     pub(crate) fn open(executor: Executor, node: Weak<NodeShared>, peer: Peer, faults: PeerFaults) -> Self {
-        let (batches, waiting) = mpsc::channel(BATCHES_WAITING_MAX);
-        executor.spawn(forward(node.clone(), peer.cluster_id, waiting));
+        let served = node.clone();
+        let writes = ForwardedWrites::open(
+            &executor,
+            Box::new(move || served.upgrade()?.replica_for(peer.cluster_id)),
+        );
+
         let peer_address = peer.remote.to_string().into();
-        Self { executor, node, peer, peer_address, batches, faults }
+        Self { executor, node, peer, peer_address, writes, faults }
     }
 }
 
@@ -80,8 +80,7 @@ impl Session for CallsSession {
         };
         match call {
             Call::Write { group: GROUP, batch } if self.peer.role == Role::Member => {
-                // A dropped reply makes the proposer send the batch again.
-                if self.batches.try_send((batch, reply)).is_err() {
+                if !self.writes.offer(batch, reply) {
                     self.faults.dropped("too many write batches are queued");
                 }
             }
@@ -114,7 +113,7 @@ impl Session for CallsSession {
                         let awaits_log = matches!(call, Call::ReadIndex { .. } | Call::Lock { .. });
                         let answer = answer(&node, cluster_id, from, call).await;
                         if let Some(replica) = node.replica_for(cluster_id) {
-                            hurry(&replica, from, awaits_log);
+                            replica.hurry(from, if awaits_log { replica.last_index() } else { 0 });
                         }
                         reply.send_encoded(&answer);
                     }
@@ -123,37 +122,6 @@ impl Session for CallsSession {
             _ => reply
                 .send_encoded(&Answer::Failed("a client may only send administrative requests".to_owned())),
         }
-    }
-}
-
-/// Hands batches to the sequencer in order, and waits for their answers concurrently.
-async fn forward(
-    node: Weak<NodeShared>,
-    cluster_id: Option<u128>,
-    mut waiting: mpsc::Receiver<(Arc<WriteBatch>, Reply)>,
-) {
-    while let Some((batch, reply)) = waiting.recv().await {
-        let Some(replica) = node.upgrade().and_then(|node| node.replica_for(cluster_id)) else { continue };
-        let (answered, answer) = oneshot::channel();
-        let from = batch.incarnation.node;
-        let asked = Arc::downgrade(&replica);
-        if replica.work.send(Work::Batch { batch, reply: answered }).await.is_err() {
-            continue;
-        }
-        replica.peers.runtimes().own.spawn_unboxed(async move {
-            let outcomes = answer.await.unwrap_or_default();
-            if let Some(replica) = asked.upgrade() {
-                hurry(&replica, from, true);
-            }
-            reply.send_encoded(&Answer::Write(that_fit(outcomes)));
-        });
-    }
-}
-
-/// A learner that calls is alive. If it now waits for the log, it does not wait for its turn too.
-fn hurry(replica: &Replica, from: NodeId, awaits_log: bool) {
-    if let Some(raft) = replica.raft() {
-        raft.pacing.hurry(from, replica.last_position().filter(|_| awaits_log).map_or(0, |last| last.index));
     }
 }
 

@@ -24,6 +24,7 @@ mod applied;
 mod busy_core;
 mod codec;
 mod commit_lag;
+mod commit_notices;
 #[cfg(feature = "test-hooks")]
 mod decoders;
 mod deferred_payloads;

@@ -209,7 +209,8 @@ impl Link {
         match self.connection(Lane::Raft).await {
             Ok(connection) => {
                 let send = move |request| self.send_append(connection.clone(), request);
-                pipeline::answers(Box::pin(self.gate.paced(requests)), send).left_stream()
+                pipeline::answers(Box::pin(self.gate.paced(requests)), Arc::clone(&self.gate.awaited), send)
+                    .left_stream()
             }
             Err(error) => {
                 // openraft backs off between requests of a stream, not between attempts to open one.

@@ -11,7 +11,9 @@ use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 use tokio::sync::{Notify, watch};
 
+use super::commit_notices::AwaitedIndex;
 use super::hearing::MajorityWatch;
+use super::pipeline::last_and_committed;
 use super::types::TypeConfig;
 use crate::base::{runtime, simulation};
 
@@ -42,6 +44,7 @@ pub(super) struct Gate {
     peer: NodeId,
     state: Mutex<State>,
     opened: Notify,
+    pub(super) awaited: Arc<AwaitedIndex>,
 }
 
 #[derive(Default)]
@@ -50,9 +53,8 @@ struct State {
     paid_at: Option<Instant>,
     /// Before this no append is sent, unless the learner waits for it.
     turn: Option<Instant>,
-    /// The index up to which it can apply what was sent, and the one that it waits for.
+    /// The index up to which it can apply what was sent.
     sent: u64,
-    awaited: u64,
     /// The beat of its last heartbeat.
     beat: Option<u64>,
     absent_since: Option<Instant>,
@@ -73,17 +75,19 @@ impl Pacing {
                 peer,
                 state: Mutex::default(),
                 opened: Notify::new(),
+                awaited: Arc::default(),
             });
             gates.insert(peer, Arc::downgrade(&gate));
             gate
         })
     }
 
-    /// The peer is alive, and is not paced until it can apply the entry at this index.
+    /// The peer is alive, and nothing is held back from it until it can apply the entry at this index.
     pub fn hurry(&self, peer: NodeId, index: u64) {
         let Some(gate) = self.gates.lock().get(&peer).and_then(Weak::upgrade) else { return };
+        gate.awaited.raise(index);
+
         let mut state = gate.state.lock();
-        state.awaited = state.awaited.max(index);
         state.absent_since = None;
         if state.redial_at.take().is_some() || state.sent < index {
             gate.opened.notify_waiters();
@@ -120,11 +124,10 @@ impl Gate {
     /// openraft makes a request when it is polled, so the entries that come while a learner waits travel together.
     pub(super) fn paced(&self, requests: impl Stream<Item = Request> + Unpin) -> impl Stream<Item = Request> {
         stream::unfold(requests, move |mut requests| async move {
-            self.wait(|state| state.turn.filter(|_| state.sent >= state.awaited)).await;
+            self.wait(|state| state.turn.filter(|_| state.sent >= self.awaited.get())).await;
             let request = requests.next().await?;
             if let Some(learners) = self.learners() {
-                let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-                let [last, committed] = [last, request.leader_commit].map(|id| id.map_or(0, |id| id.index));
+                let [last, committed] = last_and_committed(&request);
                 self.state.lock().note_append(runtime::now(), interval(learners), last, committed);
             }
             Some((request, requests))

@@ -1,14 +1,12 @@
 //! The appends to one follower: sent in order, several at a time, and answered in order.
-//!
-//! After each commit openraft sends an append without entries, which only carries the commit index. For a caller that writes again
-//! at once, the next append carries it too. Such an append is therefore held back for a moment while entries follow each other
-//! closely, and left out if another one comes.
+//! The rules for holding an append without entries are in `commit_notices.rs`.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt};
@@ -16,6 +14,7 @@ use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
 use tokio::time::Sleep;
 
+use super::commit_notices::{AwaitedIndex, HOLD, WriteStreak};
 use super::types::TypeConfig;
 use crate::base::runtime;
 use crate::base::send_window::{SendLimits, SendWindow, WindowPlace};
@@ -26,17 +25,11 @@ type Sending<A> = BoxFuture<'static, BoxFuture<'static, A>>;
 
 /// Each entry in flight may take two appends: for itself, and for its commit.
 const APPENDS_IN_FLIGHT: SendLimits = SendLimits { messages_min: 8, messages_max: 128, bytes_max: 8 << 20 };
-/// How long a commit index is held back. tokio's timers add up to a millisecond.
-const HOLD: Duration = Duration::from_millis(1);
-/// Commits are held back after this many in a row were followed by an entry within that time.
-const STREAK: u32 = 16;
-/// The same after one of the first [`STREAK`] commits was held back in vain. The next write may have waited for the follower, as
-/// that of a caller on the follower does. A miss after more commits is only a pause of the callers.
-const STREAK_AFTER_MISS: u32 = 512;
 
 /// The answers to the requests. They end with the first that is no complete success; openraft then starts a new stream.
 pub(super) fn answers<T, E, F>(
     requests: impl Stream<Item = Request> + Unpin,
+    awaited: Arc<AwaitedIndex>,
     send: impl FnMut(Request) -> Sending<Result<Result<T, E>, F>>,
 ) -> impl Stream<Item = Result<Result<T, E>, F>> {
     let pipeline = Pipeline {
@@ -47,7 +40,9 @@ pub(super) fn answers<T, E, F>(
         window: SendWindow::new(APPENDS_IN_FLIGHT),
         held: None,
         timer: None,
-        pace: Pace::default(),
+        streak: WriteStreak::default(),
+        awaited,
+        applicable: 0,
     };
     futures::stream::unfold(Some(pipeline), |pipeline| async {
         let mut pipeline = pipeline?;
@@ -68,7 +63,10 @@ struct Pipeline<R, S, A> {
     held: Option<(Request, Instant)>,
     /// It is left running from one held request to the next, because a new timer may have to wake a thread.
     timer: Option<Pin<Box<Sleep>>>,
-    pace: Pace,
+    streak: WriteStreak,
+    awaited: Arc<AwaitedIndex>,
+    /// The index up to which the follower can apply what was sent.
+    applicable: u64,
 }
 
 impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipeline<R, S, A> {
@@ -107,6 +105,9 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
                 return Poll::Pending;
             }
             let Some(request) = ready!(self.poll_request(context)) else { return Poll::Ready(()) };
+            let [last, committed] = last_and_committed(&request);
+            self.applicable = last.min(committed);
+
             let place = self.window.take_place(payload_bytes(&request));
             self.sending = Some(((self.send)(request), place));
         }
@@ -120,25 +121,43 @@ impl<R: Stream<Item = Request> + Unpin, S: FnMut(Request) -> Sending<A>, A> Pipe
                 self.requests = None;
                 break;
             };
-            let (now, due) = (runtime::now(), self.held.take().map(|(_, due)| due));
-            if !self.pace.holds(request.entries.is_empty(), now) {
+
+            // Each request replaces a held notice, because the request carries at least that commit index.
+            let due = self.held.take().map(|(_, due)| due);
+            let now = runtime::now();
+            if !request.entries.is_empty() {
+                self.streak.note_entries(now);
+                return Poll::Ready(Some(request));
+            }
+
+            self.streak.note_notice(now);
+            if !self.streak.is_running() || self.awaited.get() > self.applicable {
                 return Poll::Ready(Some(request));
             }
             self.held = Some((request, due.unwrap_or(now + HOLD)));
         }
+
         if self.requests.is_some() {
-            let Some((_, due)) = self.held else { return Poll::Pending };
-            let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(due.into())));
-            loop {
-                ready!(timer.poll_unpin(context));
-                if timer.deadline() >= due.into() {
-                    break;
-                }
-                timer.as_mut().reset(due.into());
-            }
-            self.pace.note_miss();
+            ready!(self.poll_end_of_hold(context));
         }
         Poll::Ready(self.held.take().map(|(request, _)| request))
+    }
+
+    /// Pending, too, while no notice is held.
+    fn poll_end_of_hold(&mut self, context: &mut Context<'_>) -> Poll<()> {
+        let Some((_, due)) = self.held else { return Poll::Pending };
+        if self.awaited.is_above(self.applicable, context.waker()) {
+            return Poll::Ready(());
+        }
+
+        let timer = self.timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(due.into())));
+        loop {
+            ready!(timer.poll_unpin(context));
+            if timer.deadline() >= due.into() {
+                return Poll::Ready(());
+            }
+            timer.as_mut().reset(due.into());
+        }
     }
 }
 
@@ -150,54 +169,29 @@ fn payload_bytes(request: &Request) -> usize {
     sizes.sum()
 }
 
-/// How closely entries follow commits.
-struct Pace {
-    /// How many more have to follow closely before a commit is held back.
-    needed: u32,
-    /// How many held commits an entry has followed closely since the last miss.
-    hits: u32,
-    /// When the last request came, if it had no entries.
-    committed_at: Option<Instant>,
-}
-
-impl Default for Pace {
-    fn default() -> Self {
-        Self { needed: STREAK, hits: 0, committed_at: None }
-    }
-}
-
-impl Pace {
-    /// Notes a request, and says whether it is held back.
-    fn holds(&mut self, is_empty: bool, now: Instant) -> bool {
-        if is_empty {
-            self.committed_at = Some(now);
-        } else if let Some(at) = self.committed_at.take() {
-            self.hits = self.hits.saturating_add((self.needed == 0 && now < at + HOLD).into());
-            self.needed =
-                if now < at + HOLD { self.needed.saturating_sub(1) } else { self.needed.max(STREAK) };
-        }
-        is_empty && self.needed == 0
-    }
-
-    /// A commit was held back, and no entry came.
-    fn note_miss(&mut self) {
-        let needed = if self.hits < STREAK { STREAK_AFTER_MISS } else { STREAK };
-        *self = Self { needed, ..Self::default() };
-    }
+/// The last entry that the follower has after this request, and the commit index that the request carries.
+pub(super) fn last_and_committed(request: &Request) -> [u64; 2] {
+    let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
+    [last, request.leader_commit].map(|id| id.map_or(0, |id| id.index))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use futures::channel::mpsc;
     use futures::future::ready;
     use tabularaft_store::Position;
 
     use super::*;
+    use crate::raft::commit_notices::{STREAK_ENTRIES, STREAK_GAP_MAX};
     use crate::raft::types::{Entry, EntryPayload, Vote, log_id};
 
     /// A follower that answers with the number of entries, and its leader.
     struct Link {
         requests: mpsc::Sender<Request>,
+        last: u64,
+        awaited: Arc<AwaitedIndex>,
         answers: futures::stream::BoxStream<'static, Result<Result<usize, ()>, ()>>,
     }
 
@@ -205,15 +199,19 @@ mod tests {
         fn new() -> Self {
             let (requests, waiting) = mpsc::channel(4);
             let send = |request: Request| ready(ready(Ok(Ok(request.entries.len()))).boxed()).boxed();
-            Self { requests, answers: answers(waiting, send).boxed() }
+            let awaited = Arc::default();
+            Self { requests, last: 0, answers: answers(waiting, Arc::clone(&awaited), send).boxed(), awaited }
         }
 
         /// Whether the request is sent at once.
         fn sends(&mut self, entries: usize) -> bool {
-            let entry = |_| Entry { log_id: log_id(Position::new(1, 1)), payload: EntryPayload::Blank };
+            let before = Some(log_id(Position::new(1, self.last)));
+            self.last += entries as u64;
+            let entry =
+                |_| Entry { log_id: log_id(Position::new(1, self.last)), payload: EntryPayload::Blank };
             let (vote, all) = (Vote::new(1, 1), (0..entries).map(entry).collect());
             self.requests
-                .try_send(Request { vote, prev_log_id: None, entries: all, leader_commit: None })
+                .try_send(Request { vote, prev_log_id: before, entries: all, leader_commit: before })
                 .unwrap();
             let answer = self.answers.next().now_or_never();
             answer.inspect(|answer| assert_eq!(*answer, Some(Ok(Ok(entries))))).is_some()
@@ -233,21 +231,51 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn only_a_commit_that_an_entry_follows_closely_is_left_out() {
-        assert_eq!(Link::new().commits_sent(100, HOLD / 10).await, STREAK);
+        assert_eq!(Link::new().commits_sent(100, HOLD / 10).await, STREAK_ENTRIES);
         assert_eq!(Link::new().commits_sent(100, 2 * HOLD).await, 100);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_last_commit_arrives_and_the_next_ones_are_not_held_back() {
-        // The first caller waits for each commit on the follower. The second caller only pauses.
-        for (writes, sent_at_once) in [(STREAK + 1, STREAK_AFTER_MISS), (100, STREAK)] {
+    async fn a_streak_outlasts_one_short_gap_but_no_pause_and_no_second_gap() {
+        for (gaps, sent_at_once) in [
+            (&[3 * HOLD][..], 0),
+            (&[3 * HOLD, 3 * HOLD], STREAK_ENTRIES),
+            (&[STREAK_GAP_MAX], STREAK_ENTRIES),
+        ] {
             let mut link = Link::new();
-            link.commits_sent(writes, HOLD / 10).await;
-            let began = runtime::now();
-            assert_eq!(link.answers.next().await, Some(Ok(Ok(0))));
-            assert!(runtime::now() - began <= 2 * HOLD);
-            assert_eq!(link.commits_sent(2 * STREAK_AFTER_MISS, HOLD / 10).await, sent_at_once);
+            link.commits_sent(100, HOLD / 10).await;
+
+            let mut sent = 0;
+            for gap in gaps {
+                let began = runtime::now();
+                assert_eq!(link.answers.next().await, Some(Ok(Ok(0))));
+                assert!(runtime::now() - began <= 2 * HOLD);
+                sent += link.commits_sent(1, *gap).await;
+            }
+            assert_eq!(sent + link.commits_sent(100, HOLD / 10).await, sent_at_once, "{gaps:?}");
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_follower_gets_the_commits_at_once_that_it_waits_for() {
+        let mut link = Link::new();
+        link.commits_sent(100, HOLD / 10).await;
+
+        link.awaited.raise(103);
+        assert_eq!(link.commits_sent(100, HOLD / 10).await, 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_held_commit_leaves_when_the_follower_begins_to_wait() {
+        let mut link = Link::new();
+        link.commits_sent(100, HOLD / 10).await;
+        let began = runtime::now();
+
+        // The set polls its future again only after a wake-up.
+        let mut waiting = futures::stream::FuturesUnordered::from_iter([link.answers.next()]);
+        assert_eq!(waiting.next().now_or_never(), None);
+        link.awaited.raise(100);
+        assert_eq!((waiting.next().await, runtime::now()), (Some(Some(Ok(Ok(0)))), began));
     }
 
     #[tokio::test(start_paused = true)]

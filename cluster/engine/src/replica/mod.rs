@@ -35,6 +35,7 @@ pub mod description;
 pub mod disk_failure;
 pub mod failover;
 mod former_records;
+pub mod forwarded_writes;
 mod handle;
 pub mod held_views;
 pub mod informants;
