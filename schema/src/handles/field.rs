@@ -129,6 +129,13 @@ impl<R, T> Field<R, T> {
         self.names().join(".")
     }
 
+    /// `None` for a nested field.
+    #[inline]
+    pub(super) fn top_level_name(&self) -> Option<&'static str> {
+        let [name, inner_name, ..] = &self.path.0;
+        inner_name.is_empty().then_some(name)
+    }
+
     #[inline]
     pub(super) fn names(&self) -> &[&'static str] {
         self.path.0.split(|name| name.is_empty()).next().unwrap_or_default()

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::field::Field;
 use crate::error::RecordError;
-use crate::logical::deserializer::read_field;
+use crate::logical::deserializer::{plain_content, read_field};
 use crate::record::typed::Record;
 
 /// An encoded record of type `R`. Reading a text, bytes or a number from it allocates nothing.
@@ -38,6 +38,12 @@ pub struct RecordRef<'a, R> {
 pub trait Lend: sealed::Sealed {
     /// The borrowed value.
     type Ref<'a>: Deserialize<'a>;
+
+    /// The value of a stored text, or of stored bytes.
+    #[doc(hidden)]
+    fn of_content(_: &[u8]) -> Option<Self::Ref<'_>> {
+        None
+    }
 }
 
 mod sealed {
@@ -49,10 +55,20 @@ mod sealed {
 
 impl Lend for String {
     type Ref<'a> = &'a str;
+
+    #[inline]
+    fn of_content(content: &[u8]) -> Option<&str> {
+        std::str::from_utf8(content).ok()
+    }
 }
 
 impl Lend for Vec<u8> {
     type Ref<'a> = &'a [u8];
+
+    #[inline]
+    fn of_content(content: &[u8]) -> Option<&[u8]> {
+        Some(content)
+    }
 }
 
 impl<T: Lend> Lend for Option<T> {
@@ -73,7 +89,15 @@ impl<'a, R: Record> RecordRef<'a, R> {
     /// As [`get`](Self::get).
     #[inline]
     pub fn borrow<T: Lend>(self, field: Field<R, T>) -> Result<T::Ref<'a>, RecordError> {
-        read_field(&R::declaration().layout.root, field.names(), self.bytes)
+        let record = &R::declaration().layout.root;
+        match field
+            .top_level_name()
+            .and_then(|name| plain_content(record, name, self.bytes))
+            .and_then(T::of_content)
+        {
+            Some(value) => Ok(value),
+            None => read_field(record, field.names(), self.bytes),
+        }
     }
 
     /// A field's value.
@@ -89,6 +113,7 @@ impl<'a, R: Record> RecordRef<'a, R> {
     ///
     /// # Errors
     /// As [`Record::decode`].
+    #[inline]
     pub fn to_record(self) -> Result<R, RecordError> {
         R::decode(self.bytes)
     }

@@ -34,6 +34,26 @@ pub(crate) fn read_field<'de, T: Deserialize<'de>>(
     value.map_err(|error| error.within(&path.join(".")))
 }
 
+/// The content of a field with text or bytes, if only text, bytes and integers stand before that field. [`read_field`] handles
+/// all other cases, and explains a failure.
+pub(crate) fn plain_content<'de>(of: &LogicalType, name: &str, bytes: &'de [u8]) -> Option<&'de [u8]> {
+    let LogicalType::Struct(fields) = of else { return None };
+    let mut reader = Reader::new(bytes);
+    for field in fields {
+        match &field.of {
+            LogicalType::String | LogicalType::Bytes => {
+                let content = reader.bytes().ok()?;
+                if field.name == name {
+                    return Some(content);
+                }
+            }
+            LogicalType::Integer(integer) if integer.bits <= 64 => drop(reader.u64().ok()?),
+            _ => return None,
+        }
+    }
+    None
+}
+
 /// Reads up to the field at this path, and returns its type.
 fn find_field<'t>(
     mut of: &'t LogicalType,
@@ -165,6 +185,7 @@ impl<'de> de::Deserializer<'de> for One<'_, 'de> {
         // The usual fields need no call.
         let start = match of {
             LogicalType::String => return visitor.visit_borrowed_str(self.reader.string()?),
+            LogicalType::Bytes => return visitor.visit_borrowed_bytes(self.reader.bytes()?),
             LogicalType::Integer(Integer { signed: false, bits: ..=64, .. }) => {
                 return visitor.visit_u64(self.reader.u64()?);
             }

@@ -188,6 +188,7 @@ impl<'a> Reader<'a> {
         if self.rest.is_empty() { Ok(()) } else { Err(RecordError::TrailingBytes { bytes: self.rest.len() }) }
     }
 
+    #[cold]
     pub(crate) fn malformed(&self, field_type: &FieldType, problem: &'static str) -> RecordError {
         RecordError::Malformed { field: String::new(), expected: field_type.to_string(), problem }
     }
@@ -197,12 +198,21 @@ impl<'a> Reader<'a> {
         byte.ok_or_else(|| self.malformed(field_type, ENDS_EARLY))
     }
 
+    #[inline]
     fn take(&mut self, count: u64, field_type: &FieldType) -> Result<&'a [u8], RecordError> {
         let taken = usize::try_from(count).ok().and_then(|count| self.rest.split_off(..count));
         taken.ok_or_else(|| self.malformed(field_type, ENDS_EARLY))
     }
 
+    #[inline]
     fn varint(&mut self, field_type: &FieldType) -> Result<u64, RecordError> {
+        let [value @ 0..0x80, rest @ ..] = self.rest else { return self.long_varint(field_type) };
+        self.rest = rest;
+        Ok(u64::from(*value))
+    }
+
+    #[inline(never)]
+    fn long_varint(&mut self, field_type: &FieldType) -> Result<u64, RecordError> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
             let byte = self.byte(field_type)?;
@@ -261,6 +271,7 @@ impl<'a> Reader<'a> {
         }
     }
 
+    #[inline]
     pub(crate) fn u64(&mut self) -> Result<u64, RecordError> {
         self.varint(&FieldType::U64)
     }
@@ -281,6 +292,7 @@ impl<'a> Reader<'a> {
         self.text(&FieldType::String)
     }
 
+    #[inline]
     pub(crate) fn bytes(&mut self) -> Result<&'a [u8], RecordError> {
         let length = self.varint(&FieldType::Bytes)?;
         self.take(length, &FieldType::Bytes)

@@ -27,6 +27,8 @@ pub struct TableBuilder {
     writer: Option<GenerationWriter>,
     threads: Arc<dyn Threads>,
     target: Target,
+    /// Of the source's table.
+    size: TableSize,
     progress: Received,
     digest: TableDigest,
 }
@@ -77,7 +79,16 @@ impl TableBuilder {
             _ => Target::Ordered(OrderedBuilder::new()),
         };
         let (progress, digest) = (Received::default(), TableDigest::default());
-        Self { id, def, writer, threads: Arc::clone(threads), target, progress, digest }
+        Self {
+            id,
+            def,
+            writer,
+            threads: Arc::clone(threads),
+            target,
+            size: TableSize::default(),
+            progress,
+            digest,
+        }
     }
 
     /// The table this builds a copy of.
@@ -85,12 +96,13 @@ impl TableBuilder {
         self.id
     }
 
-    /// Before the first chunk: the source has this [`order_seed`](crate::TableView::order_seed). A set takes it over, and is
+    /// After [`Self::expect_size`]: the source has this [`order_seed`](crate::TableView::order_seed). A set takes it over, and is
     /// then built from one end to the other.
     #[doc(hidden)]
     pub fn expect_order(&mut self, seed: u64) {
         if matches!(self.target, Target::Hashed(_)) && self.progress.records == 0 {
-            self.target = Target::Hashed(HashedBuilder::in_order_of(seed));
+            self.target =
+                Target::Hashed(HashedBuilder::in_order_of(seed, self.size.records, self.size.bytes));
         }
     }
 
@@ -100,6 +112,7 @@ impl TableBuilder {
     /// The table cannot fit on the volume.
     #[doc(hidden)]
     pub fn expect_size(&mut self, size: TableSize) -> Result<(), StoreError> {
+        self.size = size;
         let writer = if let Target::Disk(disk) = &mut self.target {
             Some(&mut disk.writer)
         } else {

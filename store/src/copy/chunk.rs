@@ -9,17 +9,11 @@ use tabularaft_schema::TableId;
 
 use super::error::ChunkError;
 use crate::data_dir::incarnation::Incarnation;
-use crate::error::StoreError;
 use crate::os::checksummed::{self};
 use crate::table::digest::TableDigest;
-use crate::table::range::TableRange;
 use crate::table::row::RowRef;
-use crate::table::stored_record::StoredRecord;
 
-const FORMAT: u8 = 1;
-
-/// The most bytes that a record takes in a chunk besides key and value.
-const RECORD_OVERHEAD_BYTES: usize = 40;
+pub(super) const FORMAT: u8 = 1;
 
 /// Some records of a table, packed to be sent.
 #[derive(Debug, Clone)]
@@ -59,36 +53,6 @@ pub(super) struct WireRecord<'a> {
 }
 
 impl CopyChunk {
-    /// Packs what `records` gives, up to about `bytes_max`, but at least one record if there is any.
-    pub(crate) fn take(
-        table: TableId,
-        after: Option<&[u8]>,
-        bytes_max: usize,
-        mut records: TableRange<'_>,
-    ) -> Result<Self, StoreError> {
-        let mut taken: Vec<StoredRecord<'_>> = Vec::new();
-        let mut bytes = 0;
-        let mut more = false;
-        for record in &mut records {
-            let record = record?;
-            bytes += record.key().len() + record.value().len() + RECORD_OVERHEAD_BYTES;
-            if bytes > bytes_max && !taken.is_empty() {
-                more = true;
-                break;
-            }
-            taken.push(record);
-        }
-        let next = taken.last().filter(|_| more).map(|record| record.key().to_vec());
-        let wire = WireChunk {
-            table,
-            after,
-            next: next.as_deref(),
-            records: taken.iter().map(WireRecord::of).collect(),
-        };
-        let bytes = wire.seal().into();
-        Ok(Self { records: taken.len() as u64, bytes, next })
-    }
-
     /// The same without its last record, and sealed again: what a source with damaged memory would send. Only the
     /// digest of the whole table reveals it.
     #[cfg(feature = "test-hooks")]
@@ -97,7 +61,7 @@ impl CopyChunk {
     pub fn without_last_record(self) -> Self {
         let Ok(mut wire) = WireChunk::read(&self.bytes) else { return self };
         let lost = u64::from(wire.records.pop().is_some());
-        let bytes = wire.seal().into();
+        let bytes = checksummed::seal(FORMAT, &wire).into();
         Self { records: self.records - lost, bytes, next: self.next }
     }
 }
@@ -105,10 +69,6 @@ impl CopyChunk {
 impl<'a> WireChunk<'a> {
     pub(super) fn read(bytes: &'a [u8]) -> Result<Self, ChunkError> {
         checksummed::unseal(FORMAT, bytes).map_err(ChunkError::Unreadable)
-    }
-
-    fn seal(&self) -> Vec<u8> {
-        checksummed::seal(FORMAT, self)
     }
 
     pub(crate) fn digest_into(&self, digest: &mut TableDigest) {
@@ -119,17 +79,6 @@ impl<'a> WireChunk<'a> {
 }
 
 impl<'a> WireRecord<'a> {
-    fn of(record: &'a StoredRecord<'_>) -> Self {
-        let row = record.row();
-        Self {
-            key: record.key(),
-            version: row.version(),
-            owner: row.owner(),
-            value: row.value(),
-            record_version: row.record_version(),
-        }
-    }
-
     pub(super) fn row(&self) -> RowRef<'a> {
         RowRef::new(self.version, self.owner, self.value).with_record_version(self.record_version)
     }

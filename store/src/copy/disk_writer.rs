@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::row_sorter::RowSorter;
 use crate::checkpoint::{DiskTable, GenerationWriter, WrittenTree};
 use crate::error::StoreError;
-use crate::maps::{MemoryTable, OrderedBuilder, OrderedMap};
+use crate::maps::{MemoryTable, OrderedMap, PageBuilder};
 use crate::os::activity::note_step;
 use crate::os::threads::{self, Threads};
 use crate::sort::{SortSpace, is_lack_of_room};
@@ -106,12 +106,13 @@ pub(crate) fn write_table(
 
     records.sorted(|sorted| {
         let mut sorted = sorted.peekable();
-        let mut batch = next_batch(&mut sorted);
+        let mut batch = next_batch(&mut sorted, PageBuilder::default());
+        let mut spare = PageBuilder::default();
         while sorted.peek().is_some() {
-            let write = move || writer.write(batch.iter()).map(|()| writer);
+            let write = move || writer.write(batch.iter()).map(|()| (writer, batch));
             let (next, written) =
-                threads::both(threads, "tabularaft-copy", || next_batch(&mut sorted), write)?;
-            writer = written?;
+                threads::both(threads, "tabularaft-copy", || next_batch(&mut sorted, spare), write)?;
+            (writer, spare) = written?;
             batch = next;
             note_step();
         }
@@ -122,16 +123,17 @@ pub(crate) fn write_table(
     })
 }
 
-/// The records of one transaction.
-fn next_batch<'r>(sorted: &mut impl Iterator<Item = (&'r [u8], RowRef<'r>)>) -> OrderedMap {
-    let mut batch = OrderedBuilder::new();
-    let mut bytes = 0;
+/// The records of one transaction, in the memory of an earlier batch.
+fn next_batch<'r>(
+    sorted: &mut impl Iterator<Item = (&'r [u8], RowRef<'r>)>,
+    mut batch: PageBuilder,
+) -> PageBuilder {
+    batch.clear();
     for (key, row) in sorted {
-        batch.push(key, row).expect("the records are sorted, and each key comes once");
-        bytes += key.len() + row.encoded_bytes();
-        if bytes >= BATCH_BYTES {
+        batch.push(key, row);
+        if batch.record_bytes() >= BATCH_BYTES {
             break;
         }
     }
-    batch.finish()
+    batch
 }

@@ -3,6 +3,7 @@
 mod builder;
 mod catch_up;
 mod chunk;
+pub(crate) mod chunk_writer;
 mod disk_writer;
 mod error;
 mod loaded_table;

@@ -30,5 +30,6 @@ pub(crate) use hashed::{RecordBatch, STAGED_KEYS};
 pub(crate) use heap::allocation_bytes;
 pub(crate) use ordered::leading_number;
 pub use ordered::{NotAscending, OrderedBuilder, OrderedMap, OrderedRange, excludes_all};
+pub(crate) use page_builder::PageBuilder;
 pub(crate) use sorted::{in_key_order, sort_keys};
 pub use table::{MemoryTable, TableIter};

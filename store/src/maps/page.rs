@@ -16,10 +16,9 @@ use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::table::row::{Row, RowRef};
-
 use super::heap;
 use super::record::{fill_record, read_record, record_bytes, small, split_key, take, touch, touch_front};
+use crate::table::row::{Row, RowRef};
 
 const FRONT_BYTES: usize = 8;
 const ENTRY_BYTES: usize = 8;
@@ -45,8 +44,6 @@ pub(super) struct Parts<'a> {
 }
 
 /// As a little-endian number: in the upper half the record's head, in the lower where it ends among the records.
-///
-/// So entries sort as numbers, and comparing them with a head needs no unpacking.
 type Entry = [u8; ENTRY_BYTES];
 
 impl Page {
@@ -94,6 +91,12 @@ impl Page {
         Arc::strong_count(&self.bytes)
     }
 
+    /// Loads the front of the page, with the entries of a usual page.
+    #[inline]
+    pub(super) fn touch_entries(&self) -> usize {
+        touch_front(&self.bytes)
+    }
+
     /// Loads the records at these positions, as far as there are any.
     #[inline]
     pub(super) fn touch_records(&self, positions: Range<usize>) -> usize {
@@ -121,7 +124,7 @@ impl Page {
     }
 
     /// The key and the row at a position below `len`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn record(&self, position: usize) -> (&[u8], RowRef<'_>) {
         read_record(self.parts().record(position))
     }
@@ -334,8 +337,8 @@ impl<'a> Parts<'a> {
 /// A binary search in such a short run would wait for one cache line after the other; counting loads them all at once.
 #[inline]
 fn heads_below(entries: &[Entry], head: u32) -> usize {
-    let limit = u64::from(head) << 32;
-    entries.iter().filter(|entry| u64::from_le_bytes(**entry) < limit).count()
+    // Every processor compares and adds several numbers of 32 bits at once.
+    entries.iter().map(|entry| u32::from(entry_head(entry) < head)).sum::<u32>() as usize
 }
 
 /// Takes the records at some positions out, and puts one in their place.
@@ -376,7 +379,8 @@ fn entry(head: u32, end: usize) -> Entry {
 
 #[inline]
 fn entry_head(entry: &Entry) -> u32 {
-    (u64::from_le_bytes(*entry) >> 32) as u32
+    let [_, _, _, _, head @ ..] = *entry;
+    u32::from_le_bytes(head)
 }
 
 #[inline]

@@ -65,7 +65,7 @@ pub(super) fn split_key(record: &[u8]) -> (&[u8], &[u8]) {
 }
 
 /// The key and the row of a record that [`write_record`] has written.
-#[inline]
+#[inline(always)]
 pub(super) fn read_record(record: &[u8]) -> (&[u8], RowRef<'_>) {
     let (key, row) = split_key(record);
     (key, RowRef::from_bytes(row).expect("records end with encoded rows"))

@@ -1,7 +1,8 @@
 //! Sorting many keys that lie scattered in memory.
 
-use super::hashed::STAGED_KEYS;
+use super::hashed::{HashedMap, STAGED_KEYS};
 use super::ordered::leading_number;
+use super::record::{read_record, split_key, touch_front};
 use super::table::MemoryTable;
 use crate::table::row::RowRef;
 
@@ -10,16 +11,50 @@ pub(crate) type SortedKey<'k> = (u64, &'k [u8]);
 
 /// The keys in ascending order, each once.
 pub(crate) fn sort_keys<'k>(keys: impl Iterator<Item = &'k [u8]>, count: usize) -> Vec<SortedKey<'k>> {
-    let mut sorted = Vec::with_capacity(count);
-    sorted.extend(keys.map(|key| (0, key)));
-    let first = sorted.first().map_or(&[][..], |(_, key)| key);
-    let shared = sorted.iter().fold(first.len(), |shared, (_, key)| {
-        first.iter().zip(*key).take(shared).take_while(|(first, other)| first == other).count()
-    });
-    sorted.iter_mut().for_each(|(number, key)| *number = leading_number(key.split_at(shared).1));
-    sorted.sort_unstable();
+    let mut sorted = sort_by_keys(keys, count, |key| key);
     sorted.dedup();
     sorted
+}
+
+/// Each item behind eight bytes of its key.
+fn sort_by_keys<'k>(
+    items: impl Iterator<Item = &'k [u8]>,
+    count: usize,
+    key_of: impl Fn(&[u8]) -> &[u8],
+) -> Vec<(u64, &'k [u8])> {
+    let mut sorted = Vec::with_capacity(count);
+    sorted.extend(items.map(|item| (0, item)));
+
+    let first = sorted.first().map_or(&[][..], |(_, item)| key_of(item));
+    let shared = sorted.iter().try_fold(first.len(), |shared, (_, item)| {
+        let same = first.iter().zip(key_of(item)).take(shared).take_while(|(first, other)| first == other);
+        Some(same.count()).filter(|shared| *shared > 0)
+    });
+    for (number, item) in &mut sorted {
+        *number = leading_number(key_of(item).split_at(shared.unwrap_or(0)).1);
+    }
+
+    sorted.sort_unstable_by_key(|(number, _)| *number);
+    for alike in sorted.chunk_by_mut(|left, right| left.0 == right.0) {
+        alike.sort_unstable_by_key(|(_, item)| key_of(item));
+    }
+    sorted
+}
+
+/// Calls `read` with all records of a set in key order.
+pub(super) fn read_sorted<'a, T>(
+    set: &'a HashedMap,
+    read: impl FnOnce(&mut dyn Iterator<Item = (&'a [u8], RowRef<'a>)>) -> T,
+) -> T {
+    let mut all = set.iter();
+    let sorted =
+        sort_by_keys(std::iter::from_fn(|| all.next_record()), set.len(), |record| split_key(record).0);
+
+    let staged = sorted.chunks(STAGED_KEYS).flat_map(|staged| {
+        std::hint::black_box(staged.iter().map(|(_, record)| touch_front(record)).sum::<usize>());
+        staged
+    });
+    read(&mut staged.map(|(_, record)| read_record(record)))
 }
 
 /// The keys, each with its row if the table has one.

@@ -1,9 +1,8 @@
 use std::ops::Bound;
 
-use crate::table::row::{Row, RowRef};
-
-use super::sorted::{in_key_order, sort_keys};
+use super::sorted::read_sorted;
 use super::{HashedIter, HashedMap, OrderedMap, OrderedRange};
+use crate::table::row::{Row, RowRef};
 
 /// The records of one table in memory, in the structure its kind asks for. A clone takes nanoseconds.
 #[derive(Clone, Debug)]
@@ -107,11 +106,10 @@ impl MemoryTable {
         &'a self,
         read: impl FnOnce(&mut dyn Iterator<Item = (&'a [u8], RowRef<'a>)>) -> T,
     ) -> T {
-        if let Self::Ordered(map) = self {
-            return read(&mut map.iter());
+        match self {
+            Self::Hashed(map) => read_sorted(map, read),
+            Self::Ordered(map) => read(&mut map.iter()),
         }
-        let keys = sort_keys(self.iter().map(|(key, _)| key), self.len());
-        read(&mut in_key_order(&keys, self).filter_map(|(key, row)| Some((key, row?))))
     }
 
     /// The records that follow `key` in the table's own order, or all of them.

@@ -314,7 +314,7 @@ fn a_set_loaded_in_bulk_is_as_large_as_one_that_was_inserted() {
 #[test]
 fn a_set_with_the_seed_of_another_is_built_from_its_records_in_any_order() {
     let (mut source, row) = (HashedMap::with_seed(7), RowRef::new(1, None, &[1; 100]));
-    let (mut in_order, mut scrambled) = (HashedBuilder::in_order_of(7), HashedBuilder::in_order_of(7));
+    let [mut in_order, mut scrambled] = [(); 2].map(|()| HashedBuilder::in_order_of(7, 20_000, 2_300_000));
     for key in (0..20_000).map(scattered) {
         source.insert(&key, row);
         scrambled.push(&key, row);
@@ -323,6 +323,29 @@ fn a_set_with_the_seed_of_another_is_built_from_its_records_in_any_order() {
     for built in [in_order.finish(), scrambled.finish()] {
         assert!(built.iter().eq(source.iter()) && built.seed() == source.seed());
         assert_eq!([built.heap_bytes(), built.recount_heap_bytes()], [source.folded().heap_bytes(); 2]);
+    }
+}
+
+#[test]
+fn a_set_is_copied_whole_whatever_size_was_announced() {
+    for (records, value_bytes) in [(0, 0), (3_000, 100), (300, 2_000), (9, 70_000)] {
+        let value = vec![1; value_bytes];
+        let mut source = HashedMap::with_seed(7);
+        (0..records)
+            .for_each(|number| drop(source.insert(&scattered(number), RowRef::new(number, None, &value))));
+
+        for announced in [0, records / 9, records, 50 * records] {
+            let mut builder = HashedBuilder::in_order_of(7, announced, announced * value_bytes as u64);
+            source.iter().chain(source.iter().last()).for_each(|(key, row)| builder.push(key, row));
+            let mut copy = builder.finish();
+            assert!(copy.iter().eq(source.iter()));
+            assert_eq!((copy.len(), copy.payload_bytes()), (source.len(), source.payload_bytes()));
+
+            for (number, (key, row)) in source.iter().enumerate() {
+                assert!(number % 100 != 0 || copy.heap_bytes() == copy.recount_heap_bytes());
+                assert_eq!(copy.remove(key), Some(row.to_row()));
+            }
+        }
     }
 }
 

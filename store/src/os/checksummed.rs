@@ -39,9 +39,16 @@ pub enum SealError {
 
 /// Seals `value` as version `version` of its format.
 pub(crate) fn seal<T: Serialize>(version: u8, value: &T) -> Vec<u8> {
+    seal_with_tail(version, value, &[])
+}
+
+/// As [`seal`], for a value whose last part is encoded already.
+pub(crate) fn seal_with_tail<T: Serialize>(version: u8, head: &T, tail: &[u8]) -> Vec<u8> {
     let start = vec![version, 0, 0, 0, 0];
     let mut bytes =
-        postcard::to_io(value, start).expect("sealed values have only types that postcard encodes");
+        postcard::to_io(head, start).expect("sealed values have only types that postcard encodes");
+    bytes.extend_from_slice(tail);
+
     let crc = checksum_around(&bytes, 1);
     put(&mut bytes, 1, &crc.to_le_bytes());
     bytes

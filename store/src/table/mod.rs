@@ -16,6 +16,7 @@ pub(crate) mod load_disc_only;
 pub(crate) mod load_marker;
 pub(crate) mod local_file;
 pub(crate) mod local_tables;
+mod lookups;
 pub(crate) mod migrated_record;
 pub(crate) mod mode_change;
 pub(crate) mod range;

@@ -104,7 +104,18 @@ impl<'a> RowRef<'a> {
     #[inline]
     pub fn from_bytes(bytes: &'a [u8]) -> Option<Self> {
         let (&[flags, version @ ..], value) = bytes.split_first_chunk::<PLAIN_HEADER_BYTES>()?;
-        let mut row = Self::new(u64::from_le_bytes(version), None, value);
+        let version = u64::from_le_bytes(version);
+        if flags == PLAIN {
+            Some(Self::new(version, None, value))
+        } else {
+            Self::with_longer_header(flags, version, value)
+        }
+    }
+
+    /// Reads an owner and a record version. Not inlined, so that the reading of other rows is small enough for that.
+    #[inline(never)]
+    fn with_longer_header(flags: u8, version: u64, rest: &'a [u8]) -> Option<Self> {
+        let mut row = Self::new(version, None, rest);
         if flags & OWNED != 0 {
             let (owner, value) = postcard::take_from_bytes(row.value).ok()?;
             row = Self { owner: Some(owner), value, ..row };
@@ -165,9 +176,14 @@ impl<'a> RowRef<'a> {
     /// Appends the stored form to `out`.
     #[inline]
     pub fn write_to(&self, out: &mut Vec<u8>) {
-        let (header, header_bytes) = self.header();
-        out.reserve(header_bytes + self.value.len());
-        out.extend_from_slice(header.split_at(header_bytes).0);
+        out.reserve(self.encoded_bytes());
+        if self.flags() == PLAIN {
+            out.push(PLAIN);
+            out.extend_from_slice(&self.version.to_le_bytes());
+        } else {
+            let (header, header_bytes) = self.header();
+            out.extend_from_slice(header.split_at(header_bytes).0);
+        }
         out.extend_from_slice(self.value);
     }
 
@@ -196,6 +212,7 @@ impl<'a> RowRef<'a> {
 }
 
 /// Returns how many bytes it has written.
+#[inline(never)]
 fn write_varints(numbers: &impl serde::Serialize, out: &mut [u8]) -> usize {
     postcard::to_slice(numbers, out).expect("a header has room for the longest numbers").len()
 }

@@ -4,14 +4,15 @@ use std::borrow::Cow;
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, Weak};
 
-use tabularaft_schema::{CopyMode, IndexValues, Key, Layout, TableDef, TableId, TableKind, Upgrade};
+use tabularaft_schema::{CopyMode, IndexValues, Key, Layout, TableDef, TableId, Upgrade};
 
 use super::first_save::FirstSave;
 use crate::copy::CopyChunk;
+use crate::copy::chunk_writer::ChunkWriter;
 use crate::entry::position::LogIndex;
 use crate::error::StoreError;
 use crate::indexes::{self, BuildProgress, IndexReadError, IndexState, IndexView};
-use crate::maps::{MemoryTable, STAGED_KEYS};
+use crate::maps::MemoryTable;
 use crate::table::bag_key::key_of_storage_key;
 use crate::table::bounds::{ALL_KEYS, KeyBounds};
 use crate::table::content_digest::ContentDigest;
@@ -19,7 +20,7 @@ use crate::table::digest::TableDigest;
 use crate::table::disk_records::DiskRecords;
 use crate::table::migrated_record::record_of;
 use crate::table::range::TableRange;
-use crate::table::row::{Row, RowRef};
+use crate::table::row::RowRef;
 use crate::table::sorted_scan;
 use crate::table::stored_record::StoredRecord;
 
@@ -71,6 +72,7 @@ impl TableView {
     }
 
     /// The table's definition.
+    #[inline]
     pub fn def(&self) -> &Arc<TableDef> {
         &self.def
     }
@@ -190,78 +192,6 @@ impl TableView {
         }
     }
 
-    /// The row under a storage key.
-    ///
-    /// # Errors
-    /// The table is still loading, or the disk cannot be read.
-    pub fn get(&self, key: &[u8]) -> Result<Option<Row>, StoreError> {
-        self.readable()?;
-        match &self.records {
-            Records::Memory(records) => Ok(records.get(key).map(|row| row.to_row())),
-            Records::Disk(records) => records.get(key),
-        }
-    }
-
-    /// Calls `read` with the row under a storage key; the row of a table in memory is not copied.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub fn get_with<R>(
-        &self,
-        key: &[u8],
-        read: impl FnOnce(RowRef<'_>) -> R,
-    ) -> Result<Option<R>, StoreError> {
-        self.readable()?;
-        match &self.records {
-            Records::Memory(records) => Ok(records.get(key).map(read)),
-            Records::Disk(records) => Ok(records.get(key)?.map(|row| read(row.as_row_ref()))),
-        }
-    }
-
-    /// The keys, for lookups one after the other. Their records are loaded into the processor's cache some at a time, which
-    /// takes about half as long as waiting for each.
-    #[doc(hidden)]
-    pub fn staged<'k, K: AsRef<[u8]>>(&self, keys: &'k [K]) -> impl Iterator<Item = &'k [u8]> {
-        keys.chunks(STAGED_KEYS).flat_map(|keys| {
-            let keys = keys.iter().map(K::as_ref);
-            if let Records::Memory(records) = &self.records {
-                records.prefetch(keys.clone(), false);
-            }
-            keys
-        })
-    }
-
-    /// All records under an encoded key: any number in a bag, at most one otherwise.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get).
-    pub fn get_all(&self, key: &[u8]) -> Result<Vec<StoredRecord<'_>>, StoreError> {
-        if self.def.kind == TableKind::Bag {
-            return self.prefix(key).collect();
-        }
-        let row = self.get(key)?;
-        Ok(row.map(|row| StoredRecord::owned(key.to_vec(), row)).into_iter().collect())
-    }
-
-    /// As [`get_all`](Self::get_all), but returns what `read` makes of each row; rows in memory are not copied.
-    ///
-    /// # Errors
-    /// As [`get`](Self::get), or the first error of `read`.
-    pub fn get_all_with<R, E: From<StoreError>>(
-        &self,
-        key: &[u8],
-        mut read: impl FnMut(RowRef<'_>) -> Result<R, E>,
-    ) -> Result<Vec<R>, E> {
-        self.readable()?;
-        match &self.records {
-            Records::Memory(MemoryTable::Ordered(records)) if self.def.kind == TableKind::Bag => {
-                records.with_prefix(key).map(|(_, row)| read(row)).collect()
-            }
-            Records::Memory(records) => records.get(key).into_iter().map(read).collect(),
-            Records::Disk(_) => self.get_all(key)?.iter().map(|record| read(record.row())).collect(),
-        }
-    }
-
     /// The records whose storage keys begin with `prefix`.
     pub fn prefix(&self, prefix: &[u8]) -> TableRange<'_> {
         let end = Key::successor_of_prefix(prefix);
@@ -325,6 +255,15 @@ impl TableView {
     /// As [`record_bytes`](Self::record_bytes).
     #[inline]
     pub fn record_of<'r>(&self, row: RowRef<'r>) -> Result<Cow<'r, [u8]>, StoreError> {
+        if row.record_version() == self.def.shape.version {
+            Ok(Cow::Borrowed(row.value()))
+        } else {
+            self.migrated(row)
+        }
+    }
+
+    #[cold]
+    fn migrated<'r>(&self, row: RowRef<'r>) -> Result<Cow<'r, [u8]>, StoreError> {
         Ok(record_of(&self.def, self.upgrade.as_deref(), row)?)
     }
 
@@ -372,7 +311,19 @@ impl TableView {
     /// As [`get`](Self::get).
     pub fn chunk_after(&self, cursor: Option<&[u8]>, bytes_max: usize) -> Result<CopyChunk, StoreError> {
         self.readable()?;
-        CopyChunk::take(self.id, cursor, bytes_max, self.records.iter_after(cursor))
+        let mut chunk = ChunkWriter::new(bytes_max);
+
+        if let Records::Memory(records) = &self.records {
+            records.iter_after(cursor).all(|(key, row)| chunk.push(key, row));
+        } else {
+            for record in self.records.iter_after(cursor) {
+                let record = record?;
+                if !chunk.push(record.key(), record.row()) {
+                    break;
+                }
+            }
+        }
+        Ok(chunk.finish(self.id, cursor))
     }
 
     /// What the order of the chunks' records depends on, if this is a set in memory. For
@@ -385,7 +336,8 @@ impl TableView {
         }
     }
 
-    fn readable(&self) -> Result<(), StoreError> {
+    #[inline]
+    pub(super) fn readable(&self) -> Result<(), StoreError> {
         match self.state {
             CopyState::Ready => Ok(()),
             CopyState::Loading { .. } => Err(StoreError::TableLoading { table: self.def.name.clone() }),

@@ -33,7 +33,7 @@ pub fn decoded<R: Record>(
 
 /// All records under an encoded key.
 pub fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
-    copy.get_all_with(key, |row| decode(copy, &copy.record_of(row)?))
+    copy.get_all_with(key, |row| lend(copy, row, |record| Ok(record.to_record()?)))
 }
 
 /// Lends a row as a record of the type.
@@ -43,6 +43,24 @@ pub fn lend<R: Record, T>(
     row: RowRef<'_>,
     read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
 ) -> Result<T, ReadError> {
+    let converted;
+    let record = if is_encoded_as::<R>(copy, row) {
+        row.value()
+    } else {
+        converted = in_encoding_of::<R>(copy, row)?;
+        &converted
+    };
+    read(RecordRef::of_encoded(record))
+}
+
+/// Whether the row needs neither a migration nor a conversion.
+#[inline(always)]
+fn is_encoded_as<R: Record>(copy: &TableView, row: RowRef<'_>) -> bool {
+    row.record_version() == copy.def().shape.version && copy.layout().encodes_as(&R::declaration().layout)
+}
+
+#[cold]
+fn in_encoding_of<R: Record>(copy: &TableView, row: RowRef<'_>) -> Result<Vec<u8>, ReadError> {
     let record = copy.record_of(row)?;
-    read(RecordRef::of_encoded(&R::declaration().converted::<R>(copy.def(), copy.layout(), &record)?))
+    Ok(R::declaration().converted::<R>(copy.def(), copy.layout(), &record)?.into_owned())
 }

@@ -116,7 +116,7 @@ impl IndexWalk {
         let span = Span { bounds: self.bounds(reading.copy, entries.keys())?, reverse: self.reverse };
         entries.read(reading.copy, &span, self.limit, |index, part| {
             let mut next = ControlFlow::Continue(());
-            reading.scan_index(index, part, &mut |entry, record| {
+            reading.scan_index(index, part, self.limit, &mut |entry, record| {
                 if !self.skips(reading.copy, index, record) {
                     next = visit(entry, record)?;
                 }

@@ -94,7 +94,7 @@ impl Pager<'_> {
         if excludes_all(span.bounds.as_bytes()) {
             return Ok(());
         }
-        reading.scan_index(index, &span, &mut |entry, record| {
+        reading.scan_index(index, &span, self.limits.records, &mut |entry, record| {
             self.offer_under(Arrival::ByPlace, entry.value(), entry.storage_key(), record, passes)
         })
     }
@@ -117,7 +117,7 @@ impl Pager<'_> {
         }
         let reading = self.reading;
         let span = Span { bounds, reverse: self.reverse };
-        reading.scan_index(index, &span, &mut |entry, record| {
+        reading.scan_index(index, &span, self.limits.records, &mut |entry, record| {
             self.offer(arrival, entry.storage_key(), record, passes)
         })
     }

@@ -179,7 +179,7 @@ impl Prepared {
             let span = Span { bounds: bounds.clone(), reverse: self.reverse };
             match index {
                 Some(index) => reading
-                    .scan_index(index, &span, &mut |entry, record| once(entry.storage_key(), record))?,
+                    .scan_index(index, &span, 1, &mut |entry, record| once(entry.storage_key(), record))?,
                 None => reading.scan(&span, &mut once)?,
             }
             if next.is_break() {

@@ -84,7 +84,9 @@ fn own_writes_hide_the_records_of_a_bag_by_their_migrated_form() {
         let (mut by_key, mut by_index) = (Vec::new(), Vec::new());
         read_after(&NodeConfig::default(), &view, copy, &written, |reading| {
             reading.scan(&span, &mut |_, record| collect(&mut by_key, record)).unwrap();
-            reading.scan_index(&index, &span, &mut |_, record| collect(&mut by_index, record)).unwrap();
+            reading
+                .scan_index(&index, &span, usize::MAX, &mut |_, record| collect(&mut by_index, record))
+                .unwrap();
         });
         for mut scores in [by_key, by_index] {
             scores.sort_unstable();

@@ -82,11 +82,23 @@ impl<'t> Reading<'t> {
         key: &Bytes,
         visit: &mut dyn FnMut(&[u8]) -> Next,
     ) -> Result<(), ReadError> {
-        if self.copy.def().kind == TableKind::Bag {
+        if self.copy.def().kind != TableKind::Bag {
+            return self.record(key, visit)?.transpose().map(drop);
+        }
+        if self.is_in_transaction() {
             let span = Span { bounds: IndexBounds::prefix(key), reverse: false };
             return self.scan(&span, &mut |_, record| visit(record));
         }
-        self.record(key, visit)?.transpose().map(drop)
+
+        let mut outcome = Ok(());
+        self.copy.visit_bag(key, |row| {
+            let next = self.copy.record_of(row).map_err(ReadError::from).and_then(|record| visit(&record));
+            next.unwrap_or_else(|error| {
+                outcome = Err(error);
+                ControlFlow::Break(())
+            })
+        })?;
+        outcome
     }
 
     /// The record as the transaction's own writes leave it. If they are based on the view, that is a read.

@@ -1,12 +1,13 @@
 //! Reads one table through a secondary index, with a transaction's own writes.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use tabularaft_engine::error::ReadError;
 use tabularaft_engine::write::Space;
 use tabularaft_schema::IndexValues;
-use tabularaft_store::{IndexEntry, IndexView, key_of_storage_key};
+use tabularaft_store::{IndexEntry, IndexView, TableView, key_of_storage_key};
 
 use super::reading::{Next, Reached, Reading, Span, written_key};
 
@@ -27,13 +28,18 @@ impl OwnEntry {
 type Visit<'v> = &'v mut dyn FnMut(IndexEntry<'_>, &[u8]) -> Next;
 
 impl Reading<'_> {
-    /// Passes the records of the span to `visit` in the order of their values, until it returns `Break`.
+    /// Passes the records of the span to `visit` in the order of their values, until it returns `Break`. The
+    /// first `expected` records are worth loading in advance.
     pub(crate) fn scan_index(
         &self,
         index: &IndexView,
         span: &Span,
+        expected: usize,
         visit: Visit<'_>,
     ) -> Result<(), ReadError> {
+        if self.state.is_none() && !self.copy.is_ordered() && !index.is_stored() {
+            return self.visit_in_stages(index, span, expected, visit);
+        }
         if self.state.is_none() {
             return self.visit_view(index, span, visit);
         }
@@ -46,11 +52,51 @@ impl Reading<'_> {
         self.end_scan(Space::Index(index.def().name.as_str().into()), span, reached)
     }
 
+    /// The records of a set lie scattered in memory, so several are loaded together.
+    fn visit_in_stages(
+        &self,
+        index: &IndexView,
+        span: &Span,
+        expected: usize,
+        visit: Visit<'_>,
+    ) -> Result<(), ReadError> {
+        let mut entries = index.entries(&span.bounds, span.reverse);
+        let mut places = [IndexEntry::of(&[], &[]); TableView::STAGED_KEYS];
+        let mut stage_len = expected.max(1);
+
+        loop {
+            let mut count = 0;
+            for (place, entry) in places.iter_mut().take(stage_len).zip(&mut entries) {
+                *place = entry;
+                count += 1;
+            }
+
+            stage_len = stage_len.saturating_mul(2);
+
+            let (stage, _) = places.split_at(count);
+            match count {
+                0 => return Ok(()),
+                1 => {}
+                _ => self.copy.prefetch(stage.iter().map(IndexEntry::storage_key)),
+            }
+            for entry in stage {
+                if self.visit_entry(*entry, visit)?.is_break() {
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    #[inline]
+    fn visit_entry(&self, entry: IndexEntry<'_>, visit: Visit<'_>) -> Next {
+        let visited =
+            self.copy.get_with(entry.storage_key(), |row| visit(entry, &self.copy.record_of(row)?))?;
+        visited.unwrap_or(Ok(ControlFlow::Continue(())))
+    }
+
     fn visit_view(&self, index: &IndexView, span: &Span, visit: Visit<'_>) -> Result<(), ReadError> {
         for entry in index.try_entries(&span.bounds, span.reverse) {
-            let entry = entry?;
-            let next = self.stored(entry.storage_key(), |record, _| visit(entry.entry(), record))?;
-            if next.transpose()?.is_some_and(|next| next.is_break()) {
+            if self.visit_entry(entry?.entry(), visit)?.is_break() {
                 break;
             }
         }

@@ -1,6 +1,7 @@
 use super::cells::Write;
 use super::hashing::Hashing;
 use super::map::{HashedMap, STAGED_KEYS};
+use super::ordered_fill::OrderedFill;
 use crate::maps::record::{read_record, small, split_key, touch_front, write_record};
 use crate::table::row::RowRef;
 
@@ -9,8 +10,6 @@ use crate::table::row::RowRef;
 const BATCH_DIVISOR: usize = 3;
 const BATCH_BYTES_MIN: usize = 2 << 20;
 const BATCH_BYTES_MAX: usize = 1 << 30;
-/// Records in the order of the map change only its last pages, so their batch can be small enough for the processor's cache.
-const BATCH_BYTES_IN_ORDER: usize = 128 << 10;
 
 /// Builds a [`HashedMap`] from records in any order, faster than inserting them: it gathers them in batches, and copies each
 /// page once for a batch.
@@ -29,7 +28,8 @@ const BATCH_BYTES_IN_ORDER: usize = 128 << 10;
 pub struct HashedBuilder {
     map: HashedMap,
     batch: RecordBatch,
-    is_in_order: bool,
+    /// `Some` as long as the records come in the order of the map.
+    in_order: Option<OrderedFill>,
 }
 
 /// Records that are put into a map together.
@@ -55,30 +55,39 @@ impl HashedBuilder {
     }
 
     pub(in crate::maps) fn adding_to(map: HashedMap) -> Self {
-        Self { batch: RecordBatch::for_map(&map), map, is_in_order: false }
+        Self { batch: RecordBatch::for_map(&map), map, in_order: None }
     }
 
-    /// A builder for the records of a map with this seed, in that map's order. Another order only takes longer.
-    pub(crate) fn in_order_of(seed: u64) -> Self {
-        let map = HashedMap::with_seed(seed);
-        let batch = RecordBatch { bytes_max: BATCH_BYTES_IN_ORDER, ..RecordBatch::for_map(&map) };
-        Self { map, batch, is_in_order: true }
+    /// A builder for the records of a map with this seed and size, in that map's order. Another order only takes longer.
+    pub(crate) fn in_order_of(seed: u64, records: u64, payload_bytes: u64) -> Self {
+        let (fill, map) = OrderedFill::new(seed, records, payload_bytes);
+        Self { in_order: Some(fill), ..Self::adding_to(map) }
     }
 
     /// Adds a record, in place of one with the same key that was pushed before.
     pub fn push(&mut self, key: &[u8], row: RowRef<'_>) {
+        if self.in_order.as_mut().is_some_and(|fill| fill.push(&mut self.map, key, row)) {
+            return;
+        }
+        self.end_order();
+
         self.batch.push(key, row);
         if self.batch.is_full() {
             self.batch.empty_into(&mut self.map);
-            if !self.is_in_order {
-                self.batch = RecordBatch::for_map(&self.map);
-            }
+            self.batch = RecordBatch::for_map(&self.map);
+        }
+    }
+
+    fn end_order(&mut self) {
+        if let Some(fill) = self.in_order.take() {
+            fill.finish(&mut self.map);
         }
     }
 
     /// The map of all records pushed.
     #[must_use]
     pub fn finish(mut self) -> HashedMap {
+        self.end_order();
         self.batch.empty_into(&mut self.map);
         self.map
     }

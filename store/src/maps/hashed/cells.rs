@@ -97,11 +97,21 @@ impl Cells {
     /// The last write to the key that this version sees.
     #[inline]
     pub(super) fn find(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<Write<'_>> {
+        self.find_cell(hash, key, stamps).map(Cell::write)
+    }
+
+    /// The packed record of that write.
+    pub(super) fn find_record(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<&[u8]> {
+        Some(&self.find_cell(hash, key, stamps)?.record)
+    }
+
+    #[inline]
+    fn find_cell(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<&Cell> {
         let (mut number, limit) = (self.newest(hash)?, stamps.limit(self.born));
         loop {
             let cell = self.cells.get(usize::from(number.checked_sub(1)?))?.get()?;
             if cell.hash == hash && cell.stamp <= limit && split_key(&cell.record).0 == key {
-                return Some(cell.write());
+                return Some(cell);
             }
             number = cell.previous;
         }

@@ -1,6 +1,7 @@
 use std::iter::FusedIterator;
 use std::ops::Range;
 
+use super::cells::Cells;
 use super::leaf::Leaf;
 use super::stamps::Stamps;
 use super::trie::{Branch, Slot};
@@ -15,6 +16,7 @@ pub struct HashedIter<'a> {
     /// The branches above the current leaf, each with how many bits led to it and the next slot to visit.
     path: Vec<(&'a Branch, u32, usize)>,
     page: Parts<'a>,
+    cells: Option<&'a Cells>,
     /// The positions in the page that are left.
     left: Range<usize>,
     /// What the leaf's cells change in them; the next edit is last.
@@ -23,7 +25,14 @@ pub struct HashedIter<'a> {
 
 impl<'a> HashedIter<'a> {
     pub(super) fn all(root: &'a Branch, stamps: &'a Stamps) -> Self {
-        Self { stamps, path: vec![(root, 0, 0)], page: Parts::default(), left: 0..0, edits: Vec::new() }
+        Self {
+            stamps,
+            path: vec![(root, 0, 0)],
+            page: Parts::default(),
+            cells: None,
+            left: 0..0,
+            edits: Vec::new(),
+        }
     }
 
     /// The records after the place of a key with this hash, whether it exists or not.
@@ -41,6 +50,26 @@ impl<'a> HashedIter<'a> {
         iter
     }
 
+    /// The next record as it is packed.
+    #[inline]
+    pub(in crate::maps) fn next_record(&mut self) -> Option<&'a [u8]> {
+        loop {
+            if let Some(edit) = self.edits.pop_if(|edit| edit.removed.start == self.left.start) {
+                self.left.start = edit.removed.end;
+                if let Some(added) = edit.added {
+                    let record =
+                        self.cells.and_then(|cells| cells.find_record(added.head, added.key, self.stamps));
+                    return Some(record.expect("the edit was made of this cell"));
+                }
+            } else if let Some(position) = self.left.next() {
+                return Some(self.page.record(position));
+            } else {
+                let (branch, consumed, position) = self.path.pop()?;
+                self.visit(branch, consumed, position);
+            }
+        }
+    }
+
     /// Follows a slot of a branch that was taken off the path. Returns the leaf if it has entered one.
     fn visit(&mut self, branch: &'a Branch, consumed: u32, position: usize) -> Option<&'a Leaf> {
         match branch.slots().get(position)? {
@@ -53,6 +82,7 @@ impl<'a> HashedIter<'a> {
                 let (count, page) = leaf.parts();
                 (self.page, self.left, self.edits) = (page, 0..count, leaf.edits(&[], self.stamps));
                 self.edits.reverse();
+                self.cells = leaf.cells();
                 Some(leaf)
             }
         }
@@ -64,19 +94,7 @@ impl<'a> Iterator for HashedIter<'a> {
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
-        loop {
-            if let Some(edit) = self.edits.pop_if(|edit| edit.removed.start == self.left.start) {
-                self.left.start = edit.removed.end;
-                if let Some(added) = edit.added {
-                    return Some((added.key, added.row));
-                }
-            } else if let Some(position) = self.left.next() {
-                return Some(read_record(self.page.record(position)));
-            } else {
-                let (branch, consumed, position) = self.path.pop()?;
-                self.visit(branch, consumed, position);
-            }
-        }
+        Some(read_record(self.next_record()?))
     }
 }
 

@@ -195,6 +195,18 @@ impl Leaf {
     }
 }
 
+/// How many leading bits of the hash most leaves cover in a map of this size.
+pub(super) fn likely_prefix_len(records: u64, payload_bytes: u64) -> u32 {
+    /// The entry, the length of the key, and the header of the row.
+    const RECORD_OVERHEAD_BYTES: u64 = 18;
+    /// Bounds the empty pages that a wrong size can cause. The pages of a larger map are split.
+    const PREFIX_LEN_MAX: u32 = 20;
+
+    let bytes = payload_bytes.saturating_add(records.saturating_mul(RECORD_OVERHEAD_BYTES));
+    let pages = bytes.div_ceil(bytes_max(records.min(u32::MAX.into()) as usize, bytes as usize) as u64);
+    pages.min(records / 2).min(1 << PREFIX_LEN_MAX).next_power_of_two().ilog2()
+}
+
 fn bytes_max(count: usize, bytes: usize) -> usize {
     if bytes <= count * SMALL_RECORD_BYTES { LEAF_BYTES } else { PAGE_BYTES }
 }

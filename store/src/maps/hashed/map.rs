@@ -7,6 +7,7 @@ use super::leaf::Leaf;
 use super::stamps::Stamps;
 use super::trie::{Branch, Change};
 use crate::maps::heap::HeapTally;
+use crate::maps::page::Page;
 use crate::maps::record::touch_front;
 use crate::table::row::{Row, RowRef};
 
@@ -42,8 +43,18 @@ impl HashedMap {
     }
 
     pub(super) fn with_hashing(hashing: Hashing) -> Self {
-        let (root, stamps, mut tally) = (Branch::empty(), Stamps::default(), HeapTally::default());
-        tally.add(root.heap_bytes() + root.leaf(0).heap_bytes(&stamps));
+        Self::empty(hashing, 0)
+    }
+
+    /// A map without records, with a page for each value of the first `prefix_len` bits of the hash.
+    pub(super) fn with_empty_pages(seed: u64, prefix_len: u32) -> Self {
+        Self::empty(Hashing::with_seed(seed), prefix_len)
+    }
+
+    fn empty(hashing: Hashing, prefix_len: u32) -> Self {
+        let stamps = Stamps::default();
+        let mut tally = HeapTally::default();
+        let root = Branch::empty(prefix_len, 0, &stamps, &mut tally);
         Self { root, hashing, stamps, len: 0, payload_bytes: 0, tally }
     }
 
@@ -188,8 +199,22 @@ impl HashedMap {
         }
     }
 
+    /// Puts a page in the place of the empty page that covers the same hashes.
+    pub(super) fn fill_empty_page(&mut self, page: Page, payload_bytes: usize) {
+        let Some(hash) = page.first_head() else { return };
+        let empty = self.root.leaf(hash);
+        assert!(empty.parts().0 == 0 && empty.prefix_len() == page.prefix_len(), "each page is filled once");
+
+        self.len += page.len();
+        self.payload_bytes += payload_bytes;
+        let mut change =
+            Change { hashing: self.hashing, stamps: &self.stamps, tally: &mut self.tally, may_join: false };
+        self.root.replace(hash, Leaf::of(page), 0, &mut change);
+    }
+
     fn replace(&mut self, hash: u32, leaf: Leaf) {
-        let mut change = Change { hashing: self.hashing, stamps: &self.stamps, tally: &mut self.tally };
+        let mut change =
+            Change { hashing: self.hashing, stamps: &self.stamps, tally: &mut self.tally, may_join: true };
         self.root.replace(hash, leaf, 0, &mut change);
     }
 

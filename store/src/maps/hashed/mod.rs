@@ -7,6 +7,7 @@ mod hashing;
 mod iter;
 mod leaf;
 mod map;
+mod ordered_fill;
 mod stamps;
 mod trie;
 

@@ -39,12 +39,26 @@ pub(super) struct Change<'a> {
     pub(super) hashing: Hashing,
     pub(super) stamps: &'a Stamps,
     pub(super) tally: &'a mut HeapTally,
+    /// False while the neighbours of the leaf are yet to be filled.
+    pub(super) may_join: bool,
 }
 
 impl Branch {
-    /// The trie of an empty map.
-    pub(super) fn empty() -> Self {
-        Self::of(vec![Slot::Leaf(Leaf::of(Page::default()))])
+    /// The trie of an empty map, with an empty leaf for each value of the first `prefix_len` bits.
+    pub(super) fn empty(prefix_len: u32, consumed: u32, stamps: &Stamps, tally: &mut HeapTally) -> Self {
+        let bits = (prefix_len - consumed).min(BRANCH_BITS_MAX);
+        let leaf = Leaf::of(Page::of(std::iter::empty(), &[], &[], prefix_len));
+
+        let slots = (0..1 << bits).map(|_| {
+            if consumed + bits < prefix_len {
+                return Slot::Branch(Self::empty(prefix_len, consumed + bits, stamps, tally));
+            }
+            tally.add(leaf.heap_bytes(stamps));
+            Slot::Leaf(leaf.clone())
+        });
+        let branch = Self::of(slots.collect());
+        tally.add(branch.heap_bytes());
+        branch
     }
 
     fn of(slots: Vec<Slot>) -> Self {
@@ -118,7 +132,9 @@ impl Branch {
                 }
             }
         }
-        self.join_small(position, consumed, change);
+        if change.may_join {
+            self.join_small(position, consumed, change);
+        }
     }
 
     /// Splits the leaf at `position` until none of its parts is too large, or none has different hashes.

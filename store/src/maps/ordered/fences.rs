@@ -94,7 +94,11 @@ pub(super) fn head(key: &[u8], shared_bytes: u32) -> u32 {
 }
 
 /// The first eight bytes as a number that sorts as they do.
+#[inline]
 pub(crate) fn leading_number(bytes: &[u8]) -> u64 {
+    if let Some(leading) = bytes.first_chunk() {
+        return u64::from_be_bytes(*leading);
+    }
     let mut leading = [0; 8];
     leading.iter_mut().zip(bytes).for_each(|(to, from)| *to = *from);
     u64::from_be_bytes(leading)

@@ -1,11 +1,11 @@
-use std::ops::Bound;
-
-use crate::maps::heap::HeapTally;
-use crate::table::row::{Row, RowRef};
+use std::ops::{Bound, ControlFlow};
 
 use super::fences::Fences;
 use super::node::Node;
-use super::range::{OrderedRange, records_from};
+use super::prefix_runs::{self, VisitRun};
+use super::range::OrderedRange;
+use crate::maps::heap::HeapTally;
+use crate::table::row::{Row, RowRef};
 
 /// Records in key order: the table structure of ordered sets and bags.
 ///
@@ -111,9 +111,23 @@ impl OrderedMap {
         OrderedRange::new(&self.root, bounds)
     }
 
-    /// The records whose keys begin with `prefix`, in key order. Finding them costs one `get`.
-    pub(crate) fn with_prefix(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], RowRef<'_>)> {
-        records_from(&self.root, prefix).take_while(move |(key, _)| key.starts_with(prefix))
+    /// Visits the rows whose keys begin with `prefix` in key order, with one call for each page.
+    pub(crate) fn for_each_run_with_prefix<'a>(
+        &'a self,
+        prefix: &[u8],
+        visit: &mut VisitRun<'a, '_>,
+    ) -> ControlFlow<()> {
+        prefix_runs::for_each(&self.root, prefix, visit)
+    }
+
+    #[cfg(test)]
+    pub(in crate::maps) fn with_prefix(&self, prefix: &[u8]) -> impl Iterator<Item = (&[u8], RowRef<'_>)> {
+        let mut found = Vec::new();
+        let _ = self.for_each_run_with_prefix(prefix, &mut |rows| {
+            found.extend(rows);
+            ControlFlow::Continue(())
+        });
+        found.into_iter()
     }
 
     /// Checks the invariants of the tree and counts its heap again.

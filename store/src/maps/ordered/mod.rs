@@ -4,6 +4,7 @@ mod build;
 mod fences;
 mod map;
 mod node;
+mod prefix_runs;
 mod range;
 #[cfg(test)]
 mod tests;

@@ -1,9 +1,8 @@
 use std::iter::FusedIterator;
 use std::ops::Bound;
 
-use crate::table::row::RowRef;
-
 use super::node::Node;
+use crate::table::row::RowRef;
 
 /// The records of a range of an [`OrderedMap`](super::OrderedMap), from both ends.
 #[derive(Clone)]
@@ -50,20 +49,6 @@ impl<'a> OrderedRange<'a> {
         };
         Self { ends: Some(Ends { root, front, back }) }
     }
-}
-
-/// The records from the first whose key is not below `key`. Unlike a range, it does not search for an end.
-pub(super) fn records_from<'a>(root: &'a Node, key: &[u8]) -> impl Iterator<Item = (&'a [u8], RowRef<'a>)> {
-    /// As many records are loaded together, since most callers read several.
-    const TOUCHED: usize = 12;
-    let mut cursor = TreeCursor::before(root, key);
-    std::hint::black_box(cursor.leaf.page().touch_records(cursor.position..cursor.position + TOUCHED));
-    std::iter::from_fn(move || {
-        (cursor.position < cursor.page_len || cursor.move_to_next_leaf(root)).then(|| {
-            cursor.position += 1;
-            cursor.leaf.page().record(cursor.position - 1)
-        })
-    })
 }
 
 /// Whether no key can lie between the bounds.
@@ -148,10 +133,10 @@ impl<'a> TreeCursor<'a> {
         Self { path: Vec::new(), leaf: node, position: position(node), page_len: node.page().len() }
     }
 
-    /// This leaf, if a range from here to `key` ends by the second record. Its end then needs no descent.
+    /// This leaf, if a range from here to `key` ends in it. Its end then needs no descent.
     fn leaf_if_near(&self, key: &[u8]) -> Option<&'a Node> {
-        let second = self.position + 1;
-        (second < self.page_len && key < self.leaf.page().key(second)).then_some(self.leaf)
+        let mut likely_ends = [self.position + 1, self.page_len.checked_sub(1)?].into_iter();
+        likely_ends.any(|end| end < self.page_len && key < self.leaf.page().key(end)).then_some(self.leaf)
     }
 
     /// No leaf but the root is empty, so its first key leads to it.
