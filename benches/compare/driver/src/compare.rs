@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use compare_lines::{Failure, Figures, Line};
+use futures::future::try_join_all;
+
 use crate::checkpoints;
 use crate::figures::{Outcome, all_figures};
 use crate::peers::{Cluster, Peer, Setup, Store};
 use crate::workload::{CallersOn, Contender, Group, Scene, Table, Workload};
-use compare_lines::Failure;
-use compare_lines::Figures;
-use compare_lines::Line;
-use futures::future::try_join_all;
 
 /// How often and how long.
 #[derive(Debug, Clone)]
@@ -192,7 +191,8 @@ async fn run_round(
             run_with_checkpoints(cluster, &result.workload.command_of(contender, seconds, first)).await
         } else {
             let command = result.workload.command_of(contender, settings.seconds, first);
-            run_one(cluster, scene.callers_on, &command, result.workload.records_per_call).await
+            let callers_on = result.workload.callers_on.unwrap_or(scene.callers_on);
+            run_one(cluster, callers_on, &command, result.workload.records_per_call).await
         };
         match taken {
             Ok(run) => {
@@ -230,6 +230,10 @@ async fn run_one(
         CallersOn::Leader => {
             let leader = cluster.leader(command.text("table")?).await?;
             Figures::from_line(&leader.ask(command).await?)?
+        }
+        CallersOn::Follower => {
+            let follower = cluster.follower(command.text("table")?).await?;
+            Figures::from_line(&follower.ask(command).await?)?
         }
         CallersOn::EveryNode => on_every_node(cluster, command).await?,
     };

@@ -2,13 +2,13 @@
 
 use std::time::Instant;
 
+use compare_lines::process::Process;
 use compare_lines::{Failure, Figures, Line};
 
 use crate::compare::{SceneResult, Settings, WorkloadResult, step};
 use crate::figures::count;
 use crate::peers::{Cluster, Peer, Setup, Store, mnesia, tabularaft};
 use crate::workload::{Contender, Group, Measure, Promise, Workload};
-use compare_lines::process::Process;
 
 /// The heading of its tables.
 pub const TITLE: &str = "Copy, restart and memory of a large table";
@@ -72,6 +72,7 @@ fn row(title: String, measure: Measure) -> WorkloadResult {
         title,
         measure,
         command: Line::new("load"),
+        callers_on: None,
         records_per_call: 1.0,
         contenders: Vec::new(),
     };

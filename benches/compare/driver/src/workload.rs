@@ -1,7 +1,8 @@
 //! What is measured, in words that all peers understand.
 
-use crate::peers::{Peer, Store};
 use compare_lines::Line;
+
+use crate::peers::{Peer, Store};
 
 /// Some workloads on the same nodes and tables.
 #[derive(Debug, Clone)]
@@ -65,6 +66,8 @@ pub enum Group {
 pub enum CallersOn {
     /// On the leader, where the peer has one.
     Leader,
+    /// On one node that is not the leader.
+    Follower,
     /// As many on each node.
     EveryNode,
 }
@@ -89,6 +92,8 @@ pub struct Workload {
     pub title: String,
     /// What is compared.
     pub measure: Measure,
+    /// Which nodes have callers, if not those of the scene.
+    pub callers_on: Option<CallersOn>,
     /// The command without the contender's own fields.
     pub command: Line,
     /// Records that one call is about; rates are of records.

@@ -1,19 +1,19 @@
-//! etcd: servers beside one process with the callers, which speak to the leader, the way that is fastest.
+//! etcd: servers beside two processes with callers. The first speaks to the leader, which is fastest, and the second to a follower.
 
 use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
+use compare_lines::Failure;
+use compare_lines::process::Process;
 use etcd_client::Client;
 use tokio::process::{Child, Command};
 
 use super::{Setup, free_ports};
-use compare_lines::Failure;
-use compare_lines::process::Process;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Starts the servers, into `servers`, and the process with the callers.
+/// Starts the servers, into `servers`, and the processes with the callers.
 ///
 /// # Errors
 ///
@@ -44,10 +44,17 @@ pub async fn form(dir: &Path, setup: Setup<'_>, servers: &mut Vec<Child>) -> Res
         servers
             .push(server.map_err(|error| format!("etcd does not start; is etcd-server installed? {error}"))?);
     }
-    let leader = leader(&clients.iter().map(url).collect::<Vec<_>>()).await?;
-    let mut program = super::program("etcd-callers")?;
-    program.args(["--endpoint", &leader]);
-    Ok(vec![Process::start("etcd's client", program).await?])
+    let endpoints: Vec<_> = clients.iter().map(url).collect();
+    let leader = leader(&endpoints).await?;
+    let follower = endpoints.iter().find(|endpoint| **endpoint != leader);
+
+    let mut callers = Vec::new();
+    for endpoint in std::iter::once(&leader).chain(follower) {
+        let mut program = super::program("etcd-callers")?;
+        program.args(["--endpoint", endpoint]);
+        callers.push(Process::start("etcd's client", program).await?);
+    }
+    Ok(callers)
 }
 
 /// The leader's endpoint, once there is one.

@@ -10,12 +10,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::ValueEnum;
+use compare_lines::process::Process;
+use compare_lines::{Failure, Line};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
-
-use compare_lines::Failure;
-use compare_lines::Line;
-use compare_lines::process::Process;
 
 /// A store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -164,15 +162,28 @@ impl Cluster {
     ///
     /// When a node does not answer.
     pub async fn leader(&mut self, table: &str) -> Result<&mut Process, Failure> {
-        let mut leader = 0;
-        for (at, node) in self.nodes.iter_mut().enumerate() {
+        let leader = self.place_of_leader(table).await?;
+        self.nodes.get_mut(leader).ok_or_else(|| "a cluster without nodes".into())
+    }
+
+    /// Another node than [`Self::leader`].
+    ///
+    /// # Errors
+    ///
+    /// When a node does not answer, or the cluster has one node.
+    pub async fn follower(&mut self, table: &str) -> Result<&mut Process, Failure> {
+        let follower = if self.place_of_leader(table).await? == 0 { 1 } else { 0 };
+        self.nodes.get_mut(follower).ok_or_else(|| "a cluster without followers".into())
+    }
+
+    async fn place_of_leader(&mut self, table: &str) -> Result<usize, Failure> {
+        for (place, node) in self.nodes.iter_mut().enumerate() {
             let status = node.ask(&Line::new("status").with("table", table)).await?;
             if status.text("leader")? == "true" {
-                leader = at;
-                break;
+                return Ok(place);
             }
         }
-        self.nodes.get_mut(leader).ok_or_else(|| "a cluster without nodes".into())
+        Ok(0)
     }
 }
 

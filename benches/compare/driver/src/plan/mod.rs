@@ -1,12 +1,12 @@
 //! The comparison: every scene with its workloads and contenders.
 
+use compare_lines::Line;
+use compare_lines::content::{BAG_RECORDS, GROUP_RECORDS, MANY_KEYS, RANGE_RECORDS};
+
 use crate::checkpoints::RATE;
 use crate::figures::count;
 use crate::peers::Peer;
 use crate::peers::Peer::{Diskless, Etcd, Hiqlite, HiqliteInMemory, Mnesia, Tabularaft};
-use compare_lines::Line;
-use compare_lines::content::{BAG_RECORDS, GROUP_RECORDS, MANY_KEYS, RANGE_RECORDS};
-
 use crate::workload::{CallersOn, Contender, Group, Measure, Promise, Scene, Table, Workload};
 
 mod classics;
@@ -141,6 +141,7 @@ fn ram_writes(sizes: Sizes) -> Scene {
         .map(|(peer, promise)| Contender::new(peer, "item", promise).remark("cache put"));
     let diskless = Contender::new(Diskless, "item", Promise::InMemory).remark("diskless");
     let writes = CALLERS.map(|callers| write(sizes, "ram", callers).against([diskless]).against(hiqlite));
+    let forwarded = at_follower(&writes);
     let peers = &[Tabularaft, Diskless, Mnesia, Hiqlite, HiqliteInMemory];
     Scene {
         subject: "Writes, three nodes",
@@ -152,6 +153,7 @@ fn ram_writes(sizes: Sizes) -> Scene {
         workloads: writes
             .into_iter()
             .chain([write(sizes, "ram", MANY_CALLERS)])
+            .chain(forwarded)
             .chain(CALLERS.map(|callers| modify("ram", callers)))
             .collect(),
     }
@@ -166,6 +168,7 @@ fn disc_writes(sizes: Sizes) -> Scene {
     ];
     let updates = [synced(Etcd, "item", "compare and swap"), synced(Hiqlite, "sql_item", "SQL update")];
     let writes = CALLERS.map(|callers| write(sizes, "disc", callers).against(puts));
+    let forwarded = at_follower(&writes);
     let mut many = write(sizes, "disc", MANY_CALLERS).against([synced(Etcd, "item", "put")]);
     many.contenders.retain(|contender| contender.promise.is_synced());
     let table = |name, records, peers| Table { name, records, fields: &[], peers };
@@ -182,6 +185,7 @@ fn disc_writes(sizes: Sizes) -> Scene {
         workloads: writes
             .into_iter()
             .chain([many])
+            .chain(forwarded)
             .chain(CALLERS.map(|callers| modify("disc", callers).against(updates)))
             .collect(),
     }
@@ -231,6 +235,15 @@ fn write(sizes: Sizes, copy: &str, callers: usize) -> Workload {
         .against(theirs("item", copy))
 }
 
+/// The writes of 1 and of 16 callers once more, with the callers at a follower.
+fn at_follower([lone, several, _]: &[Workload; 3]) -> [Workload; 2] {
+    [lone, several].map(|at_leader| Workload {
+        title: format!("{} at a follower", at_leader.title),
+        callers_on: Some(CallersOn::Follower),
+        ..at_leader.clone()
+    })
+}
+
 /// Read-modify-write of random ones of few records, with each side's default durability.
 fn modify(copy: &str, callers: usize) -> Workload {
     let forms = |own: Contender| {
@@ -258,6 +271,7 @@ pub(super) fn workload(title: impl Into<String>, verb: &str, records: u64, calle
         title: title.into(),
         measure: Measure::Rate,
         command: Line::new(verb).with("records", records).with("callers", callers),
+        callers_on: None,
         records_per_call: 1.0,
         contenders: Vec::new(),
     }

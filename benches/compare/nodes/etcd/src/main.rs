@@ -6,17 +6,13 @@ use std::process::ExitCode;
 use std::time::Instant;
 
 use clap::Parser;
+use compare_lines::callers::{self, Caller};
+use compare_lines::content::{RANGE_RECORDS, key, ordered_key, value};
+use compare_lines::served::{self, Served, done, unknown};
+use compare_lines::{Failure, Line, open_loop};
 use etcd_client::{Client, Compare, CompareOp, GetOptions, KvClient, Txn, TxnOp};
 use rand::RngExt;
 use tokio::task::JoinSet;
-
-use compare_lines::Failure;
-use compare_lines::Line;
-use compare_lines::callers::{self, Caller};
-use compare_lines::content::RANGE_RECORDS;
-use compare_lines::content::{key, ordered_key, value};
-use compare_lines::open_loop;
-use compare_lines::served::{self, Served, done, unknown};
 
 /// Connections, over which callers are spread.
 const CONNECTIONS: usize = 8;
@@ -26,7 +22,7 @@ const LOADERS: u64 = 256;
 /// Callers of etcd, which the comparison starts.
 #[derive(Debug, clap::Parser)]
 struct NodeArgs {
-    /// Where the leader listens.
+    /// Where the server listens.
     #[arg(long)]
     endpoint: String,
 }
