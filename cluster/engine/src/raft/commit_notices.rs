@@ -14,10 +14,13 @@ use futures::task::AtomicWaker;
 /// `cargo xtask cost` sets the variable for its build, because no write under callgrind follows within a millisecond.
 pub(super) const HOLD: Duration =
     Duration::from_millis(if option_env!("TABULARAFT_COUNTED").is_some() { 500 } else { 1 });
-/// A streak begins when this many entries in a row have followed a commit within [`HOLD`].
+/// A streak begins when this many entries in a row have followed a commit within [`HOLD`]. A gap counts as that many entries
+/// against the streak, so few notices are held in vain.
 pub(super) const STREAK_ENTRIES: u32 = 16;
-/// A streak outlasts a single gap below this length, such as another process causes.
-pub(super) const STREAK_GAP_MAX: Duration = HOLD.saturating_mul(20);
+/// A long streak outlasts this many gaps in a row, such as other processes cause.
+const STREAK_GAPS_MAX: u32 = 4;
+/// A gap of this length ends any streak.
+pub(super) const PAUSE: Duration = HOLD.saturating_mul(20);
 
 /// The log index that a follower waits for, as its calls to the leader show.
 #[derive(Default)]
@@ -69,8 +72,8 @@ impl WriteStreak {
         let Some(notice_at) = self.notice_at.take() else { return };
 
         self.close_entries = match now - notice_at {
-            gap if gap < HOLD => self.close_entries.saturating_add(1),
-            gap if gap < STREAK_GAP_MAX && self.close_entries > STREAK_ENTRIES => STREAK_ENTRIES,
+            gap if gap < HOLD => (self.close_entries + 1).min((1 + STREAK_GAPS_MAX) * STREAK_ENTRIES),
+            gap if gap < PAUSE => self.close_entries.saturating_sub(STREAK_ENTRIES),
             _ => 0,
         };
     }

@@ -94,6 +94,13 @@ impl Pacing {
         }
     }
 
+    /// The peer will wait for an entry that is not committed yet. A learner stays paced, or it would get each append until then.
+    pub(crate) fn expect_wait(&self, peer: NodeId, index: u64) {
+        if self.group.learners_with(peer).is_none() {
+            self.hurry(peer, index);
+        }
+    }
+
     /// Comes before each periodic heartbeat.
     pub(super) fn beat(&self) {
         self.beats.send_modify(|beat| *beat = beat.map(|beat| beat + 1));

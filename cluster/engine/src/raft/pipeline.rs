@@ -184,7 +184,7 @@ mod tests {
     use tabularaft_store::Position;
 
     use super::*;
-    use crate::raft::commit_notices::{STREAK_ENTRIES, STREAK_GAP_MAX};
+    use crate::raft::commit_notices::{PAUSE, STREAK_ENTRIES};
     use crate::raft::types::{Entry, EntryPayload, Vote, log_id};
 
     /// A follower that answers with the number of entries, and its leader.
@@ -236,12 +236,10 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_streak_outlasts_one_short_gap_but_no_pause_and_no_second_gap() {
-        for (gaps, sent_at_once) in [
-            (&[3 * HOLD][..], 0),
-            (&[3 * HOLD, 3 * HOLD], STREAK_ENTRIES),
-            (&[STREAK_GAP_MAX], STREAK_ENTRIES),
-        ] {
+    async fn a_streak_outlasts_a_few_short_gaps_but_no_pause() {
+        for (gaps, sent_at_once) in
+            [(&[3 * HOLD; 4][..], 0), (&[3 * HOLD; 5], STREAK_ENTRIES), (&[PAUSE], STREAK_ENTRIES)]
+        {
             let mut link = Link::new();
             link.commits_sent(100, HOLD / 10).await;
 
@@ -253,6 +251,22 @@ mod tests {
                 sent += link.commits_sent(1, *gap).await;
             }
             assert_eq!(sent + link.commits_sent(100, HOLD / 10).await, sent_at_once, "{gaps:?}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_caller_that_waits_for_events_on_the_follower_is_seldom_delayed() {
+        for writes_per_wait in [1, 2, 5, 30] {
+            let mut link = Link::new();
+            let mut delays = 0;
+            for _ in 0..600 / writes_per_wait {
+                link.commits_sent(writes_per_wait - 1, HOLD / 10).await;
+                if link.commits_sent(1, HOLD / 10).await == 0 {
+                    link.answers.next().await;
+                    delays += 1;
+                }
+            }
+            assert!(delays <= 600 / 16, "{delays} delays with {writes_per_wait} writes before each wait");
         }
     }
 

@@ -66,7 +66,10 @@ async fn submit(
     let sender = batch.incarnation.node;
 
     // Before the entry exists, so that its commit leaves while this node still applies the entry.
-    replica.hurry(sender, replica.last_index() + 1);
+    if let Some(raft) = replica.raft() {
+        raft.pacing.expect_wait(sender, replica.last_index() + 1);
+    }
+
     let (answered, answer) = oneshot::channel();
     replica.work.send(Work::Batch { batch, reply: answered }).await.ok()?;
 
