@@ -79,7 +79,8 @@ impl Node {
     /// # Errors
     ///
     /// [`MembershipError::Refused`] if a member does not answer, is weakly up or leaving, or is a diskless
-    /// voter while other members have a disk. [`MembershipError::NotDone`] names the members that are not
+    /// voter while other members have a disk; also if a disc table is only in memory for lack of room.
+    /// [`MembershipError::NotDone`] names the members that are not
     /// ready after 10 s.
     ///
     /// # Cancel safety

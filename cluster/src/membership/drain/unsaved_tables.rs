@@ -37,7 +37,7 @@ pub(super) async fn check(node: &NodeShared, replica: &Replica) -> Result<(), St
     Ok(())
 }
 
-/// `None` for a member that has no copy to save, or has stopped already.
+/// `None` for a member that has no copy to save, is still copying or saving, or has stopped already.
 fn holder<'r>(view: &View, table: &Table, report: &'r Reported) -> Option<(SaveState, &'r NodeName)> {
     let name = &report.details.name;
     if report.is_diskless || !table.mode_on(name).is_some_and(CopyMode::is_on_disk) {
@@ -49,8 +49,11 @@ fn holder<'r>(view: &View, table: &Table, report: &'r Reported) -> Option<(SaveS
         return member.status.is_active().then_some((SaveState::Unreported, name));
     }
 
-    let has_given_up = report.standing.as_ref().is_some_and(|its| its.unsaved_tables.contains(&table.id));
-    Some((if has_given_up { SaveState::GivenUp } else { SaveState::Saved }, name))
+    match &report.standing {
+        Some(its) if its.unsaved_tables.contains(&table.id) => Some((SaveState::GivenUp, name)),
+        Some(its) if its.arriving_tables.contains(&table.id) => None,
+        _ => Some((SaveState::Saved, name)),
+    }
 }
 
 /// The holder with which records may end. With local content, no other holder has those records.

@@ -50,6 +50,8 @@ pub(crate) struct Standing {
     pub(crate) unsaved_tables: Vec<TableId>,
     /// About the first of those tables, and of the indexes that wait for room.
     pub(crate) room_warnings: Vec<String>,
+    /// The tables that are still on their way to its disk.
+    pub(crate) arriving_tables: Vec<TableId>,
 }
 
 /// The standing of this node, and its last error.
@@ -86,6 +88,11 @@ pub(super) fn standing(
             .filter(|copy| copy.why_unsaved().is_some())
             .map(|copy| copy.id())
             .chain(replica.into_iter().flat_map(waiting::without_room))
+            .collect(),
+        arriving_tables: copies
+            .iter()
+            .filter(|copy| copy.is_being_saved() || (copy.is_loading() && copy.mode().is_on_disk()))
+            .map(|copy| copy.id())
             .collect(),
         room_warnings: copies
             .iter()

@@ -17,6 +17,8 @@
 pub(crate) mod advice_steps;
 pub(crate) mod advising;
 #[cfg(test)]
+mod advising_tests;
+#[cfg(test)]
 mod check;
 pub(crate) mod cluster_facts;
 pub(crate) mod recovering;

@@ -91,7 +91,9 @@ fn a_table_whose_first_save_is_given_up_counts_as_on_no_disk_until_there_is_room
     .unwrap_err();
     assert!(failure.contains("ram_word was changed, but a copy does not fit on n1@localhost"), "{failure}");
 
-    world.wait(1_000, |_| false);
+    // A compaction opens the store again, which must not forget that the table is unsaved.
+    in_time(&mut world, 2, |node| async move { node.compact().await }).unwrap();
+    world.wait(5_000, |_| false);
     let seen = status(&mut world, 0);
     assert!(
         seen.ready

@@ -1,0 +1,61 @@
+//! The advice for stuck members, which the model in `check` does not have.
+
+use litemap::LiteMap;
+
+use super::advice_steps::{Situation, Step};
+use super::advising::advice;
+use super::cluster_facts::{Attendance, ClusterFacts, MemberFacts, MemberFault};
+
+/// Three voters and a learner, as the leader sees them.
+fn sound_cluster() -> ClusterFacts {
+    let members = (0..4).map(|node| MemberFacts {
+        node,
+        attendance: Attendance::Running,
+        may_vote: node < 3,
+        is_in_raft: true,
+        has_disk: Some(true),
+        last: None,
+        applied: None,
+        fault: None,
+        gives_advice: true,
+        may_answer_leader: false,
+        lacks_room: false,
+        awaits_newer_log: false,
+    });
+    ClusterFacts {
+        asked: 0,
+        leader: Some(0),
+        voter_sets: vec![[0, 1, 2].into()],
+        voters_max: 3,
+        members: members.collect(),
+        tables: LiteMap::new(),
+        has_waiting_table: false,
+        stays_leaderless: false,
+    }
+}
+
+#[test]
+fn a_missing_voter_comes_before_a_stuck_learner() {
+    let mut facts = sound_cluster();
+    facts.members[3].fault = Some(MemberFault::Stuck);
+    assert_eq!(advice(&facts).unwrap().steps, [Step::RemoveCause(3)]);
+
+    facts.members[2].attendance = Attendance::Stopped;
+    facts.members[2].is_in_raft = false;
+    let advised = advice(&facts).unwrap();
+    assert_eq!((advised.situation, advised.members), (Situation::MemberMissing, vec![2]));
+}
+
+#[test]
+fn a_node_that_the_majority_refuses_changes_its_own_settings_first() {
+    let mut facts = ClusterFacts { leader: None, ..sound_cluster() };
+    for member in &mut facts.members[1..] {
+        member.attendance = Attendance::Unreachable;
+        member.is_in_raft = false;
+        member.fault = Some(MemberFault::Stuck);
+    }
+
+    let first_change =
+        advice(&facts).unwrap().steps.into_iter().find(|step| !matches!(step, Step::BackUp(_)));
+    assert_eq!(first_change, Some(Step::AdoptSettings(0)));
+}
