@@ -49,17 +49,22 @@ impl TableView {
     pub fn staged<'k, K: AsRef<[u8]>>(&self, keys: &'k [K]) -> impl Iterator<Item = &'k [u8]> {
         keys.chunks(STAGED_KEYS).flat_map(|keys| {
             let keys = keys.iter().map(K::as_ref);
-            self.prefetch(keys.clone());
+            if let Records::Memory(records) = &self.records {
+                records.prefetch(keys.clone(), false);
+            }
             keys
         })
     }
 
-    /// Prepares the lookups of the first [`Self::STAGED_KEYS`] keys.
+    /// The rows under the first [`Self::STAGED_KEYS`] keys, which are loaded together. `None` unless this is a loaded set in memory.
     #[doc(hidden)]
-    pub fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>) {
-        if let Records::Memory(records) = &self.records {
-            records.prefetch(keys, false);
-        }
+    #[inline]
+    pub fn get_staged<'k>(
+        &self,
+        keys: impl Iterator<Item = &'k [u8]> + Clone,
+    ) -> Option<impl Iterator<Item = Option<RowRef<'_>>>> {
+        let Records::Memory(MemoryTable::Hashed(records)) = &self.records else { return None };
+        self.is_ready().then(|| records.get_staged(keys))
     }
 
     /// All records under an encoded key: any number in a bag, at most one otherwise.

@@ -176,12 +176,13 @@ impl<'a> RowRef<'a> {
     /// Appends the stored form to `out`.
     #[inline]
     pub fn write_to(&self, out: &mut Vec<u8>) {
-        out.reserve(self.encoded_bytes());
         if self.flags() == PLAIN {
+            out.reserve(PLAIN_HEADER_BYTES + self.value.len());
             out.push(PLAIN);
             out.extend_from_slice(&self.version.to_le_bytes());
         } else {
             let (header, header_bytes) = self.header();
+            out.reserve(header_bytes + self.value.len());
             out.extend_from_slice(header.split_at(header_bytes).0);
         }
         out.extend_from_slice(self.value);

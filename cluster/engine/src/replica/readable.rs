@@ -1,5 +1,6 @@
 //! Whether a copy can be read as records of a type, and their decoding.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use tabularaft_schema::{Record, RecordRef, TableName};
@@ -62,5 +63,8 @@ fn is_encoded_as<R: Record>(copy: &TableView, row: RowRef<'_>) -> bool {
 #[cold]
 fn in_encoding_of<R: Record>(copy: &TableView, row: RowRef<'_>) -> Result<Vec<u8>, ReadError> {
     let record = copy.record_of(row)?;
-    Ok(R::declaration().converted::<R>(copy.def(), copy.layout(), &record)?.into_owned())
+    Ok(match R::declaration().converted::<R>(copy.def(), copy.layout(), &record)? {
+        Cow::Owned(converted) => converted,
+        Cow::Borrowed(_) => record.into_owned(),
+    })
 }

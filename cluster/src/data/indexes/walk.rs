@@ -135,6 +135,12 @@ impl IndexWalk {
 
     fn bounds(&self, copy: &TableView, keys: Option<&IndexKeys>) -> Result<IndexBounds, ReadError> {
         let Some(keys) = keys else { return Ok(IndexBounds::ALL) };
+        if let Some(value) =
+            self.only_value().filter(|_| !self.skips_none).and_then(|value| keys.encode(value))
+        {
+            return Ok(IndexBounds::value(&value));
+        }
+
         let mistyped = |found: &str| IndexReadError::Value {
             table: copy.def().name.clone(),
             index: self.index.clone(),

@@ -73,18 +73,27 @@ impl Reading<'_> {
 
             stage_len = stage_len.saturating_mul(2);
 
-            let (stage, _) = places.split_at(count);
-            match count {
-                0 => return Ok(()),
-                1 => {}
-                _ => self.copy.prefetch(stage.iter().map(IndexEntry::storage_key)),
-            }
-            for entry in stage {
-                if self.visit_entry(*entry, visit)?.is_break() {
-                    return Ok(());
-                }
+            if count == 0 || self.visit_stage(places.split_at(count).0, visit)?.is_break() {
+                return Ok(());
             }
         }
+    }
+
+    fn visit_stage(&self, stage: &[IndexEntry<'_>], visit: Visit<'_>) -> Next {
+        if let [only] = stage {
+            return self.visit_entry(*only, visit);
+        }
+
+        let rows = self.copy.get_staged(stage.iter().map(IndexEntry::storage_key));
+        let rows = rows.ok_or_else(|| ReadError::Loading(self.copy.def().name.clone()))?;
+        for (entry, row) in stage.iter().zip(rows) {
+            if let Some(row) = row
+                && visit(*entry, &self.copy.record_of(row)?)?.is_break()
+            {
+                return Ok(ControlFlow::Break(()));
+            }
+        }
+        Ok(ControlFlow::Continue(()))
     }
 
     #[inline]

@@ -8,7 +8,7 @@ use super::stamps::Stamps;
 use super::trie::{Branch, Change};
 use crate::maps::heap::HeapTally;
 use crate::maps::page::Page;
-use crate::maps::record::touch_front;
+use crate::maps::record::{split_key, touch_front};
 use crate::table::row::{Row, RowRef};
 
 /// How many lookups wait for memory together. A processor has about as many loads in flight.
@@ -128,6 +128,29 @@ impl HashedMap {
     /// Loads the records of the first [`STAGED_KEYS`] keys into the processor's cache. A lookup waits for memory twice; in
     /// stages, the waits of all keys overlap.
     pub(crate) fn prefetch<'k>(&self, keys: impl Iterator<Item = &'k [u8]>, writes: bool) {
+        self.likely_records(keys, writes);
+    }
+
+    /// The rows of the first [`STAGED_KEYS`] keys, which are loaded together.
+    #[inline]
+    pub(crate) fn get_staged<'k>(
+        &self,
+        keys: impl Iterator<Item = &'k [u8]> + Clone,
+    ) -> impl Iterator<Item = Option<RowRef<'_>>> {
+        self.likely_records(keys.clone(), false).into_iter().zip(keys).map(|(likely, key)| {
+            match likely.map(split_key) {
+                Some((found, row)) if found == key => RowRef::from_bytes(row),
+                _ => self.get(key),
+            }
+        })
+    }
+
+    /// Loads the record that each key probably has. Returns those of the records that no cell can hide.
+    fn likely_records<'k>(
+        &self,
+        keys: impl Iterator<Item = &'k [u8]>,
+        writes: bool,
+    ) -> [Option<&[u8]>; STAGED_KEYS] {
         let mut places = [None; STAGED_KEYS];
         for (place, key) in places.iter_mut().zip(keys) {
             let hash = self.hashing.hash(key);
@@ -140,11 +163,14 @@ impl HashedMap {
         black_box(cells.clone().map(|(hash, cells)| cells.touch_newest(hash)).sum::<usize>());
         black_box(cells.filter(|_| writes).map(|(_, cells)| cells.touch_free()).sum::<usize>());
         let mut records = [&[][..]; STAGED_KEYS];
-        for (record, (hash, leaf)) in records.iter_mut().zip(places) {
+        let mut unhidden = [None; STAGED_KEYS];
+        for ((record, unhidden), (hash, leaf)) in records.iter_mut().zip(&mut unhidden).zip(places) {
             let in_cell = leaf.cells().and_then(|cells| cells.likely_record(*hash));
             *record = in_cell.unwrap_or_else(|| leaf.likely_record(*hash));
+            *unhidden = Some(*record).filter(|record| in_cell.is_none() && !record.is_empty());
         }
         black_box(records.into_iter().map(touch_front).sum::<usize>());
+        unhidden
     }
 
     /// Puts `row` under `key` and returns the row it replaces.

@@ -8,11 +8,12 @@ use std::ops::{ControlFlow, Range};
 
 use super::fences::head;
 use super::node::Node;
-use crate::maps::page::{Page, Parts};
+use crate::maps::page::{PAGE_BYTES, Page, Parts};
 use crate::maps::record::read_record;
 use crate::table::row::RowRef;
 
-/// More candidates than this may be those of many keys that begin alike, so they are not loaded in advance.
+/// More candidates than this may be those of many keys that begin alike, so they are not loaded in advance. Nor is a large
+/// record, of which a reader may borrow only a small field.
 const TOUCHED_RECORDS_MAX: usize = 16;
 
 pub(crate) type VisitRun<'a, 'v> = dyn FnMut(RowRun<'a>) -> ControlFlow<()> + 'v;
@@ -41,7 +42,7 @@ pub(super) fn for_each<'a>(node: &'a Node, prefix: &[u8], visit: &mut VisitRun<'
 /// The positions of the keys with the prefix. An empty range lies where such keys would be inserted.
 fn matching(page: &Page, prefix: &[u8]) -> Range<usize> {
     let Range { mut start, mut end } = candidates(page, prefix);
-    if (1..=TOUCHED_RECORDS_MAX).contains(&(end - start)) {
+    if (1..=TOUCHED_RECORDS_MAX).contains(&(end - start)) && page.bytes() <= PAGE_BYTES {
         black_box(page.touch_records(start..end));
     }
 
@@ -105,30 +106,30 @@ mod tests {
     use crate::maps::OrderedMap;
 
     proptest! {
-            #![proptest_config(ProptestConfig::with_cases(16))]
+        #![proptest_config(ProptestConfig::with_cases(16))]
 
-            #[test]
-            fn each_prefix_finds_what_a_filter_finds(
-                words in vec(vec(select(vec![&[0_u8][..], &[1], &[255], &[255; 5], &[7; 6]]), 0..7), 0..600),
-                value_bytes in select(vec![0, 300, 3_000]),
-            ) {
-                let keys: Vec<_> = words.iter().map(|parts| parts.concat()).collect();
-                let mut map = OrderedMap::new();
-                let mut model = BTreeMap::new();
-                for (key, version) in keys.iter().zip(0..) {
-                    map.insert(key, RowRef::new(version, None, &vec![0; value_bytes]));
-                    model.insert(key, version);
-                }
-                for key in keys.iter().step_by(3) {
-                    map.remove(key);
-                    model.remove(key);
-                }
+        #[test]
+        fn each_prefix_finds_what_a_filter_finds(
+            words in vec(vec(select(vec![&[0_u8][..], &[1], &[255], &[255; 5], &[7; 6]]), 0..7), 0..600),
+            value_bytes in select(vec![0, 300, 3_000]),
+        ) {
+            let keys: Vec<_> = words.iter().map(|parts| parts.concat()).collect();
+            let mut map = OrderedMap::new();
+            let mut model = BTreeMap::new();
+            for (key, version) in keys.iter().zip(0..) {
+                map.insert(key, RowRef::new(version, None, &vec![0; value_bytes]));
+                model.insert(key, version);
+            }
+            for key in keys.iter().step_by(3) {
+                map.remove(key);
+                model.remove(key);
+            }
 
-                for prefix in keys.iter().take(60).flat_map(|key| (0..=key.len()).map(|end| &key[..end])) {
-                    let found = Vec::from_iter(map.with_prefix(prefix).map(|(_, row)| row.version()));
-    let wanted = model.iter().filter(|(key, _)| key.starts_with(prefix));
-                    prop_assert_eq!(found, Vec::from_iter(wanted.map(|(_, version)| *version)));
-                }
+            for prefix in keys.iter().take(60).flat_map(|key| (0..=key.len()).map(|end| &key[..end])) {
+                let found = Vec::from_iter(map.with_prefix(prefix).map(|(_, row)| row.version()));
+                let wanted = model.iter().filter(|(key, _)| key.starts_with(prefix));
+                prop_assert_eq!(found, Vec::from_iter(wanted.map(|(_, version)| *version)));
             }
         }
+    }
 }
