@@ -59,7 +59,14 @@ async fn a_removed_broker_sends_its_clients_away_until_it_joins() {
     let cluster = Cluster::start(SERVE_LOCAL).await;
     let mut device = cluster[2].client("device").await;
     ctl(&cluster[0], &format!("cluster force-leave {}", cluster[2].name)).await.done();
-    assert_eq!(device.disconnect_code().await, 0x9D);
+    // A removal has several steps, and the broker may lose its claims on client ids before it learns of the last step.
+    let code = device.disconnect_code().await;
+    assert!(matches!(code, 0x9C | 0x9D), "{code:#x}");
+    cluster[2]
+        .until("it knows of its removal", async || {
+            ctl(&cluster[2], "cluster status").await.stdout.contains("this node was removed")
+        })
+        .await;
     assert_refuses(&cluster[2], ConnectReturnCode::ServerMoved, "was removed").await;
 
     let peer = cluster[0].store.to_string();
