@@ -18,6 +18,8 @@ mod page;
 mod page_builder;
 mod record;
 mod sorted;
+#[cfg(test)]
+mod staged_tests;
 mod table;
 #[cfg(test)]
 mod tests;

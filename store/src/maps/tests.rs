@@ -327,31 +327,6 @@ fn a_set_with_the_seed_of_another_is_built_from_its_records_in_any_order() {
 }
 
 #[test]
-fn staged_lookups_see_the_writes_and_deletions_of_their_own_version() {
-    for mut map in [HashedMap::with_seed(7), HashedMap::with_hash_mask(0xf000_0001)] {
-        let keys: Vec<_> = (0..400).map(scattered).collect();
-        let mut model = vec![None; keys.len()];
-        let mut versions = Vec::new();
-        for step in 0..3_000_u64 {
-            let place = (step * 37 % 400) as usize;
-            model[place] = Some(step).filter(|step| step % 7 != 0);
-            match model[place] {
-                Some(version) => map.insert(&keys[place], RowRef::new(version, None, &[1; 100])),
-                None => map.remove(&keys[place]),
-            };
-            versions.extend((step % 61 == 0).then(|| (map.clone(), model.clone())));
-        }
-
-        for (map, model) in versions {
-            let rows = keys
-                .chunks(super::STAGED_KEYS)
-                .flat_map(|keys| map.get_staged(keys.iter().map(|key| &key[..])));
-            assert_eq!(Vec::from_iter(rows.map(|row| Some(row?.version()))), model);
-        }
-    }
-}
-
-#[test]
 fn a_set_is_copied_whole_whatever_size_was_announced() {
     for (records, value_bytes) in [(0, 0), (3_000, 100), (300, 2_000), (9, 70_000)] {
         let value = vec![1; value_bytes];
