@@ -8,6 +8,10 @@ use crate::{files, releases, step};
 const SOURCES: &str = "benches/cost";
 const BUILD: [&str; 4] = ["build", "--release", "--package", "cost-node"];
 const PROGRAM: &str = "release/cost-node";
+/// Makes the leader hold its commit notices for as much longer as callgrind needs; see `commit_notices.rs`.
+const COUNTED: &str = "TABULARAFT_COUNTED";
+/// Releases up to 0.1.4 do not read that variable, and have the time in this file.
+const RELEASED_PIPELINE: &str = "cluster/src/engine/raft/pipeline.rs";
 
 /// The release with this version, or whose commit begins with these seven or more digits.
 pub(super) fn find_release(releases: &[Release], wanted: &str) -> Result<Release, String> {
@@ -28,7 +32,7 @@ pub(super) fn find_release(releases: &[Release], wanted: &str) -> Result<Release
 
 /// Returns the path of the program.
 pub(super) fn build_tree() -> Result<PathBuf, String> {
-    step::run(&mut step::cargo(&BUILD))?;
+    step::run(step::cargo(&BUILD).env(COUNTED, "1"))?;
     Ok(step::target_folder().join(PROGRAM))
 }
 
@@ -47,9 +51,20 @@ pub(super) fn build_release(release: &Release) -> Result<PathBuf, String> {
     let manifest = checkout.join("Cargo.toml");
     write_if_changed(&manifest, &with_program_as_member(&files::read(&manifest)?)?)?;
 
+    let pipeline = checkout.join(RELEASED_PIPELINE);
+    if let Ok(source) = files::read(&pipeline) {
+        write_if_changed(
+            &pipeline,
+            &source.replace(
+                "HOLD: Duration = Duration::from_millis(1)",
+                "HOLD: Duration = Duration::from_millis(500)",
+            ),
+        )?;
+    }
+
     // Without `--locked`: cargo adds the program to the release's lock file, and keeps the versions in that file.
     let target = folder.join("target");
-    step::run(step::cargo(&BUILD).current_dir(&checkout).env("CARGO_TARGET_DIR", &target))?;
+    step::run(step::cargo(&BUILD).current_dir(&checkout).env(COUNTED, "1").env("CARGO_TARGET_DIR", &target))?;
     Ok(target.join(PROGRAM))
 }
 
