@@ -42,7 +42,7 @@ enum Caller {
 /// Shares the command's `calls` among its `callers`.
 pub(crate) async fn run(node: &Node, command: &Line) -> Result<(), Failure> {
     let caller = match command.verb.as_str() {
-        "write" => Caller::Writer(node.table()?),
+        "write" | "forward" => Caller::Writer(node.table()?),
         "transact" => Caller::Transactor(node.clone()),
         _ => Caller::Client(REMOTE_TABLE.get_or_try_init(|| connect(command)).await?.clone()),
     };
@@ -55,6 +55,19 @@ pub(crate) async fn run(node: &Node, command: &Line) -> Result<(), Failure> {
     }
     while let Some(ended) = tasks.join_next().await {
         ended??;
+    }
+    Ok(())
+}
+
+/// Adds records to those of the callers, until the table has this many.
+pub(crate) async fn grow(node: &Node, records: u64) -> Result<(), Failure> {
+    const STEP_RECORDS: u64 = 256;
+
+    for first in (RECORDS..records).step_by(STEP_RECORDS as usize) {
+        let numbers = first..records.min(first + STEP_RECORDS);
+        node.table::<Item>()?
+            .insert_many(numbers.map(|number| Item { key: key(number), value: value(number, 0) }))
+            .await?;
     }
     Ok(())
 }

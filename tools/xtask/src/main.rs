@@ -37,8 +37,8 @@ usage: cargo xtask COMMAND
   upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
   systems the crates compile for macOS and Windows; needs the standard library of both targets
   unlocked a user's crate compiles without our lock file
-  cost    [--against VERSION]: instructions, allocations and allocated bytes per write, transaction and client's put,
-          also compared with a release; needs valgrind
+  cost    [--against VERSION]: instructions, allocations and allocated bytes of writes, reads and copies,
+          compared with the recorded counts, and with a release; needs valgrind
   instances the generic code of the libraries and of a user's program stays below its limits
   fix     formats, and applies what the lints suggest
   flips   [--count N] [--seed N]: damages over the files of a stopped node, each harmless or reported

@@ -8,6 +8,18 @@ pub(super) struct Counts {
 }
 
 impl Counts {
+    /// Without the work of periodic tasks. `idle` is that work in one period, and these counts cover `periods` periods.
+    pub(super) fn without(self, idle: Self, periods: f64) -> Self {
+        let pairs = [
+            (self.instructions, idle.instructions),
+            (self.allocations, idle.allocations),
+            (self.bytes, idle.bytes),
+        ];
+        let [instructions, allocations, bytes] =
+            pairs.map(|(all, idle)| all.saturating_sub((idle as f64 * periods) as u64));
+        Self { instructions, allocations, bytes }
+    }
+
     /// Reads the reply to `end`, and the profile that callgrind has written at that command.
     pub(super) fn parse(reply: &str, profile: &str) -> Result<Self, String> {
         let instructions = instructions(profile).ok_or("callgrind's profile has no sum of instructions")?;

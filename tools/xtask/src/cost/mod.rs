@@ -1,9 +1,11 @@
-//! `cargo xtask cost`: the instructions, allocations and allocated bytes of a call, in diskless nodes.
+//! `cargo xtask cost`: the instructions, allocations and allocated bytes of a call.
 //!
 //! callgrind counts the instructions of the program in `benches/cost`, and the program counts its own allocations. The
-//! kernel's work and the log file are not counted. Periodic tasks are, and they weigh more on a slower machine.
+//! kernel's work and the log file are not counted. The work of periodic tasks is counted apart and subtracted, because it would
+//! weigh more on a slower machine.
 
 mod counts;
+mod guard;
 mod process;
 mod program;
 mod table;
@@ -13,7 +15,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use crate::releases::list;
-use crate::step;
+use crate::{files, step};
 
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     let release = match words {
@@ -41,7 +43,12 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         "The profile of each row is below {}, for `callgrind_annotate --threshold=100 FILE`.",
         folder().display()
     );
-    Ok(())
+
+    if !cfg!(target_arch = "x86_64") {
+        println!("The recorded counts are those of x86-64, so these counts are not checked.");
+        return Ok(());
+    }
+    guard::check(&rows, &files::read(&step::root().join(guard::PAGE))?)
 }
 
 /// Where the profiles and the builds of releases are kept.

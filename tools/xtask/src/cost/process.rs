@@ -1,9 +1,11 @@
 //! A process of the counted program under callgrind. It takes a command in a line, and replies in a line.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
+use std::time::{Duration, Instant};
 
 use super::counts::{self, Counts};
 use crate::files;
@@ -27,15 +29,26 @@ pub(super) struct CountedProcess {
     /// callgrind writes its profiles to this path, with the extensions 1, 2 and so on.
     profile_stem: PathBuf,
     profiles_written: u32,
+    counts_since: Instant,
 }
 
 impl CountedProcess {
     /// Returns when the node of the process listens.
-    pub(super) fn start(program: &Path, name: &'static str, profiles: &Path) -> Result<Self, String> {
+    pub(super) fn start(
+        program: &Path,
+        name: &'static str,
+        arguments: &[&OsStr],
+        profiles: &Path,
+    ) -> Result<Self, String> {
         let profile_stem = profiles.join(name);
         let mut valgrind = Command::new("valgrind");
         valgrind.args(CALLGRIND).arg(format!("--callgrind-out-file={}", profile_stem.display()));
-        valgrind.arg(program).arg(format!("{name}@localhost")).stdin(Stdio::piped()).stdout(Stdio::piped());
+        valgrind
+            .arg(program)
+            .arg(format!("{name}@localhost"))
+            .args(arguments)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
 
         let mut child = valgrind.spawn().map_err(|error| format!("valgrind did not start: {error}"))?;
         let commands = child.stdin.take().expect("the input is piped");
@@ -48,6 +61,7 @@ impl CountedProcess {
             address: String::new(),
             profile_stem,
             profiles_written: 0,
+            counts_since: Instant::now(),
         };
 
         let started = process.reply().map_err(|why| format!("the process `{name}` did not start: {why}"))?;
@@ -71,11 +85,14 @@ impl CountedProcess {
     }
 
     pub(super) fn begin_counting(&mut self) -> Result<(), String> {
-        self.ask("begin").map(drop)
+        self.ask("begin")?;
+        self.counts_since = Instant::now();
+        Ok(())
     }
 
-    /// Returns the counts since `begin_counting`, and keeps their profile in this file.
-    pub(super) fn end_counting(&mut self, profile: &Path) -> Result<Counts, String> {
+    /// Returns the counts and the time since `begin_counting`, and keeps their profile in this file.
+    pub(super) fn end_counting(&mut self, profile: &Path) -> Result<(Counts, Duration), String> {
+        let time = self.counts_since.elapsed();
         // callgrind writes the profile before the program replies.
         let reply = self.ask("end")?;
         self.profiles_written += 1;
@@ -87,7 +104,7 @@ impl CountedProcess {
                 "{problem}; callgrind writes a profile only if the program has the symbol `Counting::end`"
             )
         })?;
-        Counts::parse(&reply, &files::read(profile)?)
+        Ok((Counts::parse(&reply, &files::read(profile)?)?, time))
     }
 
     fn reply(&mut self) -> Result<String, String> {
@@ -103,7 +120,7 @@ impl CountedProcess {
 
 impl Drop for CountedProcess {
     fn drop(&mut self) {
-        // The node is diskless, so a shutdown would save nothing. An error means that the process has ended already.
+        // No data is needed afterwards. An error means that the process has ended already.
         let _ = self.child.kill();
         let _ = self.child.wait();
         // callgrind creates this file at its start, for a last profile that a killed process does not write.

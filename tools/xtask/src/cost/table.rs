@@ -18,7 +18,7 @@ pub(super) struct Row {
 }
 
 impl Row {
-    fn labels(&self) -> Vec<String> {
+    pub(super) fn labels(&self) -> Vec<String> {
         vec![self.call.to_owned(), self.process.to_owned(), self.callers.to_string()]
     }
 

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use super::process::CountedProcess;
 use super::table::Row;
@@ -18,6 +19,12 @@ const LONE: Load = Load { callers: 1, calls: 2_000 };
 const BATCHED: Load = Load { callers: 64, calls: 16_384 };
 /// Writes each of the table's 8,192 records five times, so that the counted calls find the buffers grown.
 const FILL_AND_WARM_UP: Load = Load { callers: 64, calls: 5 * 8_192 };
+const FORWARDED: Load = Load { callers: 16, calls: 4_096 };
+const READS: Load = Load { callers: 1, calls: 5_000 };
+/// Each record of a copy counts as a call.
+const COPIED: Load = Load { callers: 1, calls: 32_768 };
+/// For how long the periodic tasks alone are counted.
+const IDLE_PERIOD: Duration = Duration::from_secs(3);
 const CLIENT_WARM_UP: Load = Load { callers: 64, calls: 2_048 };
 
 impl Load {
@@ -60,6 +67,36 @@ impl Workloads<'_> {
         for load in [LONE, BATCHED] {
             self.count("client put", &put, load, &mut client, Some(&mut node))?;
         }
+        drop(client);
+
+        node.ask("fill-groups")?;
+        for (call, form) in [
+            ("bag read", "owned"),
+            ("borrowed bag read", "borrowed"),
+            ("route lookup", "view"),
+            ("index read", "index"),
+        ] {
+            self.count(call, &format!("read form={form}"), READS, &mut node, None)?;
+        }
+        self.copies_from(&mut node)
+    }
+
+    fn copies_from(&mut self, source: &mut CountedProcess) -> Result<(), String> {
+        source.ask(&format!("grow records={}", COPIED.calls))?;
+
+        for (call, mode) in [("record of a ram copy", "ram"), ("record of a disc copy", "disc")] {
+            let data_dir = self.profiles.join(mode);
+            let mut target = CountedProcess::start(
+                self.program,
+                "target",
+                &[source.address().as_ref(), data_dir.as_ref()],
+                self.profiles,
+            )?;
+            // A learner of release 0.1.4 gives up a copy that it gets right after its start.
+            std::thread::sleep(IDLE_PERIOD);
+            self.count(call, &format!("copy mode={mode}"), COPIED, &mut target, Some(source))?;
+            target.ask("leave")?;
+        }
         Ok(())
     }
 
@@ -80,11 +117,15 @@ impl Workloads<'_> {
         for load in [LONE, BATCHED] {
             self.count("write on 3 nodes", "write", load, &mut leader, followers.first_mut())?;
         }
+        let [follower, _] = &mut followers;
+        for load in [LONE, FORWARDED] {
+            self.count("write at a follower", "forward", load, follower, Some(&mut leader))?;
+        }
         Ok(())
     }
 
     fn start(&self, name: &'static str) -> Result<CountedProcess, String> {
-        CountedProcess::start(self.program, name, self.profiles)
+        CountedProcess::start(self.program, name, &[], self.profiles)
     }
 
     /// Adds a row for the process that makes the calls, and one for the peer that serves or replicates them.
@@ -104,11 +145,23 @@ impl Workloads<'_> {
         caller.begin_counting()?;
         caller.ask(&load.command(verb))?;
 
-        for counted in std::iter::once(caller).chain(peer) {
-            let process = counted.name();
-            let profile = format!("{}.callers-{callers}.{process}.callgrind", call.replace(' ', "-"));
-            let counts = counted.end_counting(&self.profiles.join(profile))?;
-            self.rows.push(Row { call, callers, process, calls, counts });
+        let mut counted: Vec<_> = std::iter::once(caller).chain(peer).collect();
+        let mut busy = Vec::new();
+        for process in &mut counted {
+            let profile =
+                format!("{}.callers-{callers}.{}.callgrind", call.replace(' ', "-"), process.name());
+            busy.push(process.end_counting(&self.profiles.join(profile))?);
+        }
+
+        // First the processes finish what the calls have left, which is no periodic work.
+        std::thread::sleep(IDLE_PERIOD / 2);
+        counted.iter_mut().try_for_each(|process| process.begin_counting())?;
+        std::thread::sleep(IDLE_PERIOD);
+
+        for (process, (counts, time)) in counted.into_iter().zip(busy) {
+            let (idle, idle_time) = process.end_counting(&self.profiles.join("idle.callgrind"))?;
+            let counts = counts.without(idle, time.div_duration_f64(idle_time));
+            self.rows.push(Row { call, callers, process: process.name(), calls, counts });
         }
         Ok(())
     }
