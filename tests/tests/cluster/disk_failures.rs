@@ -59,8 +59,8 @@ async fn a_leader_whose_disk_is_full_says_so_makes_room_for_another_and_comes_ba
     let id = cluster[leader].node().incarnation().unwrap().node;
 
     cluster[leader].disk().set_full(true);
-    let refused = cluster[leader].node().table::<DiscWord>().unwrap().insert(&word("refused", "never")).await;
-    assert!(refused.is_err(), "nothing is acknowledged: {refused:?}");
+    // The followers are a majority, and may both sync this entry before the leader's disk has refused it.
+    let first = cluster[leader].node().table::<DiscWord>().unwrap().insert(&word("first", "maybe")).await;
     until_it_says(&cluster, leader, "no space left").await;
     let refused = cluster[leader].node().table::<DiscWord>().unwrap().insert(&word("refused", "never")).await;
     assert!(matches!(refused, Err(WriteError::Store(_))), "{refused:?}");
@@ -76,6 +76,8 @@ async fn a_leader_whose_disk_is_full_says_so_makes_room_for_another_and_comes_ba
 
     cluster.wait_leader_among(&others).await;
     write(&cluster, others[0], "meanwhile").await;
+    let kept = cluster[others[0]].node().table::<DiscWord>().unwrap().get("first").unwrap();
+    assert!(first.is_err() || kept.is_some(), "an acknowledged write is lost");
 
     cluster[leader].disk().set_full(false);
     write(&cluster, leader, "after").await;
