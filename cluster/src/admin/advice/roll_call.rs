@@ -191,6 +191,7 @@ impl<'a> RollCall<'a> {
             fault: None,
             gives_advice: self.standing(node).is_some(),
             may_answer_leader: false,
+            awaits_disk: self.standing(node).is_some_and(|standing| standing.awaits_disk),
             awaits_newer_log: self.standing(node).is_some_and(|standing| standing.awaits_newer_log),
             lacks_room: report.is_some_and(|report| report.room_warnings().next().is_some()),
         }

@@ -90,9 +90,16 @@ impl RollCall<'_> {
             Step::RemoveCause(node) => ("remove-cause", self.cause_text(*node, name)),
             Step::AdoptSettings(_) => ("remove-cause", self.settings_text(name)),
             Step::FreeSpace(node) => ("remove-cause", self.room_text(*node, name)),
-Step::StopClients(_) => ("stop-clients", "stop the clients, and keep the application from writing, also in the nodes that you start: a restore below discards such writes".to_owned()),
-Step::StartClients(_) => ("start-clients", "let the clients and the application write again".to_owned()),
-Step::BackUp(_) => ("back-up", format!("save the tables of {name}, unless you have this file")),
+            Step::StopClients(_) => (
+                "stop-clients",
+                "stop the clients, and keep the application from writing, also in the nodes that you start: \
+                 a restore below discards such writes"
+                    .to_owned(),
+            ),
+            Step::StartClients(_) => {
+                ("start-clients", "let the clients and the application write again".to_owned())
+            }
+            Step::BackUp(_) => ("back-up", format!("save the tables of {name}, unless you have this file")),
             Step::BackUpIfRunning(_) => (
                 "back-up-if-running",
                 format!(
@@ -109,8 +116,10 @@ Step::BackUp(_) => ("back-up", format!("save the tables of {name}, unless you ha
                      cluster has no access tokens, and no records in tables with local content"
                 ),
             ),
-            Step::Restore { only_if_empty, live_records, .. } => restore_text(name, *only_if_empty, *live_records),
-Step::Rebuild { .. } => (
+            Step::Restore { only_if_empty, live_records, .. } => {
+                restore_text(name, *only_if_empty, *live_records)
+            }
+            Step::Rebuild { .. } => (
                 "rebuild",
                 format!("on the machine of {name}, rebuild the node, with its --config if it has one"),
             ),

@@ -50,8 +50,12 @@ pub(crate) struct Standing {
     pub(crate) unsaved_tables: Vec<TableId>,
     /// About the first of those tables, and of the indexes that wait for room.
     pub(crate) room_warnings: Vec<String>,
-    /// The tables that are still on their way to its disk.
+    /// The tables that it is still copying to its disk.
     pub(crate) arriving_tables: Vec<TableId>,
+    /// The tables whose first save is under way.
+    pub(crate) saving_tables: Vec<TableId>,
+    /// Whether its log has waited for the disk for an election timeout. Such a disk may count as hung in a moment.
+    pub(crate) awaits_disk: bool,
 }
 
 /// The standing of this node, and its last error.
@@ -91,9 +95,12 @@ pub(super) fn standing(
             .collect(),
         arriving_tables: copies
             .iter()
-            .filter(|copy| copy.is_being_saved() || (copy.is_loading() && copy.mode().is_on_disk()))
+            .filter(|copy| copy.is_loading() && copy.mode().is_on_disk())
             .map(|copy| copy.id())
             .collect(),
+        saving_tables: copies.iter().filter(|copy| copy.is_being_saved()).map(|copy| copy.id()).collect(),
+        awaits_disk: replica.and_then(Replica::sync_pending_for)
+            >= Some(runtime::ms(node.config.election_ms)),
         room_warnings: copies
             .iter()
             .filter_map(|copy| lack_of_room(node, copy))

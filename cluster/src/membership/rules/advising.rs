@@ -22,7 +22,10 @@ pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
     // A node that runs without its data takes its former place by itself.
     let missing =
         facts.members.iter().filter(|it| it.is_missing() && it.attendance != Attendance::WithoutData);
-    let missing = missing.min_by_key(|member| (facts.is_stuck(member.node), !facts.votes(member.node)));
+    // A silent leader comes first, because only its report tells whether the other members are missing.
+    let missing = missing.min_by_key(|member| {
+        (facts.is_stuck(member.node), facts.leader != Some(member.node), !facts.votes(member.node))
+    });
     // A missing voter comes before a learner that is stuck or lacks room.
     let lacks_voter = missing.is_some_and(|member| facts.votes(member.node));
     let urgent = facts.members.iter().filter(|it| {
@@ -75,7 +78,7 @@ pub(crate) fn lacks_quorum(facts: &ClusterFacts) -> bool {
 fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {
     let node = member.node;
     let fault = member.fault?;
-    let is_spare = facts.is_majority(|other| other.node != node && other.is_in_raft)
+    let is_spare = facts.is_majority(|other| other.node != node && other.takes_entries())
         && !facts.has_waiting_table
         && !takes_vote_of_last_disk(facts, node);
     let peer = facts.running().find(|other| other.node != node && other.is_in_raft).filter(|_| is_spare);
@@ -308,7 +311,7 @@ fn can_take_vote(facts: &ClusterFacts, going: NodeId) -> bool {
     let able = facts
         .members
         .iter()
-        .filter(|it| it.is_in_raft || it.may_answer_leader)
+        .filter(|it| it.takes_entries() || it.may_answer_leader)
         .map(|it| it.node)
         .lean_collect();
     !facts.votes(going) || facts.voter_sets.iter().all(|voters| voting::steps(voters, &wanted, &able).is_ok())

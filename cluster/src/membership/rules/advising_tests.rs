@@ -19,6 +19,7 @@ fn sound_cluster() -> ClusterFacts {
         fault: None,
         gives_advice: true,
         may_answer_leader: false,
+        awaits_disk: false,
         lacks_room: false,
         awaits_newer_log: false,
     });
@@ -58,4 +59,16 @@ fn a_node_that_the_majority_refuses_changes_its_own_settings_first() {
     let first_change =
         advice(&facts).unwrap().steps.into_iter().find(|step| !matches!(step, Step::BackUp(_)));
     assert_eq!(first_change, Some(Step::AdoptSettings(0)));
+}
+
+#[test]
+fn a_leader_that_sends_no_report_comes_before_other_missing_members() {
+    let mut facts = ClusterFacts { leader: Some(2), ..sound_cluster() };
+    for member in &mut facts.members[1..3] {
+        member.attendance = Attendance::Unreachable;
+        member.is_in_raft = false;
+        member.may_answer_leader = true;
+    }
+
+    assert_eq!(advice(&facts).unwrap().steps, [Step::Start(2), Step::AskAt(2)]);
 }

@@ -77,6 +77,8 @@ pub(crate) struct MemberFacts {
     pub(crate) lacks_room: bool,
     /// Whether the member does not stand for election until it restarts, or hears of a leader.
     pub(crate) awaits_newer_log: bool,
+    /// Whether the member's log waits for a disk that does not count as hung yet.
+    pub(crate) awaits_disk: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -94,6 +96,11 @@ pub(crate) struct TableFacts {
 impl MemberFacts {
     pub(crate) fn runs(&self) -> bool {
         self.attendance == Attendance::Running
+    }
+
+    /// Whether a change of the voters, which the operator orders some seconds later, can count on the member.
+    pub(crate) fn takes_entries(&self) -> bool {
+        self.is_in_raft && !self.awaits_disk
     }
 
     pub(crate) fn is_missing(&self) -> bool {

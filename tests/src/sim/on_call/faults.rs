@@ -78,7 +78,7 @@ impl Site {
         self.check_no_volume_was_full()
     }
 
-    fn begin_fault(&mut self, host: Host, fault: LastingFault) -> Result<(), String> {
+    pub(super) fn begin_fault(&mut self, host: Host, fault: LastingFault) -> Result<(), String> {
         self.world.note(format_args!("machine {host}: {fault:?}"));
         self.faults.insert(host, fault);
 

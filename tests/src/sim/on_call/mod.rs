@@ -7,6 +7,8 @@ mod bulk_writes;
 mod clients;
 mod faults;
 mod operator;
+#[cfg(test)]
+mod scenarios;
 mod site;
 
 use tabularaft::simulation::{self, Mutation};

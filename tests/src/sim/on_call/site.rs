@@ -45,6 +45,10 @@ impl Site {
     pub(super) fn new(seed: u64) -> Self {
         let mut random = Random::new(seed, "on call");
         let machines = random.between(3, 5) as usize;
+        Self::with_machines(seed, machines, random)
+    }
+
+    pub(super) fn with_machines(seed: u64, machines: usize, random: Random) -> Self {
         let mut world = WorldDriver::new(seed, machines, NodeConfig::default());
         world.compare_every_ms = 5_000;
         world.machines().iter().for_each(|machine| machine.disk.make_sparse());

@@ -183,6 +183,7 @@ fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
         fault: None,
         gives_advice: true,
         may_answer_leader: false,
+        awaits_disk: false,
         lacks_room: false,
         awaits_newer_log: false,
     });

@@ -1,0 +1,42 @@
+//! A lost voter beside a second voter that only seems to work.
+
+use super::faults::LastingFault;
+use super::site::Site;
+use crate::sim::driver::Simulation;
+use crate::sim::random::Random;
+
+fn three_voters() -> Site {
+    let mut site = Site::with_machines(1, 3, Random::new(1, "on call"));
+    site.form().unwrap();
+    site
+}
+
+#[test]
+fn no_removal_is_advised_that_needs_a_disk_which_has_begun_to_hang() {
+    let mut site = three_voters();
+    site.begin_fault(1, LastingFault::Lost).unwrap();
+    site.begin_fault(2, LastingFault::HungDisk).unwrap();
+    site.pass(3_000).unwrap();
+
+    let step = site.status(0).unwrap().next_step.unwrap();
+    assert!(step.code == "member-missing" && step.last_resort.is_empty(), "{step:?}");
+
+    site.follow_status().unwrap();
+    assert_eq!(site.members, [0, 2].into());
+    site.audit().unwrap();
+}
+
+#[test]
+fn the_advice_names_a_new_leader_whose_link_drops_large_packets() {
+    let mut site = three_voters();
+    site.faults.insert(0, LastingFault::Lost);
+    site.world.machine(0).lose_power();
+    site.pass(5_000).unwrap();
+
+    let leader = site.world.machine(1).with_node(|node| node.leader()).flatten().unwrap();
+    site.begin_fault(site.host_named(&leader), LastingFault::LostLargePackets).unwrap();
+
+    site.follow_status().unwrap();
+    assert_eq!(site.members, [1, 2].into());
+    site.audit().unwrap();
+}
