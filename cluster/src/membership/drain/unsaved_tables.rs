@@ -1,5 +1,6 @@
-//! Keeps the shutdown of all members from ending a disc table whose first save was given up.
+//! Keeps the shutdown of all members from ending a disc table whose first save has not succeeded.
 
+use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::Replica;
 use tabularaft_schema::{CopyMode, NodeName, Table};
 use tabularaft_store::View;
@@ -8,36 +9,55 @@ use crate::membership::roster::details::{self, Reported};
 use crate::node::shared::NodeShared;
 
 const ANSWER_MS: u64 = 5_000;
+const ASK_AGAIN_MS: u64 = 200;
 
 /// What is known about a holder's copy on disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum SaveState {
+    /// The save may still succeed, or be given up.
+    Saving,
     GivenUp,
     Unreported,
     Saved,
 }
 
+/// Waits for the first saves that are about to end.
 pub(super) async fn check(node: &NodeShared, replica: &Replica) -> Result<(), String> {
-    let reports = details::of_all(node, replica, replica.config.patience_ms(ANSWER_MS)).await;
-    let view = replica.store.view();
+    let patience_ms = replica.config.patience_ms(ANSWER_MS);
+    let deadline = runtime::now() + runtime::ms(patience_ms);
 
-    for table in view.schema().tables() {
-        let holders: Vec<_> = reports.iter().filter_map(|report| holder(&view, table, report)).collect();
-        let Some((state, holder)) = obstacle(&holders, table.def.options.local_content) else { continue };
+    // Taken once, so that the holders can catch up with this view while clients write.
+    let view = replica.store.view();
+    loop {
+        let reports = details::of_all(node, replica, patience_ms).await;
+        match first_refusal(&view, &reports) {
+            None => return Ok(()),
+            Some((SaveState::Saving, _)) if runtime::now() < deadline => {}
+            Some((_, refusal)) => return Err(refusal),
+        }
+        runtime::sleep(runtime::ms(ASK_AGAIN_MS)).await;
+    }
+}
+
+fn first_refusal(view: &View, reports: &[Reported]) -> Option<(SaveState, String)> {
+    view.schema().tables().find_map(|table| {
+        let holders: Vec<_> = reports.iter().filter_map(|report| holder(view, table, report)).collect();
+        let (state, holder) = obstacle(&holders, table.def.options.local_content)?;
 
         let table = &table.def.name;
-        return Err(match state {
+        let refusal = match state {
             SaveState::GivenUp => format!(
                 "table {table} is on no disk, because the table does not fit on {holder}; free some space there, or back the \
                  table up and change its copy mode to ram"
             ),
+            SaveState::Saving => format!("{holder} has not confirmed yet that table {table} is on its disk; try again"),
             _ => format!("{holder} has not reported whether table {table} is on its disk; try again"),
-        });
-    }
-    Ok(())
+        };
+        Some((state, refusal))
+    })
 }
 
-/// `None` for a member that has no copy to save, is still copying or saving, or has stopped already.
+/// `None` for a member that has no copy to save, is still copying, or has stopped already.
 fn holder<'r>(view: &View, table: &Table, report: &'r Reported) -> Option<(SaveState, &'r NodeName)> {
     let name = &report.details.name;
     if report.is_diskless || !table.mode_on(name).is_some_and(CopyMode::is_on_disk) {
@@ -51,7 +71,10 @@ fn holder<'r>(view: &View, table: &Table, report: &'r Reported) -> Option<(SaveS
 
     match &report.standing {
         Some(its) if its.unsaved_tables.contains(&table.id) => Some((SaveState::GivenUp, name)),
+        Some(its) if its.saving_tables.contains(&table.id) => Some((SaveState::Saving, name)),
         Some(its) if its.arriving_tables.contains(&table.id) => None,
+        // A holder that lags may not know of a new copy mode yet.
+        Some(its) if its.applied < view.applied() => Some((SaveState::Saving, name)),
         _ => Some((SaveState::Saved, name)),
     }
 }
@@ -66,12 +89,13 @@ fn obstacle<Name: Copy>(holders: &[(SaveState, Name)], is_local: bool) -> Option
 
 #[cfg(test)]
 mod tests {
-    use super::SaveState::{GivenUp, Saved, Unreported};
+    use super::SaveState::{GivenUp, Saved, Saving, Unreported};
     use super::*;
 
     #[test]
     fn only_a_reported_save_protects_a_table() {
         assert_eq!(obstacle(&[(Unreported, 1), (GivenUp, 2)], false), Some((GivenUp, 2)));
+        assert_eq!(obstacle(&[(GivenUp, 1), (Saving, 2)], false), Some((Saving, 2)));
         assert_eq!(obstacle(&[(Unreported, 1)], false), Some((Unreported, 1)));
         assert_eq!(obstacle(&[(Unreported, 1), (GivenUp, 2), (Saved, 3)], false), None);
     }
