@@ -45,13 +45,29 @@ fn written_writes_return_their_results_on_every_node_and_share_one_later_sync() 
     }
 }
 
-#[tokio::test]
-async fn a_table_with_local_content_stays_local_with_any_durability() {
-    let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await.unwrap();
-    node.create_table::<OwnNote>().await.unwrap();
-    let notes = node.table::<OwnNote>().unwrap().with_durability(Durability::Written);
-    notes.insert(&OwnNote { key: 1 }).await.unwrap();
-    assert_eq!(notes.get(1).unwrap(), Some(OwnNote { key: 1 }));
+#[test]
+fn a_table_with_local_content_stays_local_with_any_durability() {
+    let mut cluster = tabularaft_testing::Cluster::new(3, 1);
+    cluster.run(0, async |node| node.create_table::<OwnNote>().await.unwrap());
+    cluster.advance(Duration::from_secs(2));
+
+    for (at, first_key) in [(0, 0), (1, 2)] {
+        cluster.run(at, async move |node| {
+            for (key, durability) in (first_key..).zip([Durability::Written, Durability::Synced]) {
+                let notes = node.table::<OwnNote>().unwrap().with_durability(durability);
+                notes.insert(&OwnNote { key }).await.unwrap();
+            }
+        });
+    }
+    cluster.advance(Duration::from_secs(2));
+
+    let keys = [0, 1, 2].map(|at| {
+        cluster.with_node(at, |node| {
+            let notes = node.table::<OwnNote>().unwrap();
+            Vec::from_iter((0..4_u8).filter(|key| notes.get(*key).unwrap().is_some()))
+        })
+    });
+    assert_eq!(keys, [vec![0, 1], vec![2, 3], vec![]]);
 }
 
 /// An executor that knows nothing of tokio.
