@@ -26,6 +26,11 @@ fn problem_of(row: &Row, page: &str) -> Option<String> {
     };
 
     let counted = row.counts.instructions / row.calls;
+    // A disturbed count of the periodic tasks would subtract too much, and hide any rise.
+    if counted < recorded / 2 {
+        return Some(format!("{}: {counted} instructions are under half of {recorded}", labels.join(", ")));
+    }
+
     let percent = if row.callers == 1 { LONE_PERCENT } else { BATCHED_PERCENT };
     (counted * 100 > recorded * (100 + percent)).then(|| {
         format!("{}: {counted} instructions are over {percent} % more than {recorded}", labels.join(", "))
@@ -56,6 +61,7 @@ mod tests {
     fn a_count_fails_beyond_its_tolerance_or_without_a_record() {
         assert_eq!([checked(1, 2_100), checked(64, 120)], [Ok(()), Ok(())]);
         assert!(checked(1, 2_101).unwrap_err().contains("over 5 % more than 2000"));
+        assert!(checked(1, 0).unwrap_err().contains("under half of 2000"));
         assert!(checked(16, 1).unwrap_err().contains("no count is recorded"));
     }
 }

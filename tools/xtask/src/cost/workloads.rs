@@ -95,7 +95,11 @@ impl Workloads<'_> {
             // A learner of release 0.1.4 gives up a copy that it gets right after its start.
             std::thread::sleep(IDLE_PERIOD);
             self.count(call, &format!("copy mode={mode}"), COPIED, &mut target, Some(source))?;
-            target.ask("leave")?;
+
+            // The last member with a disk cannot leave, so the disc copy comes last.
+            if mode == "ram" {
+                target.ask("leave")?;
+            }
         }
         Ok(())
     }
