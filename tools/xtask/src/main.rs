@@ -4,6 +4,7 @@
 
 mod book;
 mod broker;
+mod chart;
 mod check;
 mod cost;
 mod files;
@@ -30,6 +31,7 @@ usage: cargo xtask COMMAND
   tidy    the house rules alone: fast enough for an editor's save hook. --folders: prints which
           folder of the libraries imports from which
   book    builds the documentation with mdBook in target/book, and checks its links and anchors
+  chart   draws the README's chart from the comparison in benches/RESULTS.md
   package packages the published crates, installs store-admin from the packages, and runs its demo; uploads nothing.
           --into FOLDER: keeps the installation in FOLDER, and runs no demo. --no-install: only packages
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
@@ -63,6 +65,7 @@ fn main() -> ExitCode {
         ["tidy"] => tidy::run(),
         ["tidy", "--folders"] => tidy::print_folders(),
         ["book"] => book::run(),
+        ["chart"] => chart::run(),
         ["package", rest @ ..] => package::run(rest),
         ["trials", words @ ..] => trials::long_tests(words),
         ["compat", words @ ..] => releases::compat(words),
