@@ -21,11 +21,7 @@ macro_rules! chapter {
     };
 }
 
-chapter!(
-    introduction,
-    "README.md",
-    "What the guide covers, the terms that it uses, and the threads of a node."
-);
+chapter!(introduction, "README.md", "How the store works, and where to start.");
 chapter!(
     tables,
     "tables.md",
@@ -82,6 +78,7 @@ chapter!(backup, "backup.md", "Back up and restore records, a node or a whole cl
 chapter!(scheduled_backups, "scheduled-backups.md", "Let a cluster take, verify and retain its own backups.");
 chapter!(operating_shards, "operating-shards.md", "Set up shards, move slots, and watch the shards.");
 chapter!(changing_sharded_tables, "changing-sharded-tables.md", "Change or migrate a table on every shard.");
+chapter!(shard_backups, "shard-backups.md", "Back up and restore the tables of all shards.");
 chapter!(shard_failures, "shard-failures.md", "What to do when a shard or the home cluster is lost.");
 chapter!(status, "status.md", "The warnings of the status, and its next step.");
 chapter!(failures, "failures.md", "What the cluster does after each failure, and what you have to do.");
@@ -97,7 +94,7 @@ chapter!(
 chapter!(recipe_job_queue, "recipe-job-queue.md", "Recipe: a job queue with retries and dead letters.");
 chapter!(recipe_leaderboard, "recipe-leaderboard.md", "Recipe: a leaderboard with pages and ranks.");
 chapter!(broker, "broker.md", "How an MQTT broker keeps its routes, sessions and queues in tables.");
-chapter!(coming_from_mnesia, "coming-from-mnesia.md", "Each function of Mnesia, and its counterpart here.");
+chapter!(coming_from_mnesia, "coming-from-mnesia.md", "Bring Mnesia's tables, and see what differs.");
 chapter!(comparison, "comparison.md", "The guarantees, and how they differ from those of other stores.");
 
 // A test of its own runs the steps of the tutorial, which are no programs by themselves.
@@ -116,7 +113,7 @@ chapter!(shards, "shards.md", "Spread a table over several clusters.");
 #[cfg(not(doctest))]
 chapter!(testing, "testing.md", "Test your program with one node or with a simulated cluster.");
 
-/// The commands, the settings, the errors and the limits.
+/// The commands, the settings, the errors, the limits, and the exact rules behind the chapters.
 pub mod reference {
     chapter!(command_line in "reference", "command-line.md", "Each command and flag of `store-admin`.");
     chapter!(compatibility in "reference", "compatibility.md", "What each release promises, and how to upgrade.");
@@ -126,4 +123,23 @@ pub mod reference {
     chapter!(metrics in "reference", "metrics.md", "Each metric of a node.");
     chapter!(migrating_from_bfaa1c0 in "reference", "migrating-from-bfaa1c0.md", "Migrate data from before 0.1.0.");
     chapter!(records in "reference", "records.md", "The attributes and the field types of a record.");
+    chapter!(glossary in "reference", "glossary.md", "Glossary.");
+    chapter!(http_routes in "reference", "http-routes.md", "HTTP routes and limits.");
+    chapter!(mnesia_functions in "reference", "mnesia-functions.md", "Mnesia's functions.");
+    chapter!(older_releases in "reference", "older-releases.md", "Mixed clusters and older releases.");
+    chapter!(test_coverage in "reference", "test-coverage.md", "How Tabularaft is tested.");
+    chapter!(table_rules in "reference", "table-rules.md", "Rules for tables, writes and transactions.");
+    chapter!(index_rules in "reference", "index-rules.md", "Rules for indexes and queries.");
+    chapter!(migration_rules in "reference", "migration-rules.md", "Rules for migrations and functions.");
+    chapter!(expiry_rules in "reference", "expiry-rules.md", "Rules for expiry and subscriptions.");
+    chapter!(node_rules in "reference", "node-rules.md", "Rules for threads, hooks, health and logs.");
+    chapter!(client_rules in "reference", "client-rules.md", "Rules for learners and clients.");
+    chapter!(coordination_rules in "reference", "coordination-rules.md", "Rules for downing, services and singletons.");
+    chapter!(membership_rules in "reference", "membership-rules.md", "Rules for joins, votes and removals.");
+    chapter!(copy_rules in "reference", "copy-rules.md", "Rules for copies and disk space.");
+    chapter!(security_rules in "reference", "security-rules.md", "Rules for tokens, encryption and files.");
+    chapter!(restore_rules in "reference", "restore-rules.md", "Rules for restores.");
+    chapter!(retention_rules in "reference", "retention-rules.md", "Rules for backup verification and retention.");
+    chapter!(rare_failures in "reference", "rare-failures.md", "Rare failures: old snapshots, lost files and last copies.");
+    chapter!(kubernetes_recovery in "reference", "kubernetes-recovery.md", "Recovery on Kubernetes.");
 }

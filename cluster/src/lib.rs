@@ -65,21 +65,11 @@
 //! | decide whether to retry | [`WriteError`], [`ReadError`] | [`error`] |
 //! | test your program | the crate `tabularaft-testing` | [`guide::testing`] |
 //!
-//! # Promises
+//! # Promises and limits
 //!
-//! * An acknowledged write survives the loss of any minority of the voters. By default, a write to a table on disk also
-//!   survives a power failure of all nodes. A `ram` table is empty once all processes have ended.
-//! * A write is committed, rejected, or reported as unknown. Internal retries never apply a write twice.
-//! * Transactions are strictly serializable. A local read may lag behind other nodes' writes, unless
-//!   [`Table::linearize`] precedes it.
-//! * A minority accepts no writes, so a network partition causes no split brain and leaves nothing to repair.
-//!
-//! # Limits
-//!
-//! Each voter holds every table of its cluster, so a cluster's data must fit on one machine. One leader orders all
-//! writes, so more nodes add no write throughput. The crate `tabularaft-shards` lifts both limits by spreading a table
-//! over several clusters, but no transaction spans two shards. A program that should hold no data uses a
-//! [`remote::Client`]. A read of a large table in memory takes about a microsecond.
+//! An acknowledged write survives the loss of any minority of the voters, and a network partition causes no split brain.
+//! Each voter holds every table, so a cluster's data must fit on one machine. The guide has
+//! [the exact guarantees](guide::comparison) and [all limits](guide::reference::limits).
 //!
 //! Tabularaft is young: nobody is known to run it in production.
 //!

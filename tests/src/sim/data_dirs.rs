@@ -71,7 +71,7 @@ impl FleetState {
 
     /// Kills the process and restores the files of the last backup. This is only done while every other member has
     /// all entries that this one has acknowledged: no node could detect an entry that a majority has lost
-    /// (failures.md, "When old files of one node go unnoticed").
+    /// (rare-failures.md, "When old files of one node go unnoticed").
     pub(super) fn put_data_back(&mut self, host: Host) {
         let Some(copy) = self.data_dirs.copies.remove(&host) else { return };
         let deadline = self.world.now_ms() + QUIET_MS;
@@ -146,7 +146,7 @@ impl FleetState {
         }
     }
 
-    /// The other voters must be a majority (failures.md, "If the peers have no quorum").
+    /// The other voters must be a majority (rare-failures.md, "If the peers have no quorum").
     /// A node that joins or leaves would start on its retired data instead.
     fn can_be_rebuilt(&mut self, host: Host) -> bool {
         self.voters().len() >= 3 && !self.world.machine(host).disk.has(Path::new(RETIREMENT))

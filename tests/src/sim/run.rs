@@ -45,7 +45,7 @@ const IDLE_PER_NODE: u64 = 5;
 /// The machine whose node never votes, in the runs that have one.
 const LEARNER: Host = 3;
 /// How long leases may exist on a healed cluster: their time to live, a sixteenth of it and a step for the
-/// inaccuracy of the marks, and a second for the deletion (time-to-live.md, "How precise expiry is").
+/// inaccuracy of the marks, and a second for the deletion (expiry-rules.md, "How late a TTL deletes a record").
 const LEASES_GO_MS: u64 = LEASE_MS + LEASE_MS / 16 + LEASE_MS / 8 + 1_000;
 /// How many delayed removals may take effect during the final reads.
 const LATE_REMOVALS_MAX: usize = 3;

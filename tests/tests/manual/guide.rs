@@ -1,4 +1,4 @@
-//! The guide's page on Mnesia is complete.
+//! The list of Mnesia's functions is complete.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -113,7 +113,7 @@ fn root() -> PathBuf {
 
 /// The cells of each row of each table, without headings.
 fn rows() -> Vec<Vec<String>> {
-    let page = fs::read_to_string(root().join("docs/guide/coming-from-mnesia.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/reference/mnesia-functions.md")).unwrap();
     let lines = page.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| Mnesia |"));
     lines
         .map(|line| line.trim_matches('|').split(" | ").map(|cell| cell.trim().to_owned()).collect())
@@ -131,6 +131,6 @@ fn every_exported_function_of_mnesia_has_a_row() {
     let named: Vec<&str> = rows.iter().flat_map(|row| quoted(&row[0])).collect();
     for function in EXPORTED {
         let found = named.iter().any(|name| name.split('/').next() == Some(function) && name.contains('/'));
-        assert!(found, "mnesia:{function} has no row in docs/guide/coming-from-mnesia.md");
+        assert!(found, "mnesia:{function} has no row in docs/reference/mnesia-functions.md");
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! - Downing ends only the services of this node (`resolver.rs`; decision 0032).
 //! - At most one side of a partition keeps its services, even if the sides know different members
-//!   (`decision.rs`; decision 0039). `docs/guide/member-events.md` lists the exceptions.
+//!   (`decision.rs`; decision 0039). `docs/reference/coordination-rules.md` lists the exceptions.
 
 mod decision;
 mod lease;

@@ -18,7 +18,7 @@ pub(in crate::sim) const BUGS: [Mutation; 1] = [Mutation::HistoriesUncompared];
 
 const FOUNDER: Host = 0;
 const DRILL: Host = MACHINES - 1;
-/// Limit: a restored node serves until a peer has reached it (failures.md, "Old files of a sole voter").
+/// Limit: a restored node serves until a peer has reached it (rare-failures.md, "Old files of a sole voter").
 const MEETING_MS: u64 = 10_000;
 
 struct Snapshot {
@@ -86,7 +86,7 @@ impl Run {
             self.site.audit()?;
             self.site.write_everywhere();
         }
-        // Limit: only nodes of release 0.1.5 compare their histories (compatibility.md).
+        // Limit: only nodes of release 0.1.5 compare their histories (older-releases.md).
         self.upgrade()?;
         self.site.audit()
     }

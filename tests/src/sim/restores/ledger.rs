@@ -95,7 +95,7 @@ impl Ledger {
         self.ends_unix_ms.iter().filter(|(_, end_ms)| **end_ms <= unix_ms).map(|(key, _)| *key).collect()
     }
 
-    /// Below level 4, a new cluster and a second survivor may repeat versions and fencing numbers (failures.md, "Limits of epochs").
+    /// Below level 4, a new cluster and a second survivor may repeat versions and fencing numbers (rare-failures.md, "Limits of epochs").
     pub(super) fn forget_versions(&mut self) {
         self.versions.clear();
         self.highest_version = 0;

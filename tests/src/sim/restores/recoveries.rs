@@ -40,7 +40,7 @@ impl Operator {
 
     /// Gives the present cluster up for the disk that the last recovery put aside.
     pub(super) fn recover_from_spare(&mut self) -> Result<(), String> {
-        // After two recoveries that the survivor does not know, nothing is promised (failures.md, "Limits of epochs").
+        // After two recoveries that the survivor does not know, nothing is promised (rare-failures.md, "Limits of epochs").
         let highest_epoch = self.highest_epoch;
         let Some(spare) = self.spare.take().filter(|spare| highest_epoch <= spare.seen.epoch + 1) else {
             return self.recover();
