@@ -340,7 +340,8 @@ fn restore_text(name: &str, only_if_empty: bool, live_records: LiveRecords) -> (
         (true, LiveRecords::Kept) => (
             "restore-if-empty",
             format!(
-                "only for a table of which the leader then logs that it `starts again empty`: restore the records that it lacks; {DELETIONS}"
+                "only for a table of which the leader then logs that it `starts again empty`: restore the records that it \
+                 lacks; {DELETIONS}; if {name} is not ready then, run the command at a voter that is ready"
             ),
         ),
         (true, _) => ("restore-if-empty", "if these tables then start empty, restore them".to_owned()),

@@ -45,7 +45,7 @@ impl Site {
         }
     }
 
-    fn follow(&mut self, step: &NextStep) -> Result<(), String> {
+    pub(super) fn follow(&mut self, step: &NextStep) -> Result<(), String> {
         self.world.note(format_args!("the next step is {}", step.code));
         step.actions.iter().try_for_each(|action| self.take(action))?;
 
@@ -76,9 +76,8 @@ impl Site {
             ("stop-clients" | "start-clients", _) => self.clients.are_writing = code == "start-clients",
             ("back-up-if-running", _) if !self.is_ready(host) => {}
             ("back-up" | "back-up-if-running", _) => self.back_up(action)?,
-            // No client deletes, so the operator need not find out whether the table has restarted.
-            ("restore-if-empty", _) if !self.wait_up_to(READ_EVERY_MS, |site| site.is_ready(host))? => {}
-            ("restore" | "restore-if-empty", _) => self.restore(action)?,
+            ("restore-if-empty", _) => self.restore_at_ready_voter(action)?,
+            ("restore", _) => self.restore(self.host_after(action, "--node")?, action)?,
             ("recover", _) => self.recover(host)?,
             ("rebuild", _) => self.rebuild(host, action)?,
             ("remove", _) => self.remove(host, action)?,
@@ -102,7 +101,23 @@ impl Site {
         })
     }
 
-    fn restore(&mut self, action: &AdvisedAction) -> Result<(), String> {
+    /// No client deletes, so the operator need not find out whether the table has restarted.
+    fn restore_at_ready_voter(&mut self, action: &AdvisedAction) -> Result<(), String> {
+        let named = self.host_after(action, "--node")?;
+        if self.wait_up_to(READ_EVERY_MS, |site| site.is_ready(named))? {
+            // Limit: a hung disk shows only once a write has waited for it (status.md, "The next step").
+            let outcome = self.restore(named, action);
+            if outcome.is_ok() || self.is_ready(named) || !action.text.contains("at a voter that is ready") {
+                return outcome;
+            }
+        }
+
+        // Without a leader, no table has restarted, and the next step has the action again.
+        let ready = self.members.iter().copied().find(|host| self.is_ready(*host));
+        ready.map_or(Ok(()), |host| self.restore(host, action))
+    }
+
+    fn restore(&mut self, host: Host, action: &AdvisedAction) -> Result<(), String> {
         let file = self.folder.path().join(value_after(action, "restore")?);
         let on_existing = match action.command.last().map(String::as_str) {
             Some("--replace") => OnExisting::Replace,
@@ -116,7 +131,7 @@ impl Site {
         };
 
         self.count("advised restores");
-        self.must(self.host_after(action, "--node")?, "the advised restore", |node| async move {
+        self.must(host, "the advised restore", |node| async move {
             Ok(node.restore(file, &options).await.map(drop)?)
         })
     }

@@ -1,4 +1,4 @@
-//! A lost voter beside a second voter that only seems to work.
+//! Missing voters beside a further voter that only seems to work.
 
 use super::faults::LastingFault;
 use super::site::Site;
@@ -39,4 +39,24 @@ fn the_advice_names_a_new_leader_whose_link_drops_large_packets() {
     site.follow_status().unwrap();
     assert_eq!(site.members, [1, 2].into());
     site.audit().unwrap();
+}
+
+#[test]
+fn the_advised_restore_has_a_way_around_a_disk_that_hung_while_it_was_idle() {
+    let mut site = Site::with_machines(1, 5, Random::new(1, "on call"));
+    site.form().unwrap();
+    site.clients.are_writing = false;
+    site.pass(1_000).unwrap();
+
+    for host in [0, 2, 4] {
+        site.begin_fault(host, LastingFault::CutOff).unwrap();
+    }
+    site.pass(8_000).unwrap();
+
+    let step = site.status(3).unwrap().next_step.unwrap();
+    let restore = step.actions.iter().find(|action| action.code == "restore-if-empty").unwrap();
+    site.begin_fault(site.host_named(&restore.node), LastingFault::HungDisk).unwrap();
+
+    site.follow(&step).unwrap();
+    assert!(site.figures.contains_key("advised restores"));
 }
