@@ -115,8 +115,7 @@ back_up_directory(Source, Scratch, Options) ->
     length(setting(disc_copies, map_get(schema, Schema))) > 1 andalso
         say("warning: the node was in a cluster; other nodes may have later writes, or know of undecided transactions", []),
 
-    ok = application:set_env(mnesia, dir, Scratch),
-    ok = application:set_env(mnesia, core_dir, Scratch),
+    confine_mnesia(Scratch),
     must(mnesia:set_master_nodes([]), Source),
     must(mnesia:start(), Source),
     [refuse("table ~tp does not load; start the node, and take a backup with mnesia:backup/1", [Name])
@@ -127,6 +126,19 @@ back_up_directory(Source, Scratch, Options) ->
     must(mnesia:backup_checkpoint(Checkpoint, Backup), Scratch),
     stopped = mnesia:stop(),
     {Backup, Schema}.
+
+%% ERL_FLAGS may have the node's own settings, and Mnesia would delete files in the directory that they name.
+-spec confine_mnesia(string()) -> ok.
+confine_mnesia(Scratch) ->
+    %% The load applies those settings, so it comes first. It fails if Mnesia is loaded already.
+    _ = application:load(mnesia),
+    [ok = application:unset_env(mnesia, Key) || {Key, _} <- application:get_all_env(mnesia)],
+    ok = application:set_env(mnesia, dir, Scratch),
+    ok = application:set_env(mnesia, core_dir, Scratch),
+
+    filename:absname(Scratch) =:= mnesia:system_info(directory) orelse
+        refuse("Mnesia runs already, in ~ts; run the script without ERL_FLAGS, ERL_AFLAGS and ERL_ZFLAGS", [mnesia:system_info(directory)]),
+    ok.
 
 -spec copy_files(string(), string()) -> [string()].
 copy_files(Source, Scratch) ->
@@ -481,13 +493,17 @@ write_dump(Path, Backup, Tables, Ordered) ->
     [write_line(File, "table", definition(Table)) || Table <- Ordered],
 
     Names = maps:map(fun(Name, _) -> string(valid_name(Name, ".-")) end, Tables),
-    %% The records of a bag's key follow each other. Without a skipped field, some of these records may be equal.
+    %% The records of a bag's key follow each other. Only a skipped field can make some of these records equal.
     {Count, _} = fold_records(Backup, Tables, fun(Record, _, {Written, LastKey}) ->
         Key = {Name, _} = {element(1, Record), element(2, Record)},
-        Json = iolist_to_binary(object([{Column#column.name, column_json(Column, Record)} || Column <- (map_get(Name, Tables))#table.columns])),
+        #table{columns = Columns, fields = Fields} = map_get(Name, Tables),
+        Json = iolist_to_binary(object([{Column#column.name, column_json(Column, Record)} || Column <- Columns])),
         case maps:get(Key, LastKey, #{}) of
             #{Json := _} -> {Written, LastKey};
-            Seen -> write_line(File, "record", array([map_get(Name, Names), Json])), {Written + 1, #{Key => Seen#{Json => true}}}
+            Seen ->
+                write_line(File, "record", array([map_get(Name, Names), Json])),
+                SkipsField = length(Fields) < tuple_size(Record) - 1,
+                {Written + 1, if SkipsField -> #{Key => Seen#{Json => true}}; true -> #{} end}
         end
     end, {0, #{}}),
 

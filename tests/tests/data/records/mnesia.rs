@@ -60,9 +60,18 @@ struct Route {
 
 /// The stdout and stderr of a script that succeeds, or the stderr of a script that fails.
 fn escript(dir: &Path, script: &str, words: &str) -> Result<[String; 2], String> {
-    let script = format!("{}/../tools/mnesia/{script}.escript", env!("CARGO_MANIFEST_DIR"));
-    let output =
-        Command::new("escript").arg(script).args(words.split(' ')).current_dir(dir).output().unwrap();
+    outcome_of(&mut escript_command(dir, script, words))
+}
+
+fn escript_command(dir: &Path, script: &str, words: &str) -> Command {
+    let mut command = Command::new("escript");
+    command.arg(format!("{}/../tools/mnesia/{script}.escript", env!("CARGO_MANIFEST_DIR")));
+    command.args(words.split(' ')).current_dir(dir);
+    command
+}
+
+fn outcome_of(command: &mut Command) -> Result<[String; 2], String> {
+    let output = command.output().unwrap();
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     if output.status.success() { Ok([stdout, stderr]) } else { Err(stderr) }
 }
@@ -136,6 +145,23 @@ async fn a_directory_and_a_backup_taken_during_writes_arrive_whole() {
 #[ignore = "`cargo xtask trials` runs it"]
 async fn a_million_records_of_mnesia_arrive_whole() {
     assert_arrives_whole(1_000_000).await;
+}
+
+#[test]
+fn the_settings_of_the_node_in_the_environment_do_not_change_the_source() {
+    let Some(dir) = database(2) else { return };
+    let dir = dir.path();
+    fs::write(dir.join("sys.config"), r#"[{mnesia, [{dir, "db"}, {schema_location, ram}]}]."#).unwrap();
+    let source_files = files(&dir.join("db"));
+
+    for (variable, flags) in [("ERL_FLAGS", "-mnesia dir db"), ("ERL_AFLAGS", "-config sys")] {
+        let words = format!("db {variable}.dump --as-bytes route.owner");
+        let outcome = outcome_of(escript_command(dir, "mnesia-export", &words).env(variable, flags));
+
+        assert!(files(&dir.join("db")) == source_files, "{flags} has changed the source");
+        let [_, said] = outcome.unwrap();
+        says(said, &["wrote 8 records"]);
+    }
 }
 
 #[test]
