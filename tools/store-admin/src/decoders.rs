@@ -38,5 +38,5 @@ pub fn ndjson(bytes: &[u8]) -> Result<usize, String> {
 /// # Errors
 /// The number of the first invalid line, and why it is invalid.
 pub fn dump_of_all(bytes: &[u8]) -> Result<(), (u64, String)> {
-    text_dump::make(bytes, std::io::sink())
+    text_dump::make(bytes, std::io::sink()).map(drop)
 }

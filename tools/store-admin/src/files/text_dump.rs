@@ -31,6 +31,7 @@ use tempfile::TempDir;
 
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::lines::{Lines, RECORD_BYTES_MAX, line_bytes_max, without_line};
+use crate::output;
 
 const FORMAT: u32 = 4;
 
@@ -99,12 +100,15 @@ pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Out
 pub(crate) fn read(name: &str, input: impl BufRead, backup: &Path) -> Outcome {
     let out = std::fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(backup);
     let out = out.context(format_args!("cannot write {}", backup.display()))?;
-    make(input, std::io::BufWriter::new(out))
-        .map_err(|(line, why)| Failure::new(format_args!("{name} line {line}: {why}; nothing was loaded")))
+    let warnings = make(input, std::io::BufWriter::new(out))
+        .map_err(|(line, why)| Failure::new(format_args!("{name} line {line}: {why}; nothing was loaded")))?;
+
+    warnings.iter().for_each(|warning| output::warn(&format!("{name} {warning}")));
+    Ok(())
 }
 
-/// As [`read`]; fails with the number of the line.
-pub(crate) fn make(input: impl BufRead, out: impl Write) -> Result<(), (u64, String)> {
+/// As [`read`]; returns the warnings, or fails with the number of the line.
+pub(crate) fn make(input: impl BufRead, out: impl Write) -> Result<Vec<String>, (u64, String)> {
     let mut lines = Lines::new(input, line_bytes_max(RECORD_BYTES_MAX));
     Making::new(out).all(&mut lines).map_err(|why| (lines.line, why))
 }
@@ -121,6 +125,8 @@ struct Making<W> {
     writer: Option<BackupWriter<W>>,
     /// The table whose records are being read.
     at: usize,
+    /// At most one for each table, by its position.
+    warnings: BTreeMap<usize, String>,
 }
 
 impl<W: Write> Making<W> {
@@ -134,10 +140,11 @@ impl<W: Write> Making<W> {
             positions: BTreeMap::new(),
             writer: None,
             at: 0,
+            warnings: BTreeMap::new(),
         }
     }
 
-    fn all(mut self, lines: &mut Lines<impl BufRead>) -> Result<(), String> {
+    fn all(mut self, lines: &mut Lines<impl BufRead>) -> Result<Vec<String>, String> {
         while let Some(text) = lines.next()? {
             let line = read_json(text)
                 .and_then(serde_json::from_value)
@@ -154,7 +161,10 @@ impl<W: Write> Making<W> {
                 }
                 (_, None) => return Err("the first line is not the header that `dump --all` writes".into()),
                 (Line::Table(def), Some(_)) => self.table(def)?,
-                (Line::Record(table, record), Some(_)) => self.record(&table, &record)?,
+                (Line::Record(table, record), Some(_)) => {
+                    self.record(&table, &record)?;
+                    self.check_dates(&table, &record, lines.line);
+                }
                 (Line::End(_), Some(_)) => return self.end(lines),
             }
         }
@@ -198,6 +208,25 @@ impl<W: Write> Making<W> {
         self.writer()?.push(place, &record).map_err(said)
     }
 
+    /// A table may have got such text from an earlier dump. Its own dump must stay loadable, so nothing is refused.
+    fn check_dates(&mut self, table: &TableName, record: &Value, line: u64) {
+        let fields = self.layouts.get(self.at).into_iter().flat_map(|layout| layout.fields());
+        let mut dated = fields.filter(|field| field.of.has_date());
+        let invalid = dated.find_map(|field| {
+            let error = field.of.parse_json(record.get(&field.name)?).err()?;
+            Some(error.within(&field.name))
+        });
+
+        if let Some(why) = invalid {
+            self.warnings.entry(self.at).or_insert_with(|| {
+                format!(
+                    "line {line}: table {table}: {why}; such text is loaded as it is, and a program cannot read it as a \
+                     date; correct the dump, and load it again with --replace"
+                )
+            });
+        }
+    }
+
     /// The backup, which is started by the first record or the end line.
     fn writer(&mut self) -> Result<&mut BackupWriter<W>, String> {
         if let (Some(out), Some(head)) = (self.out.take(), &self.head) {
@@ -213,13 +242,13 @@ impl<W: Write> Making<W> {
         self.writer.as_mut().ok_or_else(|| "the backup was not begun".into())
     }
 
-    fn end(mut self, lines: &mut Lines<impl BufRead>) -> Result<(), String> {
+    fn end(mut self, lines: &mut Lines<impl BufRead>) -> Result<Vec<String>, String> {
         if lines.next()?.is_some() {
             return Err("the dump ended in the lines before".into());
         }
         self.writer()?;
         match self.writer {
-            Some(writer) => writer.finish().map(drop).map_err(said),
+            Some(writer) => writer.finish().map(|_| self.warnings.into_values().collect()).map_err(said),
             None => Err("the backup was not begun".into()),
         }
     }
@@ -291,6 +320,18 @@ mod tests {
         })
         .unwrap();
         assert_eq!(again, TEXT);
+    }
+
+    #[test]
+    fn text_that_is_no_date_gets_one_warning_for_its_table() {
+        let layout = r#""layout":{"version":3,"oldest":3,"fields":[{"name":"text","type":"string"}],"details":[{"name":"text","type":"date"}]}"#;
+        let dated = TEXT.replacen(r#""key":["text"]"#, &format!(r#"{layout},"key":["text"]"#), 1);
+
+        let warnings = make(dated.as_bytes(), sink()).unwrap();
+        assert!(warnings.len() == 1 && warnings[0].starts_with("line 4: table word"), "{warnings:?}");
+
+        let valid = dated.replace(r#""b"}"#, r#""2026-03-01"}"#).replace(r#""a"}"#, r#""2026-03-02"}"#);
+        assert_eq!(make(valid.as_bytes(), sink()), Ok(Vec::new()));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use tabularaft::schema::__private::{LogicalType, Named};
 
 use super::cell::{Cell, CellForm, RowSource, shown};
 use super::column_names::field_of;
-use super::csv_cells::{from_cell, from_text, is_number, may_be_empty};
+use super::csv_cells::{from_cell, from_text, is_number, may_be_empty, unmarked};
 use super::csv_numbers::Numbers;
 use super::escaped_rows::unescaped;
 use super::export_advice::{self, with_way_out};
@@ -112,10 +112,14 @@ impl<'i> CsvRecords<'i> {
         }
 
         let Column::Field(field) = column else { return None };
-        if (self.may_be_escaped && looks_escaped(cell))
-            || (cell.form == CellForm::Bare && cell.content == b"\\N")
-        {
+        if self.may_be_escaped && looks_escaped(cell) {
             return Some(Remark::LooksEscaped);
+        }
+        if cell.form == CellForm::Bare && cell.content == b"\\N" {
+            return Some(Remark::LooksMissing);
+        }
+        if loses_apostrophe(cell, field) {
+            return Some(Remark::LostApostrophe);
         }
 
         if self.is_spaced && cell.content.starts_with(b" ") && *field.of.required() == LogicalType::String {
@@ -134,6 +138,14 @@ impl<'i> CsvRecords<'i> {
         }
         why
     }
+}
+
+fn loses_apostrophe(cell: &Cell, field: &Named) -> bool {
+    let is_text = matches!(field.of.required(), LogicalType::String | LogicalType::Char);
+    is_text
+        && cell.form != CellForm::Escaped
+        && cell.content.starts_with(b"'")
+        && cell.text().is_ok_and(|text| unmarked(text) != text)
 }
 
 /// Whether the cell has quotes that CSV does not need, or backslashes that all are escapes.
@@ -159,8 +171,8 @@ fn value_of(cell: &Cell, field: &Named, numbers: &mut Numbers) -> Result<Option<
     let text = cell.text().map_err(|why| if is_binary { export_advice::BYTES } else { why })?;
 
     let has_marks = is_number(of) && text.contains(['.', ',']);
-    let number =
-        has_marks.then(|| numbers.plain(text.trim(), matches!(of, LogicalType::Integer(_)))).transpose();
+    let is_integer = matches!(of, LogicalType::Integer(_));
+    let number = has_marks.then(|| numbers.plain(unmarked(text.trim()), is_integer)).transpose();
     let number = number.map_err(|why| format!("field `{}`: {why}", field.name))?;
     let text = number.as_deref().unwrap_or(text);
 

@@ -9,21 +9,24 @@ pub(super) const BARS: &str =
     "if `|` separates the cells, export with `psql --csv` or `sqlite3 -csv -header`";
 pub(super) const INDEX_COLUMN: &str =
     "give --skip-column '' to leave the column out, or export from pandas with index=False";
-pub(super) const ORIENT: &str = "pandas writes one object for each record with to_json(orient=\"records\")";
-pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits: `iif(COLUMN is null, null, '\\x' || hex(COLUMN))` in \
+pub(super) const ORIENT: &str = "pandas writes one object for each record with to_json(orient=\"records\"), and rounds \
+     floats less with double_precision=15";
+pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits: `iif(COLUMN is null, null, '\\x' || hex(COLUMN)) as COLUMN` in \
      sqlite3, and `.map(lambda b: '\\\\x' + b.hex(), na_action='ignore')` in pandas";
 
 pub(super) const ESCAPED_BYTES: &str =
-    r"export bytes as \x with hexadecimal digits: `concat('\\x', hex(COLUMN))` in MySQL";
+    r"export bytes as \x with hexadecimal digits: `concat('\\x', hex(COLUMN)) as COLUMN` in MySQL";
 const PSQL_JSON: &str = "from PostgreSQL, export JSON with `psql -At -c 'select row_to_json(TABLE) from TABLE'`, and not with \\copy";
 
 const ZONE: &str = "a time needs the year first and a zone, as in 2026-03-01 12:00:00+01; if your times are in UTC, \
-     export `COLUMN at time zone 'UTC'` in psql, `COLUMN || 'Z'` in sqlite3, and `.dt.tz_localize('UTC')` in pandas";
+     export `COLUMN at time zone 'UTC' as COLUMN` in psql, `COLUMN || 'Z' as COLUMN` in sqlite3, \
+     and `.dt.tz_localize('UTC')` in pandas";
 const UNIT: &str = "a number does not show its unit, so export the value as text: to_json(date_format=\"iso\", \
-     date_unit=\"us\") in pandas, and `datetime(COLUMN, 'unixepoch') || 'Z'` for seconds in sqlite3";
+     date_unit=\"us\") in pandas, and `datetime(COLUMN, 'unixepoch') || 'Z' as COLUMN` for seconds in sqlite3; in a \
+     spreadsheet, format the column as YYYY-MM-DD";
 const ROUNDED: &str = "a large number with a decimal mark or an exponent may be rounded, so export all its digits, \
      in pandas with the type Int64";
-const MISSING: &str = "export a missing value as an empty cell";
+pub(super) const MISSING: &str = "export a missing value as an empty cell";
 
 /// The reason for which the type refuses the text, followed by the way out if one is known.
 pub(super) fn with_way_out(why: &str, of: &LogicalType, text: &str) -> String {

@@ -47,7 +47,7 @@ fn a_cell_in_doubt_is_quoted_with_its_column_and_the_way_out() {
     for (of, cells, way_out) in [
         ("i64", "31.5|31.0000000000000000001|1e-1|.|e1", "expected i64"),
         ("u8", "256.0|-1.0", "expected u8"),
-        ("i64", "1.000|-31.000", "--decimal-mark"),
+        ("i64", "1.000|-31.000|'-1.000", "--decimal-mark"),
         ("i64", "9007199254740992.0|1.23457E+11", "rounded"),
         ("i64?", r"\N", "--escaped-tsv"),
         ("bool", "2|-1", "expected bool"),
@@ -109,6 +109,11 @@ fn valid_csv_that_may_be_meant_otherwise_is_reported() {
     for (file, report) in [
         ("k,v\na,\"b\nc,12\"\n", "1 cell spans lines, first in line 2"),
         ("k\tv\na\t\\N\nb\t\"c\"\n", "2 cells have kept their backslashes or lost their quotes"),
+        (
+            "k,v\na,\\N\n",
+            "1 cell with \\N was loaded as text, first in line 2; export a missing value as an empty",
+        ),
+        ("k,v\n'+41,'\nb,'tis\n", "2 texts have lost the apostrophes"),
         ("k,v\na,\"\"\n", "1 cell with \"\" was loaded as a missing value"),
         ("k,v\n\"\",\n", "1 row of blank cells was skipped"),
         ("k, v\na, b\n", "1 text has kept the space"),

@@ -9,6 +9,8 @@ use crate::output;
 pub(super) enum Remark {
     SpansLines,
     LooksEscaped,
+    LooksMissing,
+    LostApostrophe,
     QuotedEmpty,
     BlankRow,
     LeadingSpace,
@@ -47,6 +49,10 @@ impl Remarks {
                     continue;
                 }
                 Remark::SpansLines | Remark::LooksEscaped => export_advice::ESCAPED_TSV,
+                Remark::LooksMissing => export_advice::MISSING,
+                Remark::LostApostrophe => {
+                    "that is right for a file of `dump`; from another program, export as JSON to keep such text"
+                }
                 Remark::QuotedEmpty => {
                     "to keep empty text apart, export as JSON, or with psql's \\copy for --escaped-tsv"
                 }
@@ -68,6 +74,11 @@ impl Remark {
             Self::LooksEscaped => [
                 "cell has kept its backslashes or lost its quotes",
                 "cells have kept their backslashes or lost their quotes",
+            ],
+            Self::LooksMissing => ["cell with \\N was loaded as text", "cells with \\N were loaded as text"],
+            Self::LostApostrophe => [
+                "text has lost the apostrophe that guards a formula",
+                "texts have lost the apostrophes that guard formulas",
             ],
             Self::QuotedEmpty => [
                 "cell with \"\" was loaded as a missing value",
