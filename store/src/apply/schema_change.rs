@@ -140,7 +140,7 @@ impl State {
         }
         let state = if def.options.local_content {
             let retained = self.retained.as_mut().and_then(|retained| retained.take(table.id));
-            self.local.open(&self.cluster.system, table.id, def, mode, retained.map(|table| table.records))?
+            self.local.open(&self.cluster.system, table.id, def, mode, retained)?
         } else {
             TableState::empty(table.id, def, mode, at.0, self.file.as_ref())
         };

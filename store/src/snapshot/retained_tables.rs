@@ -12,6 +12,7 @@ use tabularaft_schema::TableId;
 
 use crate::entry::position::{LogIndex, Position};
 use crate::maps::MemoryTable;
+use crate::table::first_save::FirstSave;
 use crate::table::view::{CopyState, Records, TableView};
 use crate::view::View;
 
@@ -33,6 +34,7 @@ pub(crate) struct RetainedTable {
     pub(crate) records: MemoryTable,
     /// Effects of entries before this log index are in the records.
     pub(crate) from: u64,
+    pub(crate) first_save: FirstSave,
 }
 
 impl RetainedTables {
@@ -54,7 +56,8 @@ impl RetainedTables {
         let tables = view.tables().filter(|table| !is_saved(table)).filter_map(|table| {
             let Records::Memory(records) = &table.records else { return None };
             let from = table.complete_from(view.applied_index())?;
-            Some((table.id(), RetainedTable { records: records.clone(), from }))
+            let first_save = table.first_save.clone();
+            Some((table.id(), RetainedTable { records: records.clone(), from, first_save }))
         });
         let upto = replayed_upto.unwrap_or_default().max(view.applied_index());
         Self { upto, first_term, local_version, tables: tables.collect() }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::room::NoRoom;
 
 /// How far a table is on its way to the disk.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub(crate) enum FirstSave {
     /// Or not needed.
     Done,

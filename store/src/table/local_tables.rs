@@ -23,6 +23,7 @@ use crate::os::files::FileSystem;
 use crate::os::threads::Threads;
 use crate::replicated::cluster_state::ClusterState;
 use crate::replicated::membership::SystemState;
+use crate::snapshot::retained_tables::RetainedTable;
 use crate::table::disk_overlay::Overlay;
 use crate::table::disk_records::DiskRecords;
 use crate::table::local_file;
@@ -84,21 +85,26 @@ impl LocalTables {
     }
 
     /// The table with the content that an earlier incarnation of this node has left in it.
+    ///
+    /// The file lacks a `retained` table, whatever the checkpoint's `mode` is: its first save was given up, or the log has a
+    /// later change to `ram`. So that table continues in memory.
     pub(crate) fn open(
         &mut self,
         system: &SystemState,
         id: TableId,
         def: Arc<TableDef>,
         mode: CopyMode,
-        retained: Option<MemoryTable>,
+        retained: Option<RetainedTable>,
     ) -> Result<TableState, StoreError> {
         let mut table = TableState::empty(id, def, mode, 0, None);
-        if self.keeps(mode) {
+        if let Some(retained) = retained {
+            table.mode = CopyMode::Ram;
+            table.first_save = retained.first_save;
+            table.body = Body::in_memory(retained.records, false);
+            table.indexes.want_all();
+        } else if self.keeps(mode) {
             self.open_file(system)?;
             table.body = self.body(id, &table.def, mode)?;
-            table.indexes.want_all();
-        } else if let Some(records) = retained {
-            table.body = Body::in_memory(records, false);
             table.indexes.want_all();
         }
         Ok(table)
@@ -165,9 +171,14 @@ impl LocalTables {
             && !self.keeps(before)
             && let Body::Memory { records, .. } = &table.body
         {
-            let bytes = records.payload_bytes() as u64;
-            let write = Write { work: TableWork::Whole(records.clone()), whole: true, bytes };
+            let is_replayed = self.saved.contains_key(&table.id);
+            let write =
+                if is_replayed { self.on_top_of_saved(table.id, records)? } else { Write::whole(records) };
             self.write(std::iter::once((table.id, write)).lean_collect())?;
+
+            if is_replayed {
+                table.indexes.want_all();
+            }
         }
         if self.keeps(before) || self.keeps(mode) {
             table.body = self.body(table.id, &table.def, mode)?;
@@ -177,6 +188,16 @@ impl LocalTables {
         }
         table.view = None;
         Ok(())
+    }
+
+    /// The file is newer than the checkpoint. So after a kill, the log may repeat a change from `ram` that the file has followed
+    /// long ago, and the memory has only what was written since the start.
+    fn on_top_of_saved(&self, id: TableId, records: &MemoryTable) -> Result<Write, StoreError> {
+        let mut merged = self.on_disk(id, 0);
+        for (key, row) in records.iter() {
+            merged.apply(RecordChange::Put { key, row })?;
+        }
+        Ok(Write::of(&merged))
     }
 
     /// Removes what is on disk of a table.
@@ -264,6 +285,10 @@ impl LocalTables {
 }
 
 impl Write {
+    fn whole(records: &MemoryTable) -> Self {
+        Self { work: TableWork::Whole(records.clone()), whole: true, bytes: records.payload_bytes() as u64 }
+    }
+
     fn of(records: &DiskRecords) -> Self {
         let changes = records.pending.clone();
         Self { whole: changes.is_whole(), work: TableWork::Overlay(changes), bytes: records.bytes }

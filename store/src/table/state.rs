@@ -148,7 +148,7 @@ impl TableState {
         retained: RetainedTable,
         file: Option<&Arc<TablesFile>>,
     ) -> Self {
-        let RetainedTable { records, from } = retained;
+        let RetainedTable { records, from, .. } = retained;
         let mut table = Self::empty(id, def, mode, from, file);
         table.body = Body::in_memory(records, true);
         if table.saved.is_some() {

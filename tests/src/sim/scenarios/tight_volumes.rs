@@ -122,6 +122,49 @@ fn a_table_whose_first_save_is_given_up_counts_as_on_no_disk_until_there_is_room
 }
 
 #[test]
+fn local_content_that_does_not_fit_outlasts_a_restart_of_the_store() {
+    #[derive(Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "local_page", copy = "ram", local_content)]
+    struct LocalPage {
+        #[key]
+        id: u64,
+        text: String,
+    }
+    const PAGES: u64 = 2_000;
+
+    fn held(world: &World) -> Option<(u64, CopyMode)> {
+        let view = node(world, 2)?.store_view()?;
+        view.table_named(&LocalPage::TABLE.parse().ok()?).map(|copy| (copy.len(), copy.mode()))
+    }
+
+    let mut world = cluster(3, short_log());
+    world.machine(2).disk.make_sparse();
+    in_time(&mut world, 2, |node| async move {
+        node.create_table::<LocalPage>().await.unwrap();
+        let table = node.table::<LocalPage>().unwrap();
+        for id in 0..PAGES {
+            table.insert(&LocalPage { id, text: "x".repeat(2_100) }).await.unwrap();
+        }
+    });
+
+    // The command cannot check the volume of a paused node.
+    world.machine(2).stop();
+    world.machine(2).disk.leave_free(Some(30 << 20));
+    let table: TableName = LocalPage::TABLE.parse().unwrap();
+    in_time(&mut world, 0, |node| async move { node.set_copy_mode(&table, CopyMode::Disc).await }).unwrap();
+    world.machine(2).resume();
+    world.wait(5_000, |_| false);
+    assert_eq!(held(&world), Some((PAGES, CopyMode::Ram)));
+
+    in_time(&mut world, 2, |node| async move { node.compact().await }).unwrap();
+    world.wait(5_000, |_| false);
+    assert_eq!(held(&world), Some((PAGES, CopyMode::Ram)));
+
+    world.machine(2).disk.leave_free(None);
+    assert!(world.wait(5_000, |world| held(world) == Some((PAGES, CopyMode::Disc))), "{:?}", held(&world));
+}
+
+#[test]
 fn a_holder_whose_disk_fails_counts_as_down_unless_a_majority_needs_it() {
     let mut world = filled(3, &[70_000]);
     set_disc(&mut world, |world| world.machine(2).disk.set_full(true)).unwrap();

@@ -3,7 +3,7 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use tabularaft_schema::{CopyMode, TableId, TableKind};
-use tabularaft_store::{Effect, Store, StoreError};
+use tabularaft_store::{Effect, Store, StoreError, StoreOptions};
 
 use super::harness::*;
 
@@ -77,6 +77,68 @@ fn local_tables_change_their_mode_and_are_cleared_like_others() {
     assert!(table(&store, id).is_empty());
     put(&store, id, "b", "2");
     assert_eq!(keys(&table(&store, id)), ["b"]);
+}
+
+/// Every order of three changes of the mode, with the last checkpoint before any of them. The store then ends without a checkpoint,
+/// as after a kill or a failure of the disk, and the log repeats the later changes.
+#[test]
+fn a_repeated_change_of_the_mode_loses_no_local_record() {
+    let orders = (0..27).map(|number| [number / 9, number / 3 % 3, number % 3].map(|at| CopyMode::ALL[at]));
+
+    for (modes, checkpoint_at) in orders.flat_map(|modes| (0..3).map(move |at| (modes, at))) {
+        // Only a process that lives on keeps its ram tables.
+        for is_same_process in [true, false].into_iter().filter(|same| *same || modes[2].is_on_disk()) {
+            let dir = tempfile::tempdir().unwrap();
+            let store = on_disk(dir.path());
+            let mut log = Log::new();
+            let id = create(&mut log, "t", modes[0]);
+
+            for (step, mode) in modes.into_iter().enumerate() {
+                log.set_copy("t", mode);
+                log.feed(&store);
+                put(&store, id, &step.to_string(), "written");
+                if step == checkpoint_at {
+                    store.checkpoint_now(true).unwrap();
+                }
+            }
+
+            let retained = is_same_process.then(|| store.retained());
+            let replayed_upto = log.entries.last().map(|(position, _)| position.log_index());
+            drop(store);
+            let store =
+                Store::open(StoreOptions { retained, replayed_upto, ..options().with_dir(dir.path()) })
+                    .unwrap();
+            log.feed(&store);
+
+            let found = table(&store, id);
+            assert_eq!(
+                (found.len(), found.mode()),
+                (3, modes[2]),
+                "{modes:?}, checkpoint at {checkpoint_at}, same process: {is_same_process}"
+            );
+        }
+    }
+}
+
+#[test]
+fn local_records_from_before_a_repeated_change_to_disc_stay_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = on_disk(dir.path());
+    let mut log = Log::new();
+    let id = create(&mut log, "t", CopyMode::Ram);
+    log.feed(&store);
+    store.checkpoint_now(true).unwrap();
+
+    log.set_copy("t", CopyMode::Disc);
+    log.feed(&store);
+    put(&store, id, "a", "old");
+    put(&store, id, "b", "old");
+    drop(store);
+
+    let store = on_disk(dir.path());
+    put(&store, id, "b", "new");
+    log.feed(&store);
+    assert_eq!(["a", "b"].map(|key| value(&store, id, key).unwrap()), ["old", "new"]);
 }
 
 #[test]
