@@ -46,7 +46,11 @@ async fn add(global: &GlobalArgs, args: &AddIndexArgs) -> Outcome {
         match building.await {
             Ok(()) => added.extend(is_new.then_some(part)),
             Err(cause) if cause.kind == AdminErrorKind::Refused && table.is_sharded() => {
-                return Err(take_back(args, &added, part, &cause).await);
+                // A shard that lacks room keeps the index, and builds the index once there is room.
+                return Err(match has_index(part, &args.name).await {
+                    Ok(false) => take_back(args, &added, part, &cause).await,
+                    _ => table.stopped_at(part, cause),
+                });
             }
             Err(cause) => return Err(table.stopped_at(part, cause)),
         }
