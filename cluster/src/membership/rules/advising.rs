@@ -32,10 +32,13 @@ pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
         !lacks_voter || facts.votes(it.node) || it.fault.is_some_and(|fault| fault != MemberFault::Stuck)
     });
 
-    if let Some(advice) = urgent.clone().find_map(|member| for_fault(facts, member)) {
+    // No repair of a learner brings a quorum back.
+    let needs_quorum = lacks_quorum(facts);
+    let mut repairable = urgent.clone().filter(|it| !needs_quorum || facts.votes(it.node));
+    if let Some(advice) = repairable.find_map(|member| for_fault(facts, member)) {
         return Some(advice);
     }
-    if lacks_quorum(facts) {
+    if needs_quorum {
         return Some(for_lost_quorum(facts));
     }
 
@@ -124,6 +127,10 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     if facts.is_majority(|it| it.attendance == Attendance::Unreachable && facts.is_stuck(it.node)) {
         steps.push(Step::AdoptSettings(facts.asked));
     }
+
+    // The restores below, and those of the last resort, need that room.
+    let cramped = facts.running().filter(|it| it.lacks_room && !facts.is_stuck(it.node));
+    steps.extend(cramped.map(|it| Step::FreeSpace(it.node)));
 
     steps.extend(backups_behind_cuts(facts));
     // A diskless member that has restarted has nothing to return with.

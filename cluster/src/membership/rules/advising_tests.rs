@@ -47,6 +47,32 @@ fn a_missing_voter_comes_before_a_stuck_learner() {
     assert_eq!((advised.situation, advised.members), (Situation::MemberMissing, vec![2]));
 }
 
+fn without_quorum() -> ClusterFacts {
+    let mut facts = ClusterFacts { leader: None, ..sound_cluster() };
+    for member in &mut facts.members[1..3] {
+        member.attendance = Attendance::Stopped;
+        member.is_in_raft = false;
+    }
+    facts
+}
+
+#[test]
+fn a_lost_quorum_comes_before_the_disk_of_a_learner() {
+    let mut facts = without_quorum();
+    facts.members[3].fault = Some(MemberFault::Passing);
+
+    let advised = advice(&facts).unwrap();
+    assert_eq!((advised.situation, advised.members), (Situation::NoQuorum, vec![1, 2]));
+}
+
+#[test]
+fn a_survivor_gets_room_before_any_restore_needs_it() {
+    let mut facts = without_quorum();
+    facts.members[0].lacks_room = true;
+
+    assert_eq!(advice(&facts).unwrap().steps, [Step::FreeSpace(0), Step::Start(1), Step::Start(2)]);
+}
+
 #[test]
 fn a_node_that_the_majority_refuses_changes_its_own_settings_first() {
     let mut facts = ClusterFacts { leader: None, ..sound_cluster() };
