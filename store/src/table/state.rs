@@ -38,6 +38,8 @@ pub(crate) struct TableState {
     pub(crate) loading: Option<CatchUpBuffer>,
     /// See [`TableView::added_at`].
     pub(crate) added_at: Option<LogIndex>,
+    /// See [`TableView::restarted_at`].
+    pub(crate) restarted_at: Option<LogIndex>,
     pub(crate) body: Body,
     pub(crate) indexes: TableIndexes,
     /// Whether the cluster's feature level allows stored indexes.
@@ -124,6 +126,7 @@ impl TableState {
             from,
             loading: None,
             added_at: None,
+            restarted_at: None,
             body,
             indexes,
             may_store_indexes: false,
@@ -169,6 +172,7 @@ impl TableState {
         if let Some(buffer) = &mut self.loading {
             if let RecordChange::Clear = change {
                 self.become_empty(index, file);
+                self.restarted_at = Some(LogIndex(index));
                 return Ok(Some(Changed { began_empty: true, ..Changed::default() }));
             }
             buffer.push(index, effect, self.def.shape.version);
@@ -334,6 +338,7 @@ impl TableState {
             indexes: self.indexes.views(),
             upgrade: self.upgrade.clone(),
             added_at: self.added_at,
+            restarted_at: self.restarted_at,
             first_save: self.first_save.clone(),
             refill: self.refill.as_ref().map(|refill| Arc::clone(&refill.progress)),
             records_lease: Default::default(),

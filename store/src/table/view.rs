@@ -36,6 +36,7 @@ pub struct TableView {
     pub(crate) upgrade: Option<Arc<Upgrade>>,
     pub(crate) indexes: Vec<IndexView>,
     pub(crate) added_at: Option<LogIndex>,
+    pub(crate) restarted_at: Option<LogIndex>,
     pub(crate) first_save: FirstSave,
     pub(crate) refill: Option<Arc<BuildProgress>>,
     /// Leases of one state are one allocation, so that a source computes one digest for all its receivers.
@@ -107,6 +108,12 @@ impl TableView {
     #[doc(hidden)]
     pub fn added_at(&self) -> Option<LogIndex> {
         self.added_at
+    }
+
+    /// The entry that started the table empty while this copy waited for records. Only the memory of the open store has it.
+    #[doc(hidden)]
+    pub fn restarted_at(&self) -> Option<LogIndex> {
+        self.restarted_at
     }
 
     /// Whether the records are not in memory. After a change of the mode, that takes a while to follow.

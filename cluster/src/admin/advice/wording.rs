@@ -112,8 +112,8 @@ impl RollCall<'_> {
             Step::Found(_) => (
                 "found",
                 format!(
-                    "move the data directory of {name} aside if it has one, and start {name} without --join; the new \
-                     cluster has no access tokens, and no records in tables with local content"
+                    "move the data directory of {name} aside if it has one, and start {name} without --join; if {name} has a \
+                     discovery, then run `store-admin cluster form` there; the new cluster has no access tokens, and no records in tables with local content"
                 ),
             ),
             Step::Restore { only_if_empty, live_records, .. } => {
@@ -192,7 +192,8 @@ impl RollCall<'_> {
                 format!("restart {name} on an intact data directory of this cluster, if it has one")
             }
             _ => format!(
-                "start or reconnect {name}{}; if it runs and finds no peer, restart it with --join {}",
+                "start or reconnect {name}{}; if it runs, check its --advertise, and if it finds no peer, restart it with \
+                 --join {}",
                 joined(self.last_error_with(node).map(|error| format!(" ({error})")), ""),
                 self.replica.advertise
             ),
@@ -217,13 +218,14 @@ impl RollCall<'_> {
                 command.extend(selection.filter(|_| !self.has_all_tables(node)));
                 command
             }
-            Step::Restore { at, live_records, .. } => {
+            Step::Restore { at, live_records, only_if_empty, .. } => {
                 let renamed = tables.iter().filter(|(saved, live)| saved != live);
                 let mut command = words(&["restore", file, "--node", &self.address(at)]);
                 command.extend(selection);
                 command
                     .extend(renamed.flat_map(|(saved, live)| words(&["--into", &format!("{saved}={live}")])));
                 command.extend(words(match live_records {
+                    LiveRecords::Kept if only_if_empty => &["--only-absent", "--if-restarted"],
                     LiveRecords::Kept => &["--only-absent"],
                     LiveRecords::Replaced => &["--replace"],
                     LiveRecords::Refused => &[],
@@ -340,8 +342,8 @@ fn restore_text(name: &str, only_if_empty: bool, live_records: LiveRecords) -> (
         (true, LiveRecords::Kept) => (
             "restore-if-empty",
             format!(
-                "only for a table of which the leader then logs that it `starts again empty`: restore the records that it \
-                 lacks; {DELETIONS}; if {name} is not ready then, run the command at a voter that is ready"
+                "restore the tables that have restarted empty by then; the command leaves the other tables as they are; in a \
+                 restored table, {DELETIONS}; if {name} is not ready then, run the command at a voter that is ready"
             ),
         ),
         (true, _) => ("restore-if-empty", "if these tables then start empty, restore them".to_owned()),

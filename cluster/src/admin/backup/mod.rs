@@ -27,6 +27,7 @@ mod options;
 mod plan;
 mod progress;
 mod report;
+mod restarted_tables;
 mod restore;
 mod restore_api;
 pub(crate) mod scheduled;

@@ -56,6 +56,9 @@ pub struct RestoreSettings {
     pub epoch: Option<u16>,
     /// The highest epoch among other backups of the backup's cluster. It counts as the backup's own. Default 0.
     pub highest_backup_epoch: u16,
+    /// Merges only into a table that is empty, or that a running member has seen restart empty since the backup. Any other table
+    /// is kept, with a warning, so that its deleted records do not return. Default false.
+    pub if_restarted: bool,
 }
 
 impl From<RestoreOptions> for RestoreSettings {

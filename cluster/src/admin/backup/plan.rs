@@ -54,6 +54,8 @@ pub(super) enum How {
     Raise { exists: bool },
     /// The cluster's table says who owns each slot now, and stays.
     KeepOwnership,
+    /// The cluster's table has not lost its records, and the restore is only for tables that have.
+    KeepSurvivor,
 }
 
 impl Planned {
@@ -94,7 +96,11 @@ impl How {
         match self {
             How::Load { replaces } => replaces,
             How::LoadIfEmpty { replaces } => Some(replaces),
-            How::Merge { .. } | How::DefinitionOnly { .. } | How::Raise { .. } | How::KeepOwnership => None,
+            How::Merge { .. }
+            | How::DefinitionOnly { .. }
+            | How::Raise { .. }
+            | How::KeepOwnership
+            | How::KeepSurvivor => None,
         }
     }
 }

@@ -102,7 +102,7 @@ pub enum Restored {
     /// It is new and empty: its records belong to single nodes or incarnations.
     DefinitionOnly,
     /// A table of this name existed and was left unchanged: its records belong to single nodes or incarnations, or say
-    /// which shard owns a slot.
+    /// which shard owns a slot, or the restore was only for tables that have restarted empty.
     Kept,
     /// It holds the counters of sequences. Those that were below the backup's have risen, and none has fallen.
     Raised,

@@ -26,6 +26,7 @@ use super::options::{OnExisting, RestoreSettings};
 use super::plan::{How, Planned, check_group, plan};
 use super::progress::OnProgress;
 use super::report::RestoreOutcome;
+use super::restarted_tables;
 use super::shard_parts::{self, ShardHolding};
 use crate::admin::protocol::{AdminRequest, OperationStatus, RestoreRequest, TableRef, TableSwap};
 use crate::admin::{AdminClient, AdminError};
@@ -143,9 +144,16 @@ impl<'a> Restore<'a> {
     ) -> Result<Self, BackupFailure> {
         let Definitions { header, tables: saved, layouts } = backup;
         let settings = task.settings;
+        // Before the survey, which would miss a restart that is still to come.
+        if settings.if_restarted {
+            restarted_tables::await_settled(task.client, &saved, &settings.options).await?;
+        }
         let destination = Destination::read(task.client, &header, &saved, &settings.options).await?;
 
-        let planned = plan(&saved, &layouts, &destination.tables, &settings.options)?;
+        let mut planned = plan(&saved, &layouts, &destination.tables, &settings.options)?;
+        if settings.if_restarted {
+            restarted_tables::keep_survivors(&mut planned, &destination, &header);
+        }
         destination.groups().try_for_each(|group| check_group(&planned, group))?;
         let epoch = EpochStep::plan(&header, &destination, settings)?;
         Counters::check_skip(settings.skip_ids, destination.survey.is_some())?;

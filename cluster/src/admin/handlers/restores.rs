@@ -117,7 +117,9 @@ pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Res
         // A dry run also works without a leader. A restore that has planned with an old definition is refused at the swap.
         let _ = catch_up(node).await;
         let replica = replica(node)?;
-        let mut programs = vec![(own_program(node, &replica, &tables), vec![node.name.clone()])];
+        let mut own = own_program(node, &replica, &tables);
+        let mut restarts = std::mem::take(&mut own.restarts);
+        let mut programs = vec![(own, vec![node.name.clone()])];
         let mut silent = Vec::new();
 
         let request = AdminRequest::Restore(RestoreRequest::Program(tables.clone()));
@@ -138,10 +140,16 @@ pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Res
                 Err(_) if is_down => continue,
                 _ => None,
             };
-            let Some(program) = program else {
+            let Some(mut program) = program else {
                 silent.push(member.name);
                 continue;
             };
+
+            // Before the comparison: members with one program may have seen different restarts.
+            for (table, index) in std::mem::take(&mut program.restarts) {
+                let latest = restarts.entry(table).or_default();
+                *latest = index.max(*latest);
+            }
             match programs.iter_mut().find(|(known, _)| *known == program) {
                 Some((_, members)) => members.push(member.name),
                 None => programs.push((program, vec![member.name])),
@@ -166,6 +174,7 @@ pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Res
             programs,
             silent,
             facts: facts_in(&view, &tables),
+            restarts,
             voters: voters_of(&view)
                 .keys()
                 .filter_map(|id| Some(system.members.get(id)?.name.clone()))
@@ -235,7 +244,12 @@ fn own_program(node: &NodeShared, replica: &Replica, tables: &[TableName]) -> Pr
     let schema = view.schema();
     let record_types = &node.record_types;
     let mut types = Vec::new();
+    let mut restarts = BTreeMap::new();
     for table in tables {
+        if let Some(index) = view.table_named(table).and_then(|copy| copy.restarted_at()) {
+            restarts.insert(table.clone(), index.0);
+        }
+
         for own in record_types.in_use(table) {
             let live = schema.table(table.as_str());
             let is_usable = live.is_none_or(|live| record_types.check(own, schema, live).is_ok());
@@ -247,7 +261,7 @@ fn own_program(node: &NodeShared, replica: &Replica, tables: &[TableName]) -> Pr
             });
         }
     }
-    Program { types, groups: node.admin.restore_groups.lock().clone() }
+    Program { types, groups: node.admin.restore_groups.lock().clone(), restarts }
 }
 
 async fn ask_member(

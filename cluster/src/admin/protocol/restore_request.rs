@@ -129,6 +129,9 @@ pub(crate) struct Survey {
     pub(crate) voters: Vec<NodeName>,
     #[serde(default)]
     pub(crate) facts: BTreeMap<TableName, TableFacts>,
+    /// The latest of the members' [`Program::restarts`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) restarts: BTreeMap<TableName, u64>,
 }
 
 /// The answer to [`RestoreRequest::Facts`], for one name. Not public API.
@@ -154,6 +157,9 @@ pub(crate) struct Program {
     pub(crate) types: Vec<ProgramType>,
     /// The sets of tables that a restore replaces only together.
     pub(crate) groups: BTreeSet<BTreeSet<TableName>>,
+    /// The log index at which the running member has seen a table restart empty. Since release 0.1.5.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) restarts: BTreeMap<TableName, u64>,
 }
 
 /// A record type with which a program uses a table.

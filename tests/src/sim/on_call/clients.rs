@@ -8,6 +8,7 @@ use tabularaft::{Node, Record, TableName};
 
 use super::site::Site;
 use crate::sim::driver::Simulation;
+use crate::sim::network::Host;
 use crate::sim::random::Random;
 use crate::sim::world::World;
 use crate::tables::{DiscWord, RamWord};
@@ -51,6 +52,35 @@ impl Site {
         self.clients.acknowledged.lock().retain(|write| {
             surviving.contains(write) || !warned.iter().any(|table| table.as_str() == write.0)
         });
+    }
+
+    /// Returns the key if the record was there, which shows that the table has not restarted empty.
+    pub(super) fn delete_oldest_ram_record(&mut self, host: Host) -> Result<Option<String>, String> {
+        let mut acknowledged = self.clients.acknowledged.lock();
+        let in_ram = acknowledged.iter().filter(|(table, _)| *table == RamWord::TABLE);
+        // Limit: a restore takes an empty table for a table that has restarted (restore-rules.md, "Restore only what has restarted").
+        let leaves_records = in_ram.clone().nth(1).is_some();
+        let Some(oldest) = in_ram.min_by_key(|(_, key)| (key.len(), key)).filter(|_| leaves_records).cloned()
+        else {
+            return Ok(None);
+        };
+        acknowledged.remove(&oldest);
+        drop(acknowledged);
+
+        let key = oldest.1.clone();
+        let deleted = self.run(host, "a deletion", |node| async move {
+            Ok::<_, tabularaft::Error>(node.table::<RamWord>()?.delete(key.as_str()).await?)
+        })?;
+        Ok(matches!(deleted, Ok(1)).then_some(oldest.1))
+    }
+
+    pub(super) fn check_stays_deleted(&mut self, host: Host, key: &str) -> Result<(), String> {
+        self.count("restores beside a table that has survived");
+        let held = self.world.machine(host).with_node(held_by).unwrap_or_default();
+        match held.contains(&(RamWord::TABLE, key.to_owned())) {
+            true => Err(format!("the advised restore has brought back the deleted record {key}")),
+            false => Ok(()),
+        }
     }
 
     pub(super) fn check_writes_succeed(&mut self) -> Result<(), String> {

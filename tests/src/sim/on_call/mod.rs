@@ -6,7 +6,7 @@
 mod bulk_writes;
 mod clients;
 mod faults;
-mod operator;
+pub(super) mod operator;
 #[cfg(test)]
 mod scenarios;
 mod site;

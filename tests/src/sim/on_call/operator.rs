@@ -2,7 +2,7 @@
 
 use tabularaft::admin::protocol::ReadMode;
 use tabularaft::admin::{AdvisedAction, NextStep};
-use tabularaft::{BackupOptions, OnExisting, RemoveOptions, RestoreOptions};
+use tabularaft::{BackupOptions, OnExisting, RemoveOptions, RestoreOptions, RestoreSettings};
 
 use super::faults::LastingFault;
 use super::site::Site;
@@ -101,7 +101,6 @@ impl Site {
         })
     }
 
-    /// No client deletes, so the operator need not find out whether the table has restarted.
     fn restore_at_ready_voter(&mut self, action: &AdvisedAction) -> Result<(), String> {
         let named = self.host_after(action, "--node")?;
         if self.wait_up_to(READ_EVERY_MS, |site| site.is_ready(named))? {
@@ -119,21 +118,18 @@ impl Site {
 
     fn restore(&mut self, host: Host, action: &AdvisedAction) -> Result<(), String> {
         let file = self.folder.path().join(value_after(action, "restore")?);
-        let on_existing = match action.command.last().map(String::as_str) {
-            Some("--replace") => OnExisting::Replace,
-            Some("--only-absent") => OnExisting::OnlyAbsent,
-            _ => OnExisting::Refuse,
-        };
-        let options = RestoreOptions {
-            tables: action.tables.keys().cloned().collect(),
-            on_existing,
-            ..RestoreOptions::default()
-        };
+        let settings = restore_settings(action);
+
+        // After an earlier restore, an old record no longer shows that its table has survived.
+        let is_first = !self.figures.contains_key("advised restores");
+        let may_be_needless = is_first && action.code == "restore-if-empty";
+        let deleted = if may_be_needless { self.delete_oldest_ram_record(host)? } else { None };
 
         self.count("advised restores");
         self.must(host, "the advised restore", |node| async move {
-            Ok(node.restore(file, &options).await.map(drop)?)
-        })
+            Ok(node.restore_with(file, &settings).await.map(drop)?)
+        })?;
+        deleted.map_or(Ok(()), |key| self.check_stays_deleted(host, &key))
     }
 
     fn recover(&mut self, host: Host) -> Result<(), String> {
@@ -169,6 +165,23 @@ impl Site {
             .position(|machine| machine.address.to_string() == address)
             .ok_or(format!("no machine has the address {address}"))
     }
+}
+
+/// What the flags of an advised restore mean.
+pub(in crate::sim) fn restore_settings(action: &AdvisedAction) -> RestoreSettings {
+    let mut settings = RestoreSettings::from(RestoreOptions {
+        tables: action.tables.keys().cloned().collect(),
+        ..RestoreOptions::default()
+    });
+    for word in &action.command {
+        match word.as_str() {
+            "--replace" => settings.options.on_existing = OnExisting::Replace,
+            "--only-absent" => settings.options.on_existing = OnExisting::OnlyAbsent,
+            "--if-restarted" => settings.if_restarted = true,
+            _ => {}
+        }
+    }
+    settings
 }
 
 fn value_after<'a>(action: &'a AdvisedAction, word: &str) -> Result<&'a str, String> {

@@ -42,6 +42,43 @@ fn the_advice_names_a_new_leader_whose_link_drops_large_packets() {
 }
 
 #[test]
+fn the_advised_restore_leaves_a_ram_table_that_has_survived() {
+    let mut site = three_voters();
+    for host in [0, 1] {
+        site.begin_fault(host, LastingFault::Stopped).unwrap();
+    }
+
+    site.follow_status().unwrap();
+    assert!(site.figures.contains_key("restores beside a table that has survived"), "{:?}", site.figures);
+    site.audit().unwrap();
+}
+
+#[test]
+fn the_advised_restore_refills_a_ram_table_that_has_restarted_and_has_new_records() {
+    let mut site = three_voters();
+    for host in [0, 1] {
+        site.begin_fault(host, LastingFault::Stopped).unwrap();
+    }
+    site.pass(5_000).unwrap();
+
+    let mut step = site.status(2).unwrap().next_step.unwrap();
+    let restore = step.actions.split_off(1);
+    site.follow(&step).unwrap();
+
+    // The last copy in memory ends after its backup.
+    site.start(2, None).unwrap();
+    for host in [0, 1] {
+        site.end_fault(host).unwrap();
+    }
+    site.pass(10_000).unwrap();
+    assert!(site.audit().unwrap_err().contains("lacks the acknowledged write to ram_word"));
+
+    step.actions = restore;
+    site.follow(&step).unwrap();
+    site.audit().unwrap();
+}
+
+#[test]
 fn the_advised_restore_has_a_way_around_a_disk_that_hung_while_it_was_idle() {
     let mut site = Site::with_machines(1, 5, Random::new(1, "on call"));
     site.form().unwrap();

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use tabularaft::admin::AdvisedAction;
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::{BackupOptions, CopyMode, Node, OnExisting, Record, RestoreOptions};
+use tabularaft::{BackupOptions, CopyMode, Node, Record};
 
 use super::dropped_calls::{in_time, node};
 use super::last_copies::{
@@ -12,6 +12,7 @@ use super::last_copies::{
     short_log, status, stop, table, write,
 };
 use crate::sim::network::Host;
+use crate::sim::on_call::operator::restore_settings;
 use crate::sim::world::World;
 use crate::tables::{DiscWord, RamWord};
 
@@ -249,14 +250,9 @@ pub(super) fn back_up(world: &mut World, host: Host, file: &Path, action: &Advis
 }
 
 pub(super) fn restore(world: &mut World, file: &Path, action: &AdvisedAction) {
-    let on_existing = if action.code == "restore" { OnExisting::Replace } else { OnExisting::OnlyAbsent };
     let file = file.to_owned();
-    let options = RestoreOptions {
-        tables: action.tables.keys().cloned().collect(),
-        on_existing,
-        ..RestoreOptions::default()
-    };
-    in_time(world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
+    let settings = restore_settings(action);
+    in_time(world, 0, |node| async move { node.restore_with(file, &settings).await }).unwrap();
 }
 
 #[test]

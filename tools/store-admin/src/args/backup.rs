@@ -109,6 +109,12 @@ pub(crate) struct RestoreArgs {
     pub(crate) into: Vec<IntoArg>,
     #[command(flatten)]
     pub(crate) existing: ExistingFlags,
+    /// With --only-absent: leave out each table that has kept its records.
+    ///
+    /// A table is restored if it is empty, or if a running member has seen it restart empty since the backup.
+    /// The status advises this flag for a ram table that may or may not survive a lost quorum.
+    #[arg(long, requires = "only_absent", conflicts_with = "replace")]
+    pub(crate) if_restarted: bool,
     #[command(flatten)]
     pub(crate) restoring: RestoreFlags,
     #[command(flatten)]
@@ -242,7 +248,10 @@ impl ExistingFlags {
 impl RestoreArgs {
     pub(crate) fn settings(&self) -> RestoreSettings {
         let (into, on_existing) = (names(&self.into), self.existing.choice());
-        self.restoring.settings(RestoreOptions { tables: self.tables.clone(), into, on_existing })
+        let mut settings =
+            self.restoring.settings(RestoreOptions { tables: self.tables.clone(), into, on_existing });
+        settings.if_restarted = self.if_restarted;
+        settings
     }
 }
 

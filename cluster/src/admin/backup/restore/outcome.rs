@@ -9,7 +9,7 @@ use crate::admin::backup::error::BackupFailure;
 use crate::admin::backup::load::Received;
 use crate::admin::backup::plan::{How, Planned};
 use crate::admin::backup::report::{RestoreOutcome, RestoreReport, Restored, RestoredTable};
-use crate::admin::backup::warnings;
+use crate::admin::backup::{restarted_tables, warnings};
 
 impl Restore<'_> {
     pub(super) fn outcome(&self) -> RestoreOutcome {
@@ -24,6 +24,7 @@ impl Restore<'_> {
         }
         warnings.extend(self.lost_stored_indexes());
         warnings.extend(self.planned.iter().filter_map(|planned| self.warning_of_no_disk(planned)));
+        warnings.extend(self.planned.iter().filter_map(restarted_tables::warning_of_survivor));
         for planned in self.merged() {
             warnings.extend(warnings::of_merge(&planned.def.name, destination));
             if settings.dry_run {
@@ -87,7 +88,7 @@ impl Restore<'_> {
             How::Merge { .. } => Restored::Merged,
             How::Raise { exists: true } => Restored::Raised,
             How::DefinitionOnly { exists: false } => Restored::DefinitionOnly,
-            How::DefinitionOnly { exists: true } | How::KeepOwnership => Restored::Kept,
+            How::DefinitionOnly { exists: true } | How::KeepOwnership | How::KeepSurvivor => Restored::Kept,
         };
         let has_records = !matches!(outcome, Restored::DefinitionOnly | Restored::Kept);
         let is_as_saved =
