@@ -1,4 +1,5 @@
 //! The CPU time of a lone node while 1,000 records with `#[expires]` end each second, in a small and in a large table.
+//! `expiry_<records>_cpu` is that time in each second.
 
 use std::time::{Duration, SystemTime};
 
@@ -7,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft::{Node, Record};
 
 use crate::Failure;
+use crate::report::median_figure;
 
 const SMALL: u64 = 100_000;
 const LARGE: u64 = 1_000_000;
@@ -24,14 +26,15 @@ struct Session {
 }
 
 pub(super) async fn take() -> Result<(), Failure> {
+    let mut small = Vec::new();
+    let mut large = Vec::new();
     for _ in 0..ROUNDS {
-        let small = cpu_ms_per_second(SMALL).await?;
-        let large = cpu_ms_per_second(LARGE).await?;
-        println!(
-            "{small:.1} ms per second with {SMALL} records, {large:.1} ms with {LARGE}: {:.2} times",
-            large / small
-        );
+        small.push(cpu_ms_per_second(SMALL).await?);
+        large.push(cpu_ms_per_second(LARGE).await?);
     }
+
+    median_figure(format!("expiry_{SMALL}_cpu"), small, "ms");
+    median_figure(format!("expiry_{LARGE}_cpu"), large, "ms");
     Ok(())
 }
 

@@ -1,4 +1,5 @@
-//! What large tables cost on one node: CPU time for ten times the records, and memory while a view is held.
+//! What large tables cost on one node. `growth_<mode>_<work>`: the CPU time for ten times the records, as a multiple.
+//! `view_…`: the growth of the process for a table, and its peak while a view is held.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,6 +11,7 @@ use tabularaft::{CopyMode, Node, Record};
 use tempfile::TempDir;
 
 use crate::Failure;
+use crate::report::{figure, step};
 
 const CALLERS: usize = 256;
 const SMALL: u64 = 100_000;
@@ -34,10 +36,8 @@ pub(super) async fn take(part: Option<&str>) -> Result<(), Failure> {
         for mode in [CopyMode::Ram, CopyMode::Disc, CopyMode::DiscOnly] {
             let (small, large) = (cpu_seconds(mode, SMALL).await?, cpu_seconds(mode, LARGE).await?);
             for (work, small, large) in [("load", small.0, large.0), ("overwrite", small.1, large.1)] {
-                println!(
-                    "{mode}, {work}: {small:.2} s for {SMALL}, {large:.2} s for {LARGE}: {:.1} times",
-                    large / small
-                );
+                step(format!("{mode}, {work}: {small:.2} s for {SMALL}, {large:.2} s for {LARGE}"));
+                figure(format!("growth_{mode}_{work}"), large / small, "times");
             }
         }
     }
@@ -84,9 +84,9 @@ async fn held_view() -> Result<(), Failure> {
         writes += LARGE;
     }
     let peak = memory_mib("VmHWM:")? - empty;
-    println!(
-        "a node with {LARGE} records takes {table} MiB, and at most {peak} MiB with a view held over {writes} writes"
-    );
+    figure("view_table_memory", table as f64, "MiB");
+    figure("view_held_memory", peak as f64, "MiB");
+    figure("view_held_writes", writes as f64, "writes");
     drop(view);
     node.shutdown().await;
     Ok(())
