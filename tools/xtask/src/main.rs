@@ -15,6 +15,7 @@ mod instances;
 mod markdown;
 mod package;
 mod releases;
+mod results;
 mod step;
 mod systems;
 mod tidy;
@@ -32,6 +33,8 @@ usage: cargo xtask COMMAND
           folder of the libraries imports from which
   book    builds the documentation with mdBook in target/book, and checks its links and anchors
   chart   draws the README's chart from the comparison in benches/RESULTS.md
+  results [--reuse] [SECTION…]: measures, writes the tables of benches/RESULTS.md, and draws the chart; all sections take
+          hours. --reuse: takes the output of the last run from target/results
   package packages the published crates, installs store-admin from the packages, and runs its demo; uploads nothing.
           --into FOLDER: keeps the installation in FOLDER, and runs no demo. --no-install: only packages
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
@@ -66,6 +69,7 @@ fn main() -> ExitCode {
         ["tidy", "--folders"] => tidy::print_folders(),
         ["book"] => book::run(),
         ["chart"] => chart::run(),
+        ["results", words @ ..] => results::run(words),
         ["package", rest @ ..] => package::run(rest),
         ["trials", words @ ..] => trials::long_tests(words),
         ["compat", words @ ..] => releases::compat(words),

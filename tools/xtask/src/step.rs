@@ -20,7 +20,13 @@ pub(crate) fn target_folder() -> PathBuf {
 /// applies here too.
 pub(crate) fn cargo(arguments: &[&str]) -> Command {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    command.args(arguments).current_dir(root());
+    command.args(arguments);
+    in_root(command)
+}
+
+/// Lets a command, which may call cargo, run in the root of the repository.
+pub(crate) fn in_root(mut command: Command) -> Command {
+    command.current_dir(root());
     // `cargo run` has set these for this program. Build scripts watch them, and would make cargo build all again.
     for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
         if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {

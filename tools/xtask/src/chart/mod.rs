@@ -3,9 +3,9 @@
 mod ratios;
 mod svg;
 
+use crate::results::PAGE;
 use crate::{files, step};
 
-const PAGE: &str = "benches/RESULTS.md";
 const CHART: &str = "benches/comparison.svg";
 
 /// The chart has these workloads, and every workload in which a peer leads.
@@ -33,9 +33,7 @@ pub(crate) fn run() -> Result<(), String> {
 fn chart() -> Result<String, String> {
     let mut rows = ratios::read(&files::read(&step::root().join(PAGE))?);
     if let Some(missing) = MAIN_WORKLOADS.iter().find(|main| rows.iter().all(|row| row.workload != **main)) {
-        return Err(format!(
-            "{PAGE} has no ratio for `{missing}`; run `benches/compare/run --results {PAGE}`"
-        ));
+        return Err(format!("{PAGE} has no ratio for `{missing}`; run `cargo xtask results compare`"));
     }
 
     rows.retain(|row| NO_SPEEDS.iter().all(|word| !row.workload.contains(word)));

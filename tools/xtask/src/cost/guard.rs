@@ -1,8 +1,7 @@
 //! Compares the counted instructions with the recorded counts.
 
 use super::table::Row;
-
-pub(super) const PAGE: &str = "benches/RESULTS.md";
+use crate::results::PAGE;
 
 /// By how much a count may exceed its record. With several callers, the sizes of the batches differ from run to run.
 const LONE_PERCENT: u64 = 5;
