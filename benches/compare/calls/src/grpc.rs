@@ -26,6 +26,11 @@ type Codec = ProstCodec<Bytes, Bytes>;
 
 /// Serves calls, and makes them on command.
 pub async fn run() -> Result<(), Failure> {
+    // hiqlite adds a second provider to the workspace's build of rustls, and rustls then has no default.
+    rustls::crypto::ring::default_provider()
+        .install_default()
+        .map_err(|_| "rustls has a provider already")?;
+
     let incoming = TcpIncoming::bind(crate::LISTEN.parse()?)?.with_nodelay(Some(true));
     let address = incoming.local_addr()?.to_string();
     let service = service_fn(|request: http::Request<tonic::body::Body>| async {
