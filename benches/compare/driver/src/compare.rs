@@ -53,6 +53,12 @@ impl SceneResult {
     pub fn new(scene: &Scene, workloads: Vec<WorkloadResult>) -> Self {
         Self { subject: scene.subject, copy: scene.copy, group: scene.group, workloads }
     }
+
+    /// The contenders that failed, with the reason, once for each workload.
+    pub fn failures(&self) -> impl Iterator<Item = (&Contender, &str)> {
+        let outcomes = self.workloads.iter().flat_map(|workload| &workload.outcomes);
+        outcomes.filter_map(|(contender, outcome)| Some((contender, outcome.as_ref().err()?.as_str())))
+    }
 }
 
 /// What came of one workload.
@@ -70,12 +76,12 @@ const NODES_MAX: usize = 3;
 const SETTLE: Duration = Duration::from_millis(1500);
 
 /// Runs a scene. A contender that fails is left out of the workload, and its failure reported.
-pub async fn run(scene: Scene, settings: &Settings) -> SceneResult {
+pub async fn run(scene: &Scene, settings: &Settings) -> SceneResult {
     step(scene.title());
     let mut clusters = BTreeMap::new();
     let mut failed = BTreeMap::new();
-    for store in stores_of(&scene, settings) {
-        match prepare(store, &scene, settings).await {
+    for store in stores_of(scene, settings) {
+        match prepare(store, scene, settings).await {
             Ok(cluster) => drop(clusters.insert(store, cluster)),
             Err(error) => {
                 step(format!("{store} failed: {error}"));
@@ -87,7 +93,7 @@ pub async fn run(scene: Scene, settings: &Settings) -> SceneResult {
     let mut results: Vec<_> = scene.workloads.iter().map(|all| empty(all, settings, &failed)).collect();
     for round in 0..settings.rounds {
         for result in &mut results {
-            run_round(result, round, &mut clusters, &scene, settings).await;
+            run_round(result, round, &mut clusters, scene, settings).await;
         }
     }
     if matches!(scene.group, Group::Tpcb | Group::Telecom) {
@@ -98,7 +104,7 @@ pub async fn run(scene: Scene, settings: &Settings) -> SceneResult {
             }
         }
     }
-    SceneResult::new(&scene, results)
+    SceneResult::new(scene, results)
 }
 
 /// Sums and bits must be right on every node, and the same on all.

@@ -41,7 +41,22 @@ pub fn median_ratio(own: &Outcome, other: &Outcome, measure: Measure) -> String 
     median(ratios(own, other, measure)).map_or_else(|| "–".to_owned(), times)
 }
 
-/// The same, with the lowest and the highest of the rounds.
+/// How many times better our median is, so that a reader can calculate the ratio from the two figures beside the ratio.
+pub fn ratio_of_medians(own: &Outcome, other: &Outcome, measure: Measure) -> String {
+    let (Ok(own), Ok(other)) = (own, other) else { return "–".to_owned() };
+    times(better(&medians(own), &medians(other), measure))
+}
+
+/// The figures that [`better`] compares.
+fn medians(runs: &[Figures]) -> Figures {
+    Figures {
+        per_second: middle(runs, |run| run.per_second),
+        p50_micros: middle(runs, |run| run.p50_micros),
+        ..Figures::default()
+    }
+}
+
+/// The median of the rounds' ratios, with the lowest and the highest ratio.
 pub fn ratio_with_spread(own: &Outcome, other: &Outcome, measure: Measure) -> String {
     let ratios = ratios(own, other, measure);
     let Some(middle) = median(ratios.iter().copied()) else { return "–".to_owned() };
@@ -105,7 +120,21 @@ fn micros(micros: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{count, median, times};
+    use super::*;
+
+    #[test]
+    fn the_ratio_of_the_summary_fits_its_two_figures() {
+        let rounds = |values: [f64; 3]| -> Outcome {
+            Ok(values.map(|it| Figures { per_second: it, p50_micros: it, ..Figures::default() }).into())
+        };
+        let own = rounds([100.0, 200.0, 900.0]);
+        let other = rounds([400.0, 800.0, 300.0]);
+
+        assert_eq!(median_ratio(&own, &other, Measure::Latency), "4.00×");
+        assert_eq!(ratio_of_medians(&own, &other, Measure::Latency), "2.00×");
+        assert_eq!(ratio_of_medians(&own, &other, Measure::Rate), "0.50×");
+        assert_eq!(ratio_of_medians(&own, &Err(String::new()), Measure::Rate), "–");
+    }
 
     #[test]
     fn figures_are_short() {

@@ -16,6 +16,7 @@
 //!            +-> report, summary
 //! ```
 
+mod attempts;
 mod checkpoints;
 mod compare;
 mod figures;
@@ -33,6 +34,7 @@ use std::time::Duration;
 use clap::{Parser, ValueEnum};
 use compare_lines::Failure;
 
+use crate::attempts::repeat_if_a_peer_fails;
 use crate::compare::{SceneResult, Settings};
 use crate::peers::Peer;
 use crate::plan::Sizes;
@@ -45,7 +47,8 @@ const OTHER_BUILD_LEGEND: &str = " Ratios in brackets compare with the build of 
 /// Compares Tabularaft with Mnesia, etcd and hiqlite.
 ///
 /// Progress goes to standard error. At the end, standard output gets every figure, with its promise, its percentiles and
-/// the spread of the rounds. The exit code is 1 if a contender failed.
+/// the spread of the rounds. A scene in which only a peer fails has three attempts. The exit code is 1 if a contender failed
+/// in the last attempt.
 #[derive(Parser)]
 #[command(bin_name = "benches/compare/run")]
 struct Args {
@@ -163,12 +166,13 @@ async fn run_scenes(args: &Args, settings: &Settings) -> Vec<SceneResult> {
             scene.add_other_build();
         }
         if !scene.workloads.is_empty() {
-            results.push(compare::run(scene, settings).await);
+            results.push(repeat_if_a_peer_fails(async || compare::run(&scene, settings).await).await);
         }
     }
     for copy in ["ram", "disc"] {
         if args.takes(Group::Load, &format!("{}, {copy}", load::TITLE)) {
-            results.push(load::run(copy, args.sizes().read, settings).await);
+            let records = args.sizes().read;
+            results.push(repeat_if_a_peer_fails(async || load::run(copy, records, settings).await).await);
         }
     }
     results
@@ -190,11 +194,7 @@ async fn method(settings: &Settings) -> String {
 
 /// What failed is in the page too; the exit code must report it.
 fn failures(results: &[SceneResult]) -> Result<(), Failure> {
-    let outcomes = results.iter().flat_map(|scene| &scene.workloads).flat_map(|workload| &workload.outcomes);
-    let failed: Vec<_> = outcomes
-        .filter_map(|(contender, outcome)| {
-            outcome.as_ref().err().map(|why| format!("{}: {why}", contender.label()))
-        })
-        .collect();
+    let failures = results.iter().flat_map(SceneResult::failures);
+    let failed: Vec<_> = failures.map(|(contender, why)| format!("{}: {why}", contender.label())).collect();
     if failed.is_empty() { Ok(()) } else { Err(failed.join("\n").into()) }
 }
