@@ -1,11 +1,12 @@
 //! The measurements of `benches/results.toml`, whose first lines explain the keys.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
 use toml::{Table, Value};
 
+use super::stolen_time::ProcessorTicks;
 use super::template;
 use crate::{files, step};
 
@@ -20,6 +21,8 @@ pub(super) struct Measurement {
     pub(super) command: String,
     /// The command needs none of the programs of [`build_programs`].
     pub(super) builds_itself: bool,
+    /// The figures are counts, which do not depend on the machine's speed.
+    counts_only: bool,
     tables: Tables,
 }
 
@@ -43,6 +46,10 @@ pub(super) fn build_programs() -> Result<(), String> {
     step::run(step::cargo(&[]).args(BUILD.split_whitespace()))
 }
 
+pub(super) fn output_folder() -> PathBuf {
+    step::target_folder().join("results")
+}
+
 impl Measurement {
     fn parse(entry: &Value) -> Result<Self, String> {
         let section = text_of(entry, "section")?;
@@ -57,7 +64,8 @@ impl Measurement {
         Ok(Self {
             section: section.to_owned(),
             command: text_of(entry, "command")?.to_owned(),
-            builds_itself: entry.get("builds_itself").and_then(Value::as_bool).unwrap_or(false),
+            builds_itself: is_set(entry, "builds_itself"),
+            counts_only: is_set(entry, "counts_only"),
             tables,
         })
     }
@@ -73,12 +81,23 @@ impl Measurement {
         shell.env("BROKER", programs.join("broker"));
         shell.env("BROKER_BENCH", programs.join("broker-bench"));
 
-        // The output of a failed run keeps another name, so that `--reuse` never takes that output.
+        // The output of a failed or disturbed run keeps another name, so that `--reuse` never takes that output.
         let unfinished = output_file.with_extension("unfinished");
         files::write(&unfinished, "")?;
         shell.stdout(fs::File::create(&unfinished).map_err(|error| files::describe(&unfinished, &error))?);
-        step::run(&mut shell).map_err(|why| format!("{why}; its output is in {}", unfinished.display()))?;
+        self.run_undisturbed(&mut shell)
+            .map_err(|why| format!("{why}; the output is in {}", unfinished.display()))?;
         fs::rename(&unfinished, output_file).map_err(|error| files::describe(output_file, &error))
+    }
+
+    fn run_undisturbed(&self, shell: &mut Command) -> Result<(), String> {
+        if self.counts_only {
+            return step::run(shell);
+        }
+
+        let ticks_before = ProcessorTicks::now()?;
+        step::run(shell)?;
+        ProcessorTicks::now()?.check_quiet_since(&ticks_before)
     }
 
     /// The text for the page, which is empty if the command has written into the page.
@@ -93,6 +112,10 @@ impl Measurement {
 
 fn text_of<'a>(entry: &'a Value, key: &str) -> Result<&'a str, String> {
     entry.get(key).and_then(Value::as_str).ok_or_else(|| format!("{FILE}: a measurement has no text `{key}`"))
+}
+
+fn is_set(entry: &Value, key: &str) -> bool {
+    entry.get(key).and_then(Value::as_bool).unwrap_or(false)
 }
 
 /// The tables and their headings, without the command's other lines.
@@ -118,7 +141,7 @@ mod tests {
     use super::*;
 
     fn measurement(command: &str) -> Measurement {
-        let entry = format!("section = 'a'\ncommand = '{command}'\ntables = 'printed'");
+        let entry = format!("section = 'a'\ncommand = '{command}'\ntables = 'printed'\ncounts_only = true");
         Measurement::parse(&Value::Table(entry.parse().unwrap())).unwrap()
     }
 

@@ -11,11 +11,11 @@ use std::time::Instant;
 
 use crate::{chart, files, step};
 use measurement::Measurement;
-use stolen_time::ProcessorTicks;
 
 pub(crate) const PAGE: &str = "benches/RESULTS.md";
 /// The section that names the version and the machine of all other sections.
 const MACHINE: &str = "machine";
+const NOT_MEASURED: &str = "This section has not been measured on this version and machine.";
 
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     let (reuses, wanted) = match words {
@@ -26,13 +26,21 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     let sections = select(&measurements, wanted)?;
     let page_file = step::root().join(PAGE);
 
-    if !reuses {
-        let page = with_machine(&files::read(&page_file)?, &this_machine()?, wanted.is_empty())?;
-        // The build comes first, so that a build that fails leaves the page alone.
-        if measurements.iter().any(|it| sections.contains(&it.section.as_str()) && !it.builds_itself) {
-            measurement::build_programs()?;
-        }
-        files::write(&page_file, page)?;
+    let is_other_machine = !names_machine(&files::read(&page_file)?, &this_machine()?)?;
+    if is_other_machine && (reuses || !wanted.is_empty()) {
+        return Err(format!(
+            "{PAGE} has the figures of another version or machine; run `cargo xtask results` for all sections"
+        ));
+    }
+
+    // The build comes first, so that a build that fails leaves the page alone.
+    if !reuses && measurements.iter().any(|it| sections.contains(&it.section.as_str()) && !it.builds_itself) {
+        measurement::build_programs()?;
+    }
+    if is_other_machine {
+        // `--reuse` must not take the outputs of the former version.
+        files::remove_folder(&measurement::output_folder())?;
+        files::write(&page_file, empty_page(&files::read(&page_file)?, &this_machine()?, &sections)?)?;
     }
 
     // A run takes hours, so a section that fails does not stop the later sections.
@@ -48,11 +56,11 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         }
     }
 
-    chart::run()?;
+    let drawn = chart::run();
     if failed.is_empty() {
-        return Ok(());
+        return drawn;
     }
-    Err(format!("some sections keep their former figures; repeat `cargo xtask results {}`", failed.join(" ")))
+    Err(format!("some sections have no new figures; repeat `cargo xtask results {}`", failed.join(" ")))
 }
 
 /// The wanted sections in the order of the page, or all sections if none is named.
@@ -78,15 +86,14 @@ fn this_machine() -> Result<String, String> {
     ))
 }
 
-/// Only a run of all sections may name another machine or version, so that the page never mixes two of them.
-fn with_machine(page: &str, machine: &str, measures_all: bool) -> Result<String, String> {
-    let changed = page::replace(page, MACHINE, machine)?;
-    if measures_all || changed == page {
-        return Ok(changed);
-    }
-    Err(format!(
-        "{PAGE} has the figures of another version or machine; run `cargo xtask results` for all sections"
-    ))
+fn names_machine(page: &str, machine: &str) -> Result<bool, String> {
+    Ok(page::replace(page, MACHINE, machine)? == page)
+}
+
+/// The page of a new version or machine begins without figures, so that a failed section cannot mix two machines.
+fn empty_page(page: &str, machine: &str, sections: &[&str]) -> Result<String, String> {
+    let page = page::replace(page, MACHINE, machine)?;
+    sections.iter().try_fold(page, |page, section| page::replace(&page, section, NOT_MEASURED))
 }
 
 fn write_section(
@@ -95,11 +102,10 @@ fn write_section(
     measurements: &[&Measurement],
     reuses: bool,
 ) -> Result<(), String> {
-    let ticks_before = ProcessorTicks::now()?;
     let mut commands = String::new();
     let mut tables = String::new();
     for (number, measurement) in measurements.iter().enumerate() {
-        let output_file = step::target_folder().join(format!("results/{section}.{number}.txt"));
+        let output_file = measurement::output_folder().join(format!("{section}.{number}.txt"));
         if !reuses {
             measurement.run(&output_file)?;
         }
@@ -108,9 +114,6 @@ fn write_section(
         tables += &measurement.tables(&files::read(&output_file)?)?;
     }
 
-    if !reuses {
-        ProcessorTicks::now()?.check_quiet_since(&ticks_before)?;
-    }
     if tables.is_empty() {
         return Ok(());
     }
@@ -147,10 +150,13 @@ mod tests {
     }
 
     #[test]
-    fn only_a_run_of_all_sections_changes_the_machine() {
-        let page = "<!-- machine: begin -->\n\nslow\n\n<!-- machine: end -->\n";
-        assert_eq!(with_machine(page, "slow\n", false).unwrap(), page);
-        assert_eq!(with_machine(page, "fast\n", true).unwrap(), page.replace("slow", "fast"));
-        assert!(with_machine(page, "fast\n", false).unwrap_err().contains("another version or machine"));
+    fn another_machine_keeps_the_prose_and_no_figure() {
+        let page = "<!-- machine: begin -->\n\nslow\n\n<!-- machine: end -->\nprose\n\
+                    <!-- a: begin -->\n\n7 ms\n\n<!-- a: end -->\n";
+        assert_eq!(names_machine(page, "slow\n"), Ok(true));
+        assert_eq!(names_machine(page, "fast\n"), Ok(false));
+
+        let expected = page.replace("slow", "fast").replace("7 ms", NOT_MEASURED);
+        assert_eq!(empty_page(page, "fast\n", &["a"]), Ok(expected));
     }
 }
