@@ -12,7 +12,6 @@ use super::workload::{Large, add_indexes, on_orders};
 use crate::cluster::{end_writes, on_items};
 use crate::{Failure, report};
 
-const WRITE_MS_MAX: f64 = 250.0;
 /// Between the writes to the small table, so that they leave the processors to the operation.
 const PAUSE_MS: u64 = 2;
 const SMALL_RECORDS: u64 = 100;
@@ -22,7 +21,7 @@ const QUIET_FOR: Duration = Duration::from_secs(2);
 
 /// Returns the figures that are over their limits.
 pub(super) async fn take(large: &Large) -> Result<Vec<String>, Failure> {
-    let mut stalls = Stalls::default();
+    let mut stalls = Stalls { write_ms_max: large.write_ms_max.into(), exceeded: Vec::new() };
 
     let mut node = loaded(large).await?;
     node.measure("index_build", &add_indexes()).await?;
@@ -72,8 +71,8 @@ async fn settle(node: &mut MeasuredNode) -> Result<(), Failure> {
     }
 }
 
-#[derive(Default)]
 struct Stalls {
+    write_ms_max: f64,
     exceeded: Vec<String>,
 }
 
@@ -92,7 +91,7 @@ impl Stalls {
         if writes.failed > 0 {
             self.exceeded.push(format!("{} failed writes during {name}", writes.failed));
         }
-        if longest_ms > WRITE_MS_MAX {
+        if longest_ms > self.write_ms_max {
             self.exceeded.push(figure);
         }
         Ok(())

@@ -14,6 +14,9 @@ pub struct Large {
     /// Keep the indexes in memory, for comparison; no limit is checked then
     #[arg(long)]
     pub(super) indexes_in_memory: bool,
+    /// In the part `stalls`, fail if a write takes longer; the default suits a fast machine
+    #[arg(long, default_value_t = 250, value_name = "MS")]
+    pub(super) write_ms_max: u32,
     /// Where the nodes keep their data; it should be on a real disk, with 750 bytes free for each record
     #[arg(long, default_value_os_t = std::env::temp_dir())]
     pub(super) dir: PathBuf,
