@@ -42,9 +42,18 @@ pub fn median_ratio(own: &Outcome, other: &Outcome, measure: Measure) -> String 
 }
 
 /// How many times better our median is, so that a reader can calculate the ratio from the two figures beside the ratio.
-pub fn ratio_of_medians(own: &Outcome, other: &Outcome, measure: Measure) -> String {
-    let (Ok(own), Ok(other)) = (own, other) else { return "–".to_owned() };
-    times(better(&medians(own), &medians(other), measure))
+/// If most rounds have the other leader, the rounds decide, and their range follows the ratio.
+pub fn summary_ratio(own: &Outcome, other: &Outcome, measure: Measure) -> String {
+    let ratios = ratios(own, other, measure);
+    let (Ok(own), Ok(other), Some(of_rounds)) = (own, other, median(ratios.iter().copied())) else {
+        return "–".to_owned();
+    };
+
+    let of_medians = better(&medians(own), &medians(other), measure);
+    if (of_medians < 1.0) == (of_rounds < 1.0) {
+        return times(of_medians);
+    }
+    format!("{}; {}", times(of_rounds), range(&ratios))
 }
 
 /// The figures that [`better`] compares.
@@ -60,9 +69,13 @@ fn medians(runs: &[Figures]) -> Figures {
 pub fn ratio_with_spread(own: &Outcome, other: &Outcome, measure: Measure) -> String {
     let ratios = ratios(own, other, measure);
     let Some(middle) = median(ratios.iter().copied()) else { return "–".to_owned() };
+    format!("**{}** ({})", times(middle), range(&ratios))
+}
+
+fn range(ratios: &[f64]) -> String {
     let least = ratios.iter().copied().fold(f64::INFINITY, f64::min);
     let most = ratios.iter().copied().fold(0.0, f64::max);
-    format!("**{}** ({} to {})", times(middle), times(least), times(most))
+    format!("{} to {}", times(least), times(most))
 }
 
 fn ratios(own: &Outcome, other: &Outcome, measure: Measure) -> Vec<f64> {
@@ -122,18 +135,28 @@ fn micros(micros: f64) -> String {
 mod tests {
     use super::*;
 
+    fn rounds(values: [f64; 3]) -> Outcome {
+        Ok(values.map(|it| Figures { per_second: it, p50_micros: it, ..Figures::default() }).into())
+    }
+
+    #[test]
+    fn the_summary_claims_no_lead_that_most_rounds_deny() {
+        let own = rounds([100.0, 200.0, 500.0]);
+        let other = rounds([80.0, 400.0, 300.0]);
+
+        assert_eq!(summary_ratio(&own, &other, Measure::Tail), "0.80×; 0.60× to 2.00×");
+        assert_eq!(summary_ratio(&other, &own, Measure::Tail), "1.25×; 0.50× to 1.67×");
+    }
+
     #[test]
     fn the_ratio_of_the_summary_fits_its_two_figures() {
-        let rounds = |values: [f64; 3]| -> Outcome {
-            Ok(values.map(|it| Figures { per_second: it, p50_micros: it, ..Figures::default() }).into())
-        };
         let own = rounds([100.0, 200.0, 900.0]);
         let other = rounds([400.0, 800.0, 300.0]);
 
         assert_eq!(median_ratio(&own, &other, Measure::Latency), "4.00×");
-        assert_eq!(ratio_of_medians(&own, &other, Measure::Latency), "2.00×");
-        assert_eq!(ratio_of_medians(&own, &other, Measure::Rate), "0.50×");
-        assert_eq!(ratio_of_medians(&own, &Err(String::new()), Measure::Rate), "–");
+        assert_eq!(summary_ratio(&own, &other, Measure::Latency), "2.00×");
+        assert_eq!(summary_ratio(&own, &other, Measure::Rate), "0.50×");
+        assert_eq!(summary_ratio(&own, &Err(String::new()), Measure::Rate), "–");
     }
 
     #[test]

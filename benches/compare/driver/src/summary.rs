@@ -1,7 +1,7 @@
 //! The comparison as the compact tables of `benches/RESULTS.md`: each figure once, with its ratio.
 
 use crate::compare::{SceneResult, WorkloadResult};
-use crate::figures::{Outcome, figure, median_ratio, ratio_of_medians};
+use crate::figures::{Outcome, figure, median_ratio, summary_ratio};
 use crate::peers::Peer;
 use crate::workload::{Contender, Group};
 
@@ -165,7 +165,7 @@ impl<'a> WorkloadCells<'a> {
         let rivals = self.rivals(own, peers);
         let mut figures = Vec::new();
         for (rival, outcome) in rivals.iter().copied() {
-            let ratio = ratio_of_medians(own_outcome, outcome, measure);
+            let ratio = summary_ratio(own_outcome, outcome, measure);
             if self.shown.contains(&rival) {
                 figures.push(format!("({ratio})"));
                 continue;

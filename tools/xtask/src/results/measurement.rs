@@ -22,7 +22,7 @@ pub(super) struct Measurement {
     /// The command needs none of the programs of [`build_programs`].
     pub(super) builds_itself: bool,
     /// The figures are counts, which do not depend on the machine's speed.
-    counts_only: bool,
+    pub(super) counts_only: bool,
     tables: Tables,
 }
 

@@ -26,7 +26,14 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     let sections = select(&measurements, wanted)?;
     let page_file = step::root().join(PAGE);
 
-    let is_other_machine = !names_machine(&files::read(&page_file)?, &this_machine()?)?;
+    // Counts hold on every machine. They also stay on the page, because `cargo xtask cost` compares with the recorded counts.
+    let timed_sections: Vec<&str> = measurements
+        .iter()
+        .filter(|it| !it.counts_only && sections.contains(&it.section.as_str()))
+        .map(|it| it.section.as_str())
+        .collect();
+    let is_other_machine =
+        !timed_sections.is_empty() && !names_machine(&files::read(&page_file)?, &this_machine()?)?;
     if is_other_machine && (reuses || !wanted.is_empty()) {
         return Err(format!(
             "{PAGE} has the figures of another version or machine; run `cargo xtask results` for all sections"
@@ -40,7 +47,7 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     if is_other_machine {
         // `--reuse` must not take the outputs of the former version.
         files::remove_folder(&measurement::output_folder())?;
-        files::write(&page_file, empty_page(&files::read(&page_file)?, &this_machine()?, &sections)?)?;
+        files::write(&page_file, empty_page(&files::read(&page_file)?, &this_machine()?, &timed_sections)?)?;
     }
 
     // A run takes hours, so a section that fails does not stop the later sections.
@@ -48,10 +55,10 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     for section in sections {
         let started = Instant::now();
         let of_section: Vec<_> = measurements.iter().filter(|it| it.section == section).collect();
-        let former_page = files::read(&page_file)?;
+        let former_text = page::text_of(&files::read(&page_file)?, section)?.to_owned();
         if !step::report(section, started, write_section(&page_file, section, &of_section, reuses)) {
             // A command that writes into the page does so before it fails.
-            files::write(&page_file, former_page)?;
+            replace_in_file(&page_file, section, &former_text)?;
             failed.push(section);
         }
     }
@@ -118,9 +125,12 @@ fn write_section(
         return Ok(());
     }
 
-    // The page is read only now, because a command may have written into the page.
-    let text = format!("```console\n{commands}```\n\n{tables}");
-    files::write(page_file, page::replace(&files::read(page_file)?, section, &text)?)
+    replace_in_file(page_file, section, &format!("```console\n{commands}```\n\n{tables}"))
+}
+
+/// Reads the page again, because a person may have edited the page during the measurement.
+fn replace_in_file(page_file: &Path, section: &str, text: &str) -> Result<(), String> {
+    files::write(page_file, page::replace(&files::read(page_file)?, section, text)?)
 }
 
 #[cfg(test)]

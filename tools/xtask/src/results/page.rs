@@ -2,17 +2,28 @@
 
 /// The page with `text` in the place of the section's former text.
 pub(super) fn replace(page: &str, section: &str, text: &str) -> Result<String, String> {
+    let (before, _, after) = split(page, section)?;
+    Ok(format!("{before}\n\n{}\n\n{after}", text.trim()))
+}
+
+pub(super) fn text_of<'a>(page: &'a str, section: &str) -> Result<&'a str, String> {
+    split(page, section).map(|(_, text, _)| text)
+}
+
+/// The page up to the section's text, that text, and the rest. The marks belong to the first and the last part.
+fn split<'a>(page: &'a str, section: &str) -> Result<(&'a str, &'a str, &'a str), String> {
     let begin = format!("<!-- {section}: begin -->");
     let end = format!("<!-- {section}: end -->");
+    let missing = format!("the page has no lines `{begin}` and `{end}`");
 
-    let around = page.split_once(&begin).and_then(|(before, rest)| Some((before, rest.split_once(&end)?.1)));
-    let (before, after) = around.ok_or_else(|| format!("the page has no lines `{begin}` and `{end}`"))?;
-    Ok(format!("{before}{begin}\n\n{}\n\n{end}{after}", text.trim()))
+    let (before, rest) = page.split_at(page.find(&begin).ok_or(&missing)? + begin.len());
+    let (text, after) = rest.split_at(rest.find(&end).ok_or(&missing)?);
+    Ok((before, text, after))
 }
 
 #[cfg(test)]
 mod tests {
-    use super::replace;
+    use super::{replace, text_of};
 
     #[test]
     fn only_the_named_section_changes() {
@@ -21,6 +32,7 @@ mod tests {
 
         let expected = format!("{other}<!-- a: begin -->\n\nnew\n\n<!-- a: end -->\nprose\n");
         assert_eq!(replace(&page, "a", "new\n"), Ok(expected));
+        assert_eq!(text_of(&page, "a"), Ok("\nold\n"));
     }
 
     #[test]
