@@ -3,6 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+/// The page of the measured figures, which `results` writes, and `chart` and `cost` read.
+pub(crate) const RESULTS_PAGE: &str = "benches/RESULTS.md";
+
 pub(crate) fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|error| describe(path, &error))
 }

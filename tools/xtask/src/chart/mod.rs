@@ -3,7 +3,7 @@
 mod ratios;
 mod svg;
 
-use crate::results::PAGE;
+use crate::files::RESULTS_PAGE;
 use crate::{files, step};
 
 const CHART: &str = "benches/comparison.svg";
@@ -31,9 +31,11 @@ pub(crate) fn run() -> Result<(), String> {
 }
 
 fn chart() -> Result<String, String> {
-    let mut rows = ratios::read(&files::read(&step::root().join(PAGE))?);
+    let mut rows = ratios::read(&files::read(&step::root().join(RESULTS_PAGE))?);
     if let Some(missing) = MAIN_WORKLOADS.iter().find(|main| rows.iter().all(|row| row.workload != **main)) {
-        return Err(format!("{PAGE} has no ratio for `{missing}`; run `cargo xtask results compare`"));
+        return Err(format!(
+            "{RESULTS_PAGE} has no ratio for `{missing}`; run `cargo xtask results compare`"
+        ));
     }
 
     rows.retain(|row| NO_SPEEDS.iter().all(|word| !row.workload.contains(word)));

@@ -1,7 +1,7 @@
 //! Compares the counted instructions with the recorded counts.
 
 use super::table::Row;
-use crate::results::PAGE;
+use crate::files::RESULTS_PAGE;
 
 /// By how much a count may exceed its record. With several callers, the sizes of the batches differ from run to run.
 const LONE_PERCENT: u64 = 5;
@@ -13,7 +13,7 @@ pub(super) fn check(rows: &[Row], page: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "{}\nFind the cause in the profiles, or record an intended count in {PAGE}.",
+        "{}\nFind the cause in the profiles, or record an intended count in {RESULTS_PAGE}.",
         problems.join("\n")
     ))
 }

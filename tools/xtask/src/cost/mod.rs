@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use crate::releases::list;
-use crate::{files, results, step};
+use crate::{files, step};
 
 pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     let release = match words {
@@ -48,7 +48,7 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         println!("The recorded counts are those of x86-64, so these counts are not checked.");
         return Ok(());
     }
-    guard::check(&rows, &files::read(&step::root().join(results::PAGE))?)
+    guard::check(&rows, &files::read(&step::root().join(files::RESULTS_PAGE))?)
 }
 
 /// Where the profiles and the builds of releases are kept.

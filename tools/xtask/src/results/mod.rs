@@ -9,10 +9,10 @@ mod template;
 use std::path::Path;
 use std::time::Instant;
 
+use crate::files::RESULTS_PAGE;
 use crate::{chart, files, step};
 use measurement::Measurement;
 
-pub(crate) const PAGE: &str = "benches/RESULTS.md";
 /// The section that names the version and the machine of all other sections.
 const MACHINE: &str = "machine";
 const NOT_MEASURED: &str = "This section has not been measured on this version and machine.";
@@ -24,7 +24,7 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
     };
     let measurements = measurement::read_all()?;
     let sections = select(&measurements, wanted)?;
-    let page_file = step::root().join(PAGE);
+    let page_file = step::root().join(RESULTS_PAGE);
 
     // Counts hold on every machine. They also stay on the page, because `cargo xtask cost` compares with the recorded counts.
     let timed_sections: Vec<&str> = measurements
@@ -36,7 +36,7 @@ pub(crate) fn run(words: &[&str]) -> Result<(), String> {
         !timed_sections.is_empty() && !names_machine(&files::read(&page_file)?, &this_machine()?)?;
     if is_other_machine && (reuses || !wanted.is_empty()) {
         return Err(format!(
-            "{PAGE} has the figures of another version or machine; run `cargo xtask results` for all sections"
+            "{RESULTS_PAGE} has the figures of another version or machine; run `cargo xtask results` for all sections"
         ));
     }
 
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn the_page_has_the_measured_sections_and_no_other_table_of_figures() {
-        let page = files::read(&step::root().join(PAGE)).unwrap();
+        let page = files::read(&step::root().join(RESULTS_PAGE)).unwrap();
         let measurements = measurement::read_all().unwrap();
         let sections = select(&measurements, &[]).unwrap();
 
