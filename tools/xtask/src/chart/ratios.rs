@@ -64,7 +64,8 @@ mod tests {
         let page = "<!-- compare: begin -->\n### Writes\n| workload | Tabularaft | Mnesia | hiqlite |\n|---|---|---|---|\n\
                     | put | 6 [0.10×] | 2 (3.00×) | SQL 1 (6.00×), cache 3 (2.00×) |\n\
                     | the same, `synced` | 1 | unsynced 2 (0.50×) | |\n\
-                    ### Copies\n| workload | ram | disc |\n| copy | 1 s, 12 s (12×) | 2 s, 3 s (0.90×; 0.10× to 2.00×) |\n\
+                    ### Copies\n| workload | ram | disc |\n| copy | 1 s, 12 s (12×) | 2 s, 3 s (1.50×) |\n\
+                    | restart | 2 s, 3 s (0.90×; 0.10× to 2.00×) | |\n\
                     <!-- compare: end -->\n| other | (0.20×) |";
 
         let rows = super::read(page).into_iter();
@@ -74,7 +75,8 @@ mod tests {
                 "Writes/put/hiqlite/2",
                 "Writes/put, synced/Mnesia, unsynced/0.5",
                 "Copies/copy, ram/Mnesia/12",
-                "Copies/copy, disc/Mnesia/0.9"
+                "Copies/copy, disc/Mnesia/1.5",
+                "Copies/restart, ram/Mnesia/0.9"
             ]
         );
     }
