@@ -95,7 +95,7 @@ pub enum Lifecycle {
         task: String,
     },
     /// The node takes no more writes, because it runs on restored files whose history differs from the cluster's. Its hooks run
-    /// next, with [`Reason::Leave`]. The node rejoins by itself if it has acknowledged no write on these files.
+    /// next, with [`Reason::Leave`]. The node rejoins by itself only if it has acknowledged no write on these files.
     #[non_exhaustive]
     OldFiles {
         /// The node that has proven the other history.

@@ -45,16 +45,23 @@ impl Deciding<'_> {
         }
 
         // Only a sole voter knows of all writes, and only of those since its start.
-        let mut earlier_starts =
-            here.starts.iter().chain(&self.former_start).filter(|earlier| **earlier != start);
-        let knows_all_writes =
-            own.voters == 1 && earlier_starts.all(|earlier| there.contains(*earlier) != Some(false));
+        let knows_all_writes = own.voters == 1 && self.is_first_start_on_old_files(here, there);
         // Perhaps under a later id.
         let is_expected = theirs
             .nodes
             .iter()
             .any(|member| member.name == here.name && member.address.as_deref() == Some(self.address));
         if knows_all_writes && is_expected { HistoryVerdict::StopAndRejoin } else { HistoryVerdict::Stop }
+    }
+
+    /// Needs proof that the other history has the start just before the present start. A start that either side has
+    /// forgotten may have run on the old files, and acknowledged writes.
+    fn is_first_start_on_old_files(&self, here: &NodeHistory, there: &NodeHistory) -> bool {
+        here.starts.iter().chain(&self.former_start).any(|&start| {
+            let is_previous =
+                Incarnation { start, ..self.incarnation }.starts() + 1 == self.incarnation.starts();
+            is_previous && there.starts.contains(&start)
+        })
     }
 }
 
@@ -82,7 +89,8 @@ mod tests {
         for (case, (voters, starts), theirs, expected) in [
             ("restored founder", (1, "1a 2b"), history(3, "here", "1a"), StopAndRejoin),
             ("the original had restarted", (1, "1a 2b"), history(3, "here", "1a 2c 3c"), StopAndRejoin),
-            ("the same below level 5", (1, "2b"), history(3, "here", "3c"), StopAndRejoin),
+            ("the same below level 5", (1, "2b"), history(3, "here", "3c"), Stop),
+            ("the peers have forgotten that start", (1, "1a 2b 3b"), history(3, "here", "8c 9c"), Stop),
             ("second start on the old files", (1, "1a 2b 3b"), history(3, "here", "1a"), Stop),
             ("restored at another address", (1, "1a 2b"), history(3, "there", "1a 2c"), Stop),
             ("restored majority", (3, "1a 2b"), history(5, "here", "1a"), Stop),
@@ -108,6 +116,22 @@ mod tests {
             let incarnation = Incarnation { node: 1, start: *own.nodes[0].starts.last().unwrap() };
             let deciding = Deciding { incarnation, address: "here", former_start: None };
             assert_eq!(deciding.verdict(&own, &theirs), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn below_level_5_only_the_start_just_before_allows_a_rejoin() {
+        for (case, starts, their_start, expected) in [
+            ("first start on the old files", "1a 2b", "1a", StopAndRejoin),
+            ("second start, and the original had restarted", "2b 3b", "4c", Stop),
+            ("second start, and the replay has ended before the first start", "1a 3b", "1a", Stop),
+        ] {
+            let mut own = history(1, "here", starts);
+            let former_start = Some(own.nodes[0].starts.remove(0));
+            let incarnation = Incarnation { node: 1, start: own.nodes[0].starts[0] };
+
+            let deciding = Deciding { incarnation, address: "here", former_start };
+            assert_eq!(deciding.verdict(&own, &history(3, "here", their_start)), expected, "{case}");
         }
     }
 }

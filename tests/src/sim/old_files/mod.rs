@@ -1,6 +1,8 @@
 //! A cluster grows from one node, and then a node starts on a snapshot from any earlier time: in place of its files, or as a
 //! drill on another machine. The oracle knows only which writes were acknowledged where, and what the nodes hold and say.
 
+#[cfg(test)]
+mod scenarios;
 mod site;
 mod trial;
 

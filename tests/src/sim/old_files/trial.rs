@@ -16,10 +16,10 @@ use crate::tables::DiscWord;
 
 pub(in crate::sim) const BUGS: [Mutation; 1] = [Mutation::HistoriesUncompared];
 
-const FOUNDER: Host = 0;
+pub(super) const FOUNDER: Host = 0;
 const DRILL: Host = MACHINES - 1;
 /// Limit: a restored node serves until a peer has reached it (rare-failures.md, "Old files of a sole voter").
-const MEETING_MS: u64 = 10_000;
+pub(super) const MEETING_MS: u64 = 10_000;
 
 struct Snapshot {
     host: Host,
@@ -173,7 +173,11 @@ impl Run {
         let has_written = is_cut_off && self.random.once_in(2) && self.site.write(host).is_some();
         // Each start raises its term, and the count of its starts.
         while is_cut_off && self.random.once_in(3) {
-            self.site.pass(1_000);
+            self.site.pass(self.random.below(1_000));
+            if self.random.once_in(2) {
+                self.site.note(format_args!("machine {host} loses power"));
+                self.site.world.machine(host).lose_power();
+            }
             self.site.start(host, None)?;
         }
         self.site.note(format_args!("it can be reached; it has written: {has_written}"));
