@@ -106,17 +106,43 @@ async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_la
     }
 }
 
-/// Asks the voters that this node knows, then those that their answers name: other nodes may have become voters, or
-/// the leader, since this node's last contact with the cluster.
+/// Asks the voters that this node knows, and then all other nodes whose addresses it has.
 async fn ask(replica: &Replica) -> Heard {
     let mut heard = Heard { electorates: vec![replica.electorate()], ..Heard::default() };
-    let mut to_ask =
-        replica.crash_state.remembered.get().map(|remembered| remembered.voters.clone()).unwrap_or_default();
     let mut asked = BTreeSet::from([replica.node()]);
+    let voters =
+        replica.crash_state.remembered.get().map(|remembered| remembered.voters.clone()).unwrap_or_default();
+    ask_voters(replica, voters, &mut asked, &mut heard).await;
+
+    // A voter that has lost its data may have asked any member for a new id, also one without a vote.
+    let others = replica.peers.addresses().into_iter().filter(|known| !asked.contains(&known.node));
+    let asking = others.map(|known| account(replica, known.node, known.address));
+    let mut leaders = BTreeMap::new();
+    for (_, _, presence) in join_all(asking).await.into_iter().flatten() {
+        leaders.extend(presence.leader);
+        heard.electorates.push(Electorate { gone: presence.electorate.gone, ..Electorate::default() });
+    }
+
+    // The voters that this node knows may all have been replaced. If they suffice for a decision, no other node has a
+    // say: a sole voter must not give up its writes for the leader of another history.
+    if verdict(replica.node(), &heard) == Verdict::Wait {
+        ask_voters(replica, leaders, &mut asked, &mut heard).await;
+    }
+    heard
+}
+
+/// Asks these voters, then those that their answers name: other nodes may have become voters, or the leader, since
+/// this node's last contact with the cluster.
+async fn ask_voters(
+    replica: &Replica,
+    mut to_ask: BTreeMap<NodeId, String>,
+    asked: &mut BTreeSet<NodeId>,
+    heard: &mut Heard,
+) {
     loop {
         to_ask.retain(|id, _| asked.insert(*id));
         if to_ask.is_empty() {
-            break;
+            return;
         }
         let asking = to_ask.into_iter().map(|(id, address)| account(replica, id, address));
         let accounts = join_all(asking).await;
@@ -132,13 +158,6 @@ async fn ask(replica: &Replica) -> Heard {
             heard.electorates.push(electorate);
         }
     }
-    // A voter that has lost its data may have asked any member for a new id, also one without a vote.
-    let others = replica.peers.addresses().into_iter().filter(|known| !asked.contains(&known.node));
-    let asking = others.map(|known| account(replica, known.node, known.address));
-    let accounts = join_all(asking).await.into_iter().flatten();
-    let gone = accounts.map(|(_, _, presence)| presence.electorate.gone);
-    heard.electorates.extend(gone.map(|gone| Electorate { gone, ..Electorate::default() }));
-    heard
 }
 
 /// What the node at this address reports about itself. `None` if it knows no voters: it is still starting.

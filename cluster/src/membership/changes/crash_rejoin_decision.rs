@@ -60,7 +60,8 @@ pub(crate) fn verdict(own: NodeId, heard: &Heard) -> Verdict {
     let is_gone = |voter| heard.electorates.iter().any(|electorate| electorate.gone.contains(&voter));
     let presence = |voter| heard.present.get(&voter).map(|(_, presence)| presence);
     let is_here = |voter| voter == own || presence(voter).is_some() || is_gone(voter);
-    let is_sound = |voter| voter != own && presence(voter).map_or(!is_gone(voter), |voter| !voter.crashed);
+    // An absent voter elects nobody. A lagging log may name a voter that was removed, and that will never return.
+    let is_sound = |voter| voter != own && presence(voter).is_some_and(|voter| !voter.crashed);
     let has_majority =
         |set: &BTreeMap<NodeId, String>| set.keys().filter(|id| is_sound(**id)).count() > set.len() / 2;
     let voters = || sets.iter().flat_map(|set| set.keys().copied());
@@ -175,6 +176,14 @@ mod tests {
             start_together(7),
             "only the recovering node knows that the change is over"
         );
+    }
+
+    #[test]
+    fn a_removed_voter_that_only_a_lagging_log_names_is_not_waited_for() {
+        let mut heard = heard(&[&[1, 2, 3]], &[(2, true, false, 7), (3, false, false, 5)]);
+        heard.sound = vec![electorate(&[&[2, 3, 4]], 5)];
+        heard.electorates.push(electorate(&[&[2, 3, 4]], 5));
+        assert_eq!(verdict(RECOVERING, &heard), start_together(7));
     }
 
     #[test]

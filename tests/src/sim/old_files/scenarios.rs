@@ -1,23 +1,42 @@
-//! When a founder on files from its time as the only voter rejoins by itself, and when it waits for an operator.
+//! When a node whose files are old, or only lag, returns by itself, and when it waits for an operator.
 
+use tabularaft::RemoveOptions;
 use tabularaft::store::feature_level::{EPOCHS, NEWEST};
 
 use super::site::Site;
 use super::trial::{FOUNDER, MEETING_MS};
+use crate::sim::network::Host;
 use crate::tables::DiscWord;
 
-/// A cluster of three at `level`, whose founder has restarted twice and now runs on its first files, out of its peers' reach.
-fn restored_founder(level: u8) -> Site {
+fn founded(level: u8) -> Site {
     let mut site = Site::new(1, level);
     site.start(FOUNDER, None).unwrap();
     site.members.insert(FOUNDER);
     site.run(FOUNDER, |node| async move { Ok(node.create_table::<DiscWord>().await?) }).unwrap();
-    let snapshot = site.world.machine(FOUNDER).disk.copy();
+    site
+}
 
-    for host in [1, 2] {
+fn join(site: &mut Site, hosts: &[Host], peer: Host) {
+    for &host in hosts {
         site.members.insert(host);
-        site.start(host, Some(FOUNDER)).unwrap();
+        site.start(host, Some(peer)).unwrap();
     }
+}
+
+fn remove(site: &mut Site, host: Host, asked: Host) {
+    let name = site.world.machine(host).name.clone();
+    let options = RemoveOptions { live: true, force: true };
+    site.run(asked, |node| async move { Ok(node.remove(&name, options).await?) }).unwrap();
+
+    site.members.remove(&host);
+    site.world.machine(host).kill();
+}
+
+/// A cluster of three at `level`, whose founder has restarted twice and now runs on its first files, out of its peers' reach.
+fn restored_founder(level: u8) -> Site {
+    let mut site = founded(level);
+    let snapshot = site.world.machine(FOUNDER).disk.copy();
+    join(&mut site, &[1, 2], FOUNDER);
     site.write_everywhere();
 
     // A restart upgrades the program, and leaves the cluster's feature level as it is.
@@ -59,4 +78,62 @@ fn a_restart_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
         let why = site.why_not_ready(FOUNDER);
         assert!(why.contains("may have acknowledged writes"), "at feature level {level}: {why}");
     }
+}
+
+#[test]
+fn old_files_that_name_only_removed_voters_rejoin() {
+    let mut site = founded(NEWEST);
+    join(&mut site, &[1], FOUNDER);
+    site.write_everywhere();
+    let snapshot = site.world.machine(FOUNDER).disk.copy();
+
+    remove(&mut site, 1, FOUNDER);
+    join(&mut site, &[2, 3], FOUNDER);
+    site.start(FOUNDER, None).unwrap();
+    site.audit().unwrap();
+
+    site.world.machine(FOUNDER).kill();
+    site.world.machine(FOUNDER).disk.put_back(&snapshot);
+    site.start(FOUNDER, None).unwrap();
+    site.pass(MEETING_MS);
+
+    assert!(site.is_ready(FOUNDER), "{}", site.why_not_ready(FOUNDER));
+    site.audit().unwrap();
+}
+
+#[test]
+fn a_crashed_node_rejoins_although_all_its_peers_were_replaced_meanwhile() {
+    let mut site = founded(NEWEST);
+    join(&mut site, &[1, 2], FOUNDER);
+    site.write_everywhere();
+    site.world.machine(2).lose_power();
+
+    join(&mut site, &[3, 4], FOUNDER);
+    remove(&mut site, 1, 3);
+    remove(&mut site, FOUNDER, 3);
+
+    site.start(2, None).unwrap();
+    site.pass(MEETING_MS);
+
+    assert!(site.is_ready(2), "{}", site.why_not_ready(2));
+    site.audit().unwrap();
+}
+
+#[test]
+fn crashed_voters_do_not_wait_for_a_removed_voter_that_a_lagging_peer_names() {
+    let mut site = founded(NEWEST);
+    join(&mut site, &[1, 2], FOUNDER);
+    site.write_everywhere();
+    site.world.machine(2).kill();
+
+    join(&mut site, &[3], FOUNDER);
+    remove(&mut site, 1, FOUNDER);
+    for host in [FOUNDER, 3] {
+        site.world.machine(host).lose_power();
+    }
+
+    for host in [2, FOUNDER, 3] {
+        site.start(host, None).unwrap();
+    }
+    site.audit().unwrap();
 }
