@@ -109,6 +109,26 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
     }
 }
 
+/// Asks the leader before a rejoin, which ends the node's former id. On a copy, that id belongs to the running original.
+pub(super) async fn passes_before_rejoin(
+    node: &Arc<NodeShared>,
+    replica: &Arc<Replica>,
+    leader: &str,
+) -> bool {
+    if simulation::has(Mutation::CopiesTrusted) {
+        return true;
+    }
+
+    match ask(&replica.peers, replica, leader, replica.config.patience_ms(ANSWER_MS)).await {
+        Some(IncarnationStatus::Current) => true,
+        Some(found) => {
+            accept_later(node, Arc::downgrade(replica), found);
+            false
+        }
+        None => false,
+    }
+}
+
 /// Asks one member after the other until the log has this incarnation and there is a leader with a majority. A node
 /// that did not pass the check at its start is excluded from Raft until it has accepted a member's answer.
 pub(crate) struct IncarnationCheck {

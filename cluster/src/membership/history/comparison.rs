@@ -143,12 +143,7 @@ impl Comparison {
             return Some(!is_held_back || !self.is_refused_as_duplicate(peers, &replica).await?);
         };
 
-        let deciding = Deciding {
-            incarnation: replica.incarnation,
-            address: &replica.advertise,
-            former_start: replica.crash_state.former_start.get().copied(),
-        };
-        let verdict = deciding.verdict(&own, &theirs);
+        let verdict = Deciding::of(&replica).verdict(&own, &theirs);
         let name = connection.peer().name.clone()?;
         if verdict == HistoryVerdict::Continue {
             self.warn(&name, &replica)?;

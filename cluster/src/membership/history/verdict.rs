@@ -1,5 +1,6 @@
 //! Which side of two different histories stops. Each voter decides for itself, from the two summaries.
 
+use tabularaft_engine::replica::Replica;
 use tabularaft_store::Incarnation;
 use tabularaft_store::feature_level::FORMER_STARTS;
 
@@ -17,13 +18,21 @@ pub(super) enum HistoryVerdict {
 
 /// The voter that decides.
 pub(super) struct Deciding<'a> {
-    pub(super) incarnation: Incarnation,
-    pub(super) address: &'a str,
+    incarnation: Incarnation,
+    address: &'a str,
     /// Below feature level 5, the summary no longer has the start before the present start.
-    pub(super) former_start: Option<u64>,
+    former_start: Option<u64>,
 }
 
-impl Deciding<'_> {
+impl<'a> Deciding<'a> {
+    pub(super) fn of(replica: &'a Replica) -> Self {
+        Self {
+            incarnation: replica.incarnation,
+            address: &replica.advertise,
+            former_start: replica.crash_state.former_start.get().copied(),
+        }
+    }
+
     pub(super) fn verdict(&self, own: &HistorySummary, theirs: &HistorySummary) -> HistoryVerdict {
         let Incarnation { node, start } = self.incarnation;
         let Some(here) = own.node(node) else { return HistoryVerdict::Continue };

@@ -1,10 +1,10 @@
 //! When a node whose files are old, or only lag, returns by itself, and when it waits for an operator.
 
-use tabularaft::RemoveOptions;
 use tabularaft::store::feature_level::{EPOCHS, NEWEST};
+use tabularaft::{Node, RemoveOptions};
 
 use super::site::Site;
-use super::trial::{FOUNDER, MEETING_MS};
+use super::trial::{DRILL, FOUNDER, MEETING_MS};
 use crate::sim::network::Host;
 use crate::tables::DiscWord;
 
@@ -13,6 +13,9 @@ fn founded(level: u8) -> Site {
     site.start(FOUNDER, None).unwrap();
     site.members.insert(FOUNDER);
     site.run(FOUNDER, |node| async move { Ok(node.create_table::<DiscWord>().await?) }).unwrap();
+
+    // Until the founder has announced its start, its files cannot prove that a later start is the first on them.
+    site.pass(1_000);
     site
 }
 
@@ -21,6 +24,11 @@ fn join(site: &mut Site, hosts: &[Host], peer: Host) {
         site.members.insert(host);
         site.start(host, Some(peer)).unwrap();
     }
+}
+
+fn demote(site: &mut Site, host: Host) {
+    let name = site.world.machine(host).name.clone();
+    site.run(FOUNDER, |node| async move { Ok(node.demote(&name).await?) }).unwrap();
 }
 
 fn remove(site: &mut Site, host: Host, asked: Host) {
@@ -136,4 +144,47 @@ fn crashed_voters_do_not_wait_for_a_removed_voter_that_a_lagging_peer_names() {
         site.start(host, None).unwrap();
     }
     site.audit().unwrap();
+}
+
+#[test]
+fn a_power_loss_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
+    let mut site = founded(NEWEST);
+    join(&mut site, &[1], FOUNDER);
+    demote(&mut site, 1);
+    let snapshot = site.world.machine(FOUNDER).disk.copy();
+    join(&mut site, &[2, 3], FOUNDER);
+
+    site.world.machine(FOUNDER).kill();
+    site.world.machine(FOUNDER).disk.put_back(&snapshot);
+    site.world.partition(&[FOUNDER]);
+    site.start(FOUNDER, None).unwrap();
+    site.write(FOUNDER).expect("a sole voter acknowledges writes");
+
+    // The peers elect a leader, which the former voter names to the founder.
+    site.pass(MEETING_MS);
+    site.world.machine(FOUNDER).lose_power();
+    site.start(FOUNDER, None).unwrap();
+    meet_peers(&mut site);
+
+    let why = site.why_not_ready(FOUNDER);
+    assert!(why.contains("may have acknowledged writes"), "{why}");
+}
+
+#[test]
+fn a_copy_that_starts_as_after_a_crash_does_not_displace_its_original() {
+    let mut site = founded(NEWEST);
+    join(&mut site, &[1, 2], FOUNDER);
+    let original = site.world.machine(1).with_node(Node::incarnation);
+    let snapshot = site.world.machine(1).disk.copy();
+
+    site.world.machine(DRILL).name = site.world.machine(1).own_name();
+    site.world.machine(DRILL).lose_power();
+    site.world.machine(DRILL).disk.put_back(&snapshot);
+    site.world.partition(&[DRILL]);
+    site.start(DRILL, None).unwrap();
+    meet_peers(&mut site);
+
+    assert_eq!(site.world.machine(1).with_node(Node::incarnation), original);
+    let why = site.why_not_ready(DRILL);
+    assert!(why.contains("already runs at"), "{why}");
 }

@@ -17,7 +17,7 @@ use crate::tables::DiscWord;
 pub(in crate::sim) const BUGS: [Mutation; 1] = [Mutation::HistoriesUncompared];
 
 pub(super) const FOUNDER: Host = 0;
-const DRILL: Host = MACHINES - 1;
+pub(super) const DRILL: Host = MACHINES - 1;
 /// Limit: a restored node serves until a peer has reached it (rare-failures.md, "Old files of a sole voter").
 pub(super) const MEETING_MS: u64 = 10_000;
 
@@ -76,6 +76,10 @@ impl Run {
         self.site.start(FOUNDER, None)?;
         self.site.members.insert(FOUNDER);
         self.site.run(FOUNDER, |node| async move { Ok(node.create_table::<DiscWord>().await?) })?;
+        // The first snapshot may precede the announcement of the founder's start, or follow it.
+        if self.random.once_in(2) {
+            self.site.pass(1_000);
+        }
 
         for _ in 0..self.random.between(2, 9) {
             let host = if self.random.once_in(2) { FOUNDER } else { self.any_member() };
@@ -182,6 +186,11 @@ impl Run {
         }
         self.site.note(format_args!("it can be reached; it has written: {has_written}"));
         self.site.world.network.wires().heal();
+
+        // A member then answers the check at the start, before any comparison of the histories.
+        if is_cut_off && self.random.once_in(4) {
+            self.site.start(host, None)?;
+        }
         Ok(has_written)
     }
 
