@@ -96,15 +96,11 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
     let answers = join_all(asked).await;
     peers.close().await;
     match answers.into_iter().flatten().max() {
-        Some(IncarnationStatus::Current) => true,
+        Some(found) => passes_with(node, replica, found),
         None => {
             // A sole voter has no leader to ask later.
             replica.crash_state.is_unchecked.store(!replica.began_as_sole_voter(), Ordering::Release);
             true
-        }
-        Some(found) => {
-            accept_later(node, Arc::downgrade(replica), found);
-            false
         }
     }
 }
@@ -119,14 +115,18 @@ pub(super) async fn passes_before_rejoin(
         return true;
     }
 
-    match ask(&replica.peers, replica, leader, replica.config.patience_ms(ANSWER_MS)).await {
-        Some(IncarnationStatus::Current) => true,
-        Some(found) => {
-            accept_later(node, Arc::downgrade(replica), found);
-            false
-        }
-        None => false,
+    let answer = ask(&replica.peers, replica, leader, replica.config.patience_ms(ANSWER_MS)).await;
+    answer.is_some_and(|found| passes_with(node, replica, found))
+}
+
+/// Acts on a member's objection to this incarnation. True if the member has no objection.
+fn passes_with(node: &Arc<NodeShared>, replica: &Arc<Replica>, found: IncarnationStatus) -> bool {
+    if found == IncarnationStatus::Current {
+        return true;
     }
+
+    accept_later(node, Arc::downgrade(replica), found);
+    false
 }
 
 /// Asks one member after the other until the log has this incarnation and there is a leader with a majority. A node

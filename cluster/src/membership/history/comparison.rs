@@ -15,13 +15,11 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::Peers;
 use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call, IncarnationStatus};
-use tabularaft_engine::transport::Lane;
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::feature_level::FORMER_STARTS;
 
 use super::summary::HistorySummary;
 use super::verdict::{Deciding, HistoryVerdict};
-use super::yielding::OtherSide;
+use super::yielding::{HistoryAnswer, OtherSide};
 use crate::membership::changes::not_member::accept_later;
 use crate::membership::formation::probe::warn_of_other_cluster;
 use crate::node::shared::NodeShared;
@@ -128,27 +126,20 @@ impl Comparison {
 
     /// Acts on a difference. `None`: the peer does not answer, or this node has no quorum.
     async fn agrees(&self, peers: &Peers) -> Option<bool> {
-        let address = &self.peer.address;
-        let connection = peers.connect(address, Lane::Calls, Some(self.peer.node)).await.ok()?;
-        if connection.peer_level() < FORMER_STARTS.into() {
-            return Some(true);
-        }
-        let Answer::Json(json) = peers.call(address, &Call::History).await.ok()? else { return None };
-        let theirs: HistorySummary = serde_json::from_str(&json).ok()?;
+        let answer = OtherSide::ask(peers, &self.peer.address, Some(self.peer.node)).await?;
+        let HistoryAnswer::Told(other) = answer else { return Some(true) };
 
         let replica = self.replica.upgrade()?;
-        let Some(own) = own_history_if_different(&replica, &theirs).await? else {
+        let Some(own) = own_history_if_different(&replica, &other.history).await? else {
             // A fresh copy lacks nothing yet, and still must not take the learners of its original.
             let is_held_back = replica.peers.uncompared.borrow().contains(&self.peer.node);
             return Some(!is_held_back || !self.is_refused_as_duplicate(peers, &replica).await?);
         };
 
-        let verdict = Deciding::of(&replica).verdict(&own, &theirs);
-        let name = connection.peer().name.clone()?;
+        let verdict = Deciding::of(&replica).verdict(&own, &other.history);
         if verdict == HistoryVerdict::Continue {
-            self.warn(&name, &replica)?;
+            self.warn(&other.name, &replica)?;
         } else if !self.is_refused_as_duplicate(peers, &replica).await? {
-            let other = OtherSide { name, address: address.clone(), history: theirs };
             other.yield_later(
                 self.node.upgrade()?,
                 self.replica.clone(),

@@ -1,18 +1,15 @@
 //! When a node whose files are old, or only lag, returns by itself, and when it waits for an operator.
 
+use tabularaft::Node;
 use tabularaft::store::feature_level::{EPOCHS, NEWEST};
-use tabularaft::{Node, RemoveOptions};
 
-use super::site::Site;
-use super::trial::{DRILL, FOUNDER, MEETING_MS};
+use super::site::{FOUNDER, Site};
+use super::trial::{DRILL, MEETING_MS};
 use crate::sim::network::Host;
-use crate::tables::DiscWord;
 
 fn founded(level: u8) -> Site {
     let mut site = Site::new(1, level);
-    site.start(FOUNDER, None).unwrap();
-    site.members.insert(FOUNDER);
-    site.run(FOUNDER, |node| async move { Ok(node.create_table::<DiscWord>().await?) }).unwrap();
+    site.found().unwrap();
 
     // Until the founder has announced its start, its files cannot prove that a later start is the first on them.
     site.pass(1_000);
@@ -29,15 +26,6 @@ fn join(site: &mut Site, hosts: &[Host], peer: Host) {
 fn demote(site: &mut Site, host: Host) {
     let name = site.world.machine(host).name.clone();
     site.run(FOUNDER, |node| async move { Ok(node.demote(&name).await?) }).unwrap();
-}
-
-fn remove(site: &mut Site, host: Host, asked: Host) {
-    let name = site.world.machine(host).name.clone();
-    let options = RemoveOptions { live: true, force: true };
-    site.run(asked, |node| async move { Ok(node.remove(&name, options).await?) }).unwrap();
-
-    site.members.remove(&host);
-    site.world.machine(host).kill();
 }
 
 /// A cluster of three at `level`, whose founder has restarted twice and now runs on its first files, out of its peers' reach.
@@ -95,7 +83,7 @@ fn old_files_that_name_only_removed_voters_rejoin() {
     site.write_everywhere();
     let snapshot = site.world.machine(FOUNDER).disk.copy();
 
-    remove(&mut site, 1, FOUNDER);
+    site.remove(1, FOUNDER).unwrap();
     join(&mut site, &[2, 3], FOUNDER);
     site.start(FOUNDER, None).unwrap();
     site.audit().unwrap();
@@ -117,8 +105,8 @@ fn a_crashed_node_rejoins_although_all_its_peers_were_replaced_meanwhile() {
     site.world.machine(2).lose_power();
 
     join(&mut site, &[3, 4], FOUNDER);
-    remove(&mut site, 1, 3);
-    remove(&mut site, FOUNDER, 3);
+    site.remove(1, 3).unwrap();
+    site.remove(FOUNDER, 3).unwrap();
 
     site.start(2, None).unwrap();
     site.pass(MEETING_MS);
@@ -135,7 +123,7 @@ fn crashed_voters_do_not_wait_for_a_removed_voter_that_a_lagging_peer_names() {
     site.world.machine(2).kill();
 
     join(&mut site, &[3], FOUNDER);
-    remove(&mut site, 1, FOUNDER);
+    site.remove(1, FOUNDER).unwrap();
     for host in [FOUNDER, 3] {
         site.world.machine(host).lose_power();
     }

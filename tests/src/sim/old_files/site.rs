@@ -3,10 +3,11 @@
 //! There is no watchdog: two histories may exist until their nodes meet.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use tabularaft::{Node, NodeConfig};
+use tabularaft::{Node, NodeConfig, RemoveOptions};
 
 use crate::sim::marks::counting_world;
 use crate::sim::network::Host;
@@ -15,6 +16,7 @@ use crate::tables::DiscWord;
 
 /// The last machine is for drills.
 pub(super) const MACHINES: usize = 5;
+pub(super) const FOUNDER: Host = 0;
 const PATIENCE_MS: u64 = 60_000;
 
 pub(super) struct Site {
@@ -56,6 +58,37 @@ impl Site {
             .machine(host)
             .start_error()
             .map_or(Ok(()), |why| Err(format!("machine {host} does not start: {why}")))
+    }
+
+    /// Starts the first member, and creates the table.
+    pub(super) fn found(&mut self) -> Result<(), String> {
+        self.start(FOUNDER, None)?;
+        self.members.insert(FOUNDER);
+        self.run(FOUNDER, |node| async move { Ok(node.create_table::<DiscWord>().await?) })?;
+        Ok(())
+    }
+
+    /// Removes a running member through the member `asked`, and wipes its machine.
+    pub(super) fn remove(&mut self, host: Host, asked: Host) -> Result<(), String> {
+        self.note(format_args!("machine {host} is removed"));
+        let name = self.world.machine(host).name.clone();
+        let options = RemoveOptions { live: true, force: true };
+        self.run(asked, |node| async move { Ok(node.remove(&name, options).await?) })?;
+
+        self.members.remove(&host);
+        self.wipe(host);
+        Ok(())
+    }
+
+    pub(super) fn wipe(&mut self, host: Host) {
+        self.world.machine(host).kill();
+        self.world.machine(host).disk.wipe();
+    }
+
+    /// Whether a join has left the former files in the data directory.
+    pub(super) fn has_kept_old_files(&mut self, host: Host) -> bool {
+        let folders = self.world.machine(host).disk.paths_in(Path::new("/data"));
+        folders.iter().any(|folder| folder.to_string_lossy().contains("old-files-"))
     }
 
     pub(super) fn run<T: Send + 'static, F>(

@@ -1,22 +1,18 @@
 //! The history of one run, and what must follow from a start on old files.
 
-use std::path::Path;
-
+use tabularaft::LocalData;
 use tabularaft::simulation::{self, Mutation};
 use tabularaft::store::feature_level::{EPOCHS, NEWEST};
-use tabularaft::{LocalData, RemoveOptions};
 
-use super::site::{MACHINES, Site};
+use super::site::{FOUNDER, MACHINES, Site};
 use crate::sim::discovering::trials::Figures;
 use crate::sim::disk::DiskCopy;
 use crate::sim::network::Host;
 use crate::sim::random::Random;
 use crate::sim::restores::recoveries::recover_offline;
-use crate::tables::DiscWord;
 
 pub(in crate::sim) const BUGS: [Mutation; 1] = [Mutation::HistoriesUncompared];
 
-pub(super) const FOUNDER: Host = 0;
 pub(super) const DRILL: Host = MACHINES - 1;
 /// Limit: a restored node serves until a peer has reached it (rare-failures.md, "Old files of a sole voter").
 pub(super) const MEETING_MS: u64 = 10_000;
@@ -73,9 +69,7 @@ impl Run {
     }
 
     fn grow(&mut self) -> Result<(), String> {
-        self.site.start(FOUNDER, None)?;
-        self.site.members.insert(FOUNDER);
-        self.site.run(FOUNDER, |node| async move { Ok(node.create_table::<DiscWord>().await?) })?;
+        self.site.found()?;
         // The first snapshot may precede the announcement of the founder's start, or follow it.
         if self.random.once_in(2) {
             self.site.pass(1_000);
@@ -116,13 +110,7 @@ impl Run {
         }
 
         match self.random.below(4) {
-            0 => {
-                self.site.note(format_args!("machine {host} is removed"));
-                let options = RemoveOptions { live: true, force: true };
-                self.site.run(FOUNDER, |node| async move { Ok(node.remove(&name, options).await?) })?;
-                self.site.members.remove(&host);
-                self.wipe(host);
-            }
+            0 => self.site.remove(host, FOUNDER)?,
             choice => {
                 let changed = self.site.run(FOUNDER, |node| async move {
                     let changed =
@@ -133,11 +121,6 @@ impl Run {
             }
         }
         Ok(())
-    }
-
-    fn wipe(&mut self, host: Host) {
-        self.site.world.machine(host).kill();
-        self.site.world.machine(host).disk.wipe();
     }
 
     fn upgrade(&mut self) -> Result<(), String> {
@@ -258,13 +241,12 @@ impl Run {
             self.site
                 .run(host, |node| async move { Ok(node.join_with(&address, LocalData::Discard).await?) })?;
         } else {
-            self.wipe(host);
+            self.site.wipe(host);
             self.site.start(host, Some(peer))?;
         }
 
-        let folders = self.site.world.machine(host).disk.paths_in(Path::new("/data"));
-        if has_written && !folders.iter().any(|folder| folder.to_string_lossy().contains("old-files-")) {
-            return Err(format!("the old files are not kept: {folders:?}"));
+        if has_written && !self.site.has_kept_old_files(host) {
+            return Err(format!("machine {host} has not kept its old files"));
         }
         Ok(if has_lost_majority { "writes before a recovery" } else { "writes before an operator's join" })
     }
