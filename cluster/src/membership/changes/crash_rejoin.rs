@@ -25,8 +25,7 @@ use tabularaft_store::Position;
 
 use super::crash_rejoin_decision::{Heard, Verdict, as_voter, verdict};
 use super::incarnation_check::passes_before_rejoin;
-use super::not_member::rejoin_later;
-use crate::membership::history::other_leader::stops_for_leader;
+use super::rejoin_attempt::rejoin_later;
 use crate::node::shared::NodeShared;
 
 const ASK_EVERY_MS: u64 = 300;
@@ -48,7 +47,7 @@ pub(crate) async fn resolve(node: Weak<NodeShared>, replica: Weak<Replica>) {
             }
             // The rejoin discards the ram tables of this replica, so nodes that have just started copy them first.
             Verdict::Rejoin(peer) if copying.is_awaited(&now, &peer).await => {}
-            Verdict::Rejoin(peer) if !may_rejoin(&node, &now, &peer).await => {}
+            Verdict::Rejoin(peer) if !passes_before_rejoin(&node, &now, &peer).await => {}
             Verdict::Rejoin(peer) => {
                 // The rejoin stops this replica and with it this task, so it runs in a task of its own. It may be
                 // rejected before it has changed anything, so this task continues until it is stopped.
@@ -59,12 +58,6 @@ pub(crate) async fn resolve(node: Weak<NodeShared>, replica: Weak<Replica>) {
         drop((node, now));
         runtime::sleep(runtime::ms(ASK_EVERY_MS)).await;
     }
-}
-
-/// False if this node runs on a copy or on old files, which are dealt with first, or if the leader does not answer.
-async fn may_rejoin(node: &Arc<NodeShared>, replica: &Arc<Replica>, leader: &str) -> bool {
-    passes_before_rejoin(node, replica, leader).await
-        && stops_for_leader(node, replica, leader).await == Some(false)
 }
 
 /// Tracks what other nodes have yet to copy from this one before it rejoins.

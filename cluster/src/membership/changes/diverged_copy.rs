@@ -6,7 +6,7 @@ use std::sync::Weak;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::Replica;
 
-use super::not_member::rejoin_later;
+use super::rejoin_attempt::rejoin_later;
 use crate::node::shared::NodeShared;
 
 /// Pause between two attempts to rejoin.

@@ -29,6 +29,7 @@ use super::last_copy;
 use super::local_records::{self, GivenUp};
 use crate::data::ddl::boot_tables;
 use crate::membership::changes::incarnation::{open_replica, start_member_tasks};
+use crate::membership::history::other_leader::sole_voter;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;
@@ -176,7 +177,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
         Reason::Rejoin => Ok(GivenUp::default()),
         _ => local_records::give_up(node, joining.local_data).await,
     };
-    let are_old = node.has_old_files();
+    let are_old = node.has_old_files() || (reason == Reason::Rejoin && sole_voter(node).is_some());
     let former = Former::stop(node).await;
     if reason == Reason::Rejoin {
         former.release_memory();

@@ -8,7 +8,7 @@ use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transfer::{CopyError, copies_on_disk};
 use tabularaft_schema::TableId;
 
-use crate::membership::history::summary::HistorySummary;
+use crate::membership::history::other_side::{HistoryAnswer, OtherSide};
 use crate::membership::roster::details::Reported;
 use crate::node::shared::NodeShared;
 
@@ -20,15 +20,13 @@ use crate::node::shared::NodeShared;
 /// node has lost its id.
 pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<BTreeSet<TableId>, JoinError> {
     let Some(replica) = node.replica() else { return Ok(BTreeSet::new()) };
-    let answers = tokio::join!(ask(node, peer, &Call::Describe), ask(node, peer, &Call::History));
-    let (Ok(Answer::Describe(theirs)), Ok(history)) = answers else {
+    let answers = tokio::join!(ask(node, peer, &Call::Describe), OtherSide::ask_without_id(node, peer));
+    let (Ok(Answer::Describe(theirs)), Some(history)) = answers else {
         return Err(JoinError::NotReady(format!("{peer} does not say which tables it has")));
     };
 
-    // A peer of a release up to 0.1.4 sends no history.
-    if let Answer::Json(json) = history
-        && let Ok(history) = serde_json::from_str::<HistorySummary>(&json)
-        && history.is_older_than_that_of(&replica, node.has_old_files())
+    if let HistoryAnswer::Told(other) = history
+        && other.history.is_older_than_that_of(&replica, node.has_old_files())
     {
         return Err(JoinError::NotReady(format!(
             "{peer} lacks changes of the members that this node has; if {peer} runs on restored files, stop that node"

@@ -52,6 +52,7 @@ mod leave;
 mod local_records;
 pub(crate) mod not_member;
 pub(crate) mod presence;
+mod rejoin_attempt;
 pub(crate) mod removal_watch;
 pub(crate) mod remove;
 pub(crate) mod vote_changes;

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_engine::base::{runtime, simulation};
-use tabularaft_engine::error::JoinError;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::IncarnationStatus;
 use tabularaft_store::LogIndex;
@@ -21,47 +20,6 @@ use crate::node::shared::NodeShared;
 const GIVE_UP_AFTER: Duration = Duration::from_secs(5);
 /// Pause between two checks whether that change has ended.
 const PAUSE: Duration = Duration::from_millis(20);
-
-/// Pause between two attempts to rejoin. It doubles with each attempt that stopped the node and failed.
-const REJOIN_PAUSE: Duration = Duration::from_secs(1);
-const REJOIN_DOUBLINGS_MAX: u32 = 5;
-
-/// Rejoins the cluster under a new id, in a task of its own, as [`NodeShared::become_removed_later`].
-/// An attempt takes the node out of service for a moment, so there is a pause between two.
-pub(crate) fn rejoin_later(node: &Arc<NodeShared>, peer: String) {
-    let now = runtime::now();
-    let mut rejoins = node.membership.rejoins.lock();
-    let pause = REJOIN_PAUSE * 2_u32.pow(rejoins.failures.min(REJOIN_DOUBLINGS_MAX));
-    if rejoins.last.is_some_and(|last| now.saturating_duration_since(last) < pause) {
-        return;
-    }
-    rejoins.last = Some(now);
-    drop(rejoins);
-    let (executor, node) = (node.executor(), Arc::clone(node));
-    let change: BoxFuture<'static, ()> = Box::pin(async move {
-        let joined = (node.wiring.rejoin)(&node, &peer).await;
-        let mut rejoins = node.membership.rejoins.lock();
-        match joined {
-            Ok(_) => {
-                rejoins.failures = 0;
-                tabularaft_engine::base::simulation::mark!("member that came back after a crash");
-            }
-            // The caller repeats the attempt, also while one is under way.
-            Err(JoinError::Busy) => {}
-            Err(error) => {
-                if matches!(error, JoinError::RolledBack { .. }) {
-                    rejoins.failures = rejoins.failures.saturating_add(1);
-                    rejoins.last_error = Some(format!("its rejoin has failed, and is tried again: {error}"));
-                } else if matches!(error, JoinError::NotReady(_)) {
-                    // The cluster is the obstacle now. The earlier error would hide the status's advice about the cluster.
-                    rejoins.last_error = None;
-                }
-                tracing::error!(%error, "rejoining after the machine's crash failed, it is tried again");
-            }
-        }
-    });
-    executor.spawn(change);
-}
 
 /// The cluster has removed the node of this replica. The node keeps its data, and does not vote. This runs in a
 /// task of its own: the change ends the replica that learned of the removal, and the tasks of that replica.

@@ -10,7 +10,8 @@ use tabularaft_engine::transport::Lane;
 use tabularaft_store::LogIndex;
 
 use super::address_exchange;
-use crate::membership::changes::not_member::{become_removed_later, rejoin_later};
+use super::rejoin_attempt::rejoin_later;
+use crate::membership::changes::not_member::become_removed_later;
 use crate::node::shared::NodeShared;
 
 const ASK_EVERY_MS: u64 = 300;

@@ -17,9 +17,9 @@ use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call, IncarnationStatus};
 use tabularaft_schema::{NodeId, NodeName};
 
+use super::other_side::{HistoryAnswer, OtherSide};
 use super::summary::HistorySummary;
 use super::verdict::{Deciding, HistoryVerdict};
-use super::yielding::{HistoryAnswer, OtherSide};
 use crate::membership::changes::not_member::accept_later;
 use crate::membership::formation::probe::warn_of_other_cluster;
 use crate::node::shared::NodeShared;

@@ -1,37 +1,40 @@
 //! A sole voter that finds another leader runs on old files, and may have acknowledged writes on those files.
 //!
-//! After a crash of its machine, such a node finds the leader before Raft starts, and so before any comparison. The usual
-//! rejoin after a crash would discard those writes.
+//! Such a node may begin a rejoin before any comparison: after a crash of its machine, or because the peers know the node
+//! under a later id. So the node compares first. If the peer proves no other history, the rejoin keeps the node's files.
 
 use std::sync::Arc;
 
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::replica::Replica;
 
+use super::other_side::{HistoryAnswer, OtherSide};
 use super::summary::HistorySummary;
 use super::verdict::{Deciding, HistoryVerdict};
-use super::yielding::{HistoryAnswer, OtherSide};
 use crate::node::shared::NodeShared;
 
-/// Stops a sole voter for its old files. Returns whether this node stops, or `None` if the leader does not answer.
-pub(crate) async fn stops_for_leader(
-    node: &Arc<NodeShared>,
-    replica: &Arc<Replica>,
-    leader: &str,
-) -> Option<bool> {
-    if !replica.began_as_sole_voter() || simulation::has(Mutation::HistoriesUncompared) {
-        return Some(false);
-    }
+/// The node's replica, if the replica began as the only voter and still is the only voter.
+pub(crate) fn sole_voter(node: &NodeShared) -> Option<Arc<Replica>> {
+    let replica = node.replica().filter(|_| !simulation::has(Mutation::HistoriesUncompared))?;
+    let is_alone = replica.electorate().sets.iter().all(|voters| voters.keys().eq([&replica.node()]));
 
-    let answer = OtherSide::ask(&replica.peers, leader, None).await?;
-    let HistoryAnswer::Told(other) = answer else { return Some(false) };
+    (is_alone && replica.began_as_sole_voter()).then_some(replica)
+}
 
-    let own = HistorySummary::of(replica);
-    let verdict = Deciding::of(replica).verdict(&own, &other.history);
+/// Stops a sole voter for its old files. False if this node stops, or if the peer does not answer.
+pub(crate) async fn allows_rejoin(node: &Arc<NodeShared>, peer: &str) -> bool {
+    // The replica may end while the peer is asked.
+    let Some(asking) = sole_voter(node).map(|replica| Arc::downgrade(&replica)) else { return true };
+    let answer = OtherSide::ask_without_id(node, peer).await;
+    let Some((answer, replica)) = answer.zip(asking.upgrade()) else { return false };
+    let HistoryAnswer::Told(other) = answer else { return true };
+
+    let own = HistorySummary::of(&replica);
+    let verdict = Deciding::of(&replica).verdict(&own, &other.history);
     if own.cluster_id != other.history.cluster_id || verdict == HistoryVerdict::Continue {
-        return Some(false);
+        return true;
     }
 
-    other.yield_later(Arc::clone(node), Arc::downgrade(replica), verdict == HistoryVerdict::StopAndRejoin);
-    Some(true)
+    other.yield_later(Arc::clone(node), asking, verdict == HistoryVerdict::StopAndRejoin);
+    false
 }

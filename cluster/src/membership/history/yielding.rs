@@ -8,13 +8,8 @@ use tabularaft_engine::base::backoff::Backoff;
 use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::{runtime, simulation};
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::rpc::client::Peers;
-use tabularaft_engine::rpc::message::{Answer, Call};
-use tabularaft_engine::transport::Lane;
-use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::feature_level::FORMER_STARTS;
 
-use super::summary::HistorySummary;
+use super::other_side::OtherSide;
 use crate::membership::changes::not_member::{end_membership, lock_membership};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::old_files::STOPPED_FOR_OLD_FILES;
@@ -24,34 +19,7 @@ const ANSWER_MS: u64 = 1_500;
 const REJOIN_PAUSE_MIN: Duration = Duration::from_millis(500);
 const REJOIN_PAUSE_MAX: Duration = Duration::from_secs(30);
 
-/// A peer and its history, which may differ from this node's history.
-pub(super) struct OtherSide {
-    pub(super) name: NodeName,
-    address: String,
-    pub(super) history: HistorySummary,
-}
-
-/// What a peer says when it is asked for its history.
-pub(super) enum HistoryAnswer {
-    Told(OtherSide),
-    /// A peer of a release up to 0.1.4 sends no history.
-    OlderRelease,
-}
-
 impl OtherSide {
-    /// `None`: no node answers at the address, or another node than the `expected` node.
-    pub(super) async fn ask(peers: &Peers, address: &str, expected: Option<NodeId>) -> Option<HistoryAnswer> {
-        let connection = peers.connect(address, Lane::Calls, expected).await.ok()?;
-        if connection.peer_level() < FORMER_STARTS.into() {
-            return Some(HistoryAnswer::OlderRelease);
-        }
-
-        let Answer::Json(json) = peers.call(address, &Call::History).await.ok()? else { return None };
-        let history = serde_json::from_str(&json).ok()?;
-        let name = connection.peer().name.clone()?;
-        Some(HistoryAnswer::Told(Self { name, address: address.to_owned(), history }))
-    }
-
     /// In a task of its own, because the change ends the replica and its tasks.
     pub(super) fn yield_later(self, node: Arc<NodeShared>, replica: Weak<Replica>, may_rejoin: bool) {
         node.executor().spawn(async move {

@@ -1,10 +1,12 @@
 //! When a node whose files are old, or only lag, returns by itself, and when it waits for an operator.
 
 use tabularaft::Node;
+use tabularaft::simulation::{self, Mutation};
 use tabularaft::store::feature_level::{EPOCHS, NEWEST};
 
 use super::site::{FOUNDER, Site};
 use super::trial::{DRILL, MEETING_MS};
+use crate::sim::disk::DiskCopy;
 use crate::sim::network::Host;
 
 fn founded(level: u8) -> Site {
@@ -42,11 +44,22 @@ fn restored_founder(level: u8) -> Site {
         site.audit().unwrap();
     }
 
+    start_on_old_files(&mut site, &snapshot);
+    site
+}
+
+fn start_on_old_files(site: &mut Site, snapshot: &DiskCopy) {
     site.world.machine(FOUNDER).kill();
-    site.world.machine(FOUNDER).disk.put_back(&snapshot);
+    site.world.machine(FOUNDER).disk.put_back(snapshot);
     site.world.partition(&[FOUNDER]);
     site.start(FOUNDER, None).unwrap();
-    site
+}
+
+/// Starts the newest program on the founder's snapshot, out of its peers' reach, and writes there.
+fn write_on_old_files(site: &mut Site, snapshot: &DiskCopy) {
+    site.level = NEWEST;
+    start_on_old_files(site, snapshot);
+    site.write(FOUNDER).expect("a sole voter acknowledges writes");
 }
 
 fn meet_peers(site: &mut Site) {
@@ -134,28 +147,80 @@ fn crashed_voters_do_not_wait_for_a_removed_voter_that_a_lagging_peer_names() {
     site.audit().unwrap();
 }
 
-#[test]
-fn a_power_loss_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
-    let mut site = founded(NEWEST);
+/// The founder has acknowledged a write on its old files, has lost power, and is out of the reach of peers that understand `level`.
+fn crashed_founder(level: u8) -> Site {
+    let mut site = founded(level);
     join(&mut site, &[1], FOUNDER);
     demote(&mut site, 1);
     let snapshot = site.world.machine(FOUNDER).disk.copy();
     join(&mut site, &[2, 3], FOUNDER);
 
-    site.world.machine(FOUNDER).kill();
-    site.world.machine(FOUNDER).disk.put_back(&snapshot);
-    site.world.partition(&[FOUNDER]);
-    site.start(FOUNDER, None).unwrap();
-    site.write(FOUNDER).expect("a sole voter acknowledges writes");
+    write_on_old_files(&mut site, &snapshot);
 
     // The peers elect a leader, which the former voter names to the founder.
     site.pass(MEETING_MS);
     site.world.machine(FOUNDER).lose_power();
     site.start(FOUNDER, None).unwrap();
+    site
+}
+
+#[test]
+fn a_power_loss_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
+    let mut site = crashed_founder(NEWEST);
     meet_peers(&mut site);
 
     let why = site.why_not_ready(FOUNDER);
     assert!(why.contains("may have acknowledged writes"), "{why}");
+}
+
+#[test]
+fn a_sole_voter_keeps_its_files_when_it_rejoins_a_leader_that_tells_no_history() {
+    for bug in [None, Some(Mutation::HistoriesUncompared)] {
+        let mut site = crashed_founder(EPOCHS);
+        simulation::mutate(bug);
+        meet_peers(&mut site);
+
+        site.audit().unwrap();
+        assert_eq!(site.has_kept_old_files(FOUNDER), bug.is_none(), "with the bug {bug:?}");
+    }
+}
+
+/// The founder has acknowledged a write on files with its former id, and restarts among peers that understand `level`.
+fn founder_with_a_former_id(level: u8, bug: Option<Mutation>) -> Site {
+    let mut site = founded(level);
+    join(&mut site, &[1], FOUNDER);
+    demote(&mut site, 1);
+    let snapshot = site.world.machine(FOUNDER).disk.copy();
+
+    join(&mut site, &[2, 3], FOUNDER);
+    site.world.machine(FOUNDER).lose_power();
+    site.start(FOUNDER, None).unwrap();
+    site.pass(MEETING_MS);
+
+    write_on_old_files(&mut site, &snapshot);
+    site.world.machine(FOUNDER).kill();
+    meet_peers(&mut site);
+
+    simulation::mutate(bug);
+    site.start(FOUNDER, None).unwrap();
+    site.pass(MEETING_MS);
+    site
+}
+
+#[test]
+fn a_later_id_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
+    let why = founder_with_a_former_id(NEWEST, None).why_not_ready(FOUNDER);
+    assert!(why.contains("may have acknowledged writes"), "{why}");
+}
+
+#[test]
+fn a_sole_voter_keeps_its_files_when_peers_that_tell_no_history_know_it_under_a_later_id() {
+    for bug in [None, Some(Mutation::HistoriesUncompared)] {
+        let mut site = founder_with_a_former_id(EPOCHS, bug);
+
+        site.audit().unwrap();
+        assert_eq!(site.has_kept_old_files(FOUNDER), bug.is_none(), "with the bug {bug:?}");
+    }
 }
 
 #[test]
