@@ -58,8 +58,9 @@ impl OtherSide {
             "{STOPPED_FOR_OLD_FILES}: {name} (log index {}) has another history than {peer} at {address} (log index {}), and \
              {writes} on these files. To keep the history of {peer}, run `store-admin --node {advertise} cluster join {address} \
              --on-local-data export`; if that side has no quorum, first follow its status. To keep the history of {name}, \
-             stop all nodes, run `store-admin recover --data-dir DIR --keep {name}`, start {name}, and rebuild each other member \
-             with `store-admin recover --from-cluster {advertise}` before you start that member",
+             first save both sides with `store-admin backup FILE --read local`, because a stop empties ram tables. Then stop all \
+             nodes, run `store-admin recover --data-dir DIR --keep {name}`, start {name}, restore its ram tables, and rebuild each \
+             other member with `store-admin recover --data-dir DIR --from-cluster {advertise}` before you start that member",
             replica.store.view().applied_index(),
             history.applied.index,
         )

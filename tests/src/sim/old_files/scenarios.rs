@@ -90,6 +90,17 @@ fn a_restart_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
 }
 
 #[test]
+fn the_status_advises_a_backup_before_the_stop_that_empties_ram_tables() {
+    let mut site = restored_founder(NEWEST);
+    site.write(FOUNDER).expect("a sole voter acknowledges writes");
+    meet_peers(&mut site);
+
+    let why = site.why_not_ready(FOUNDER);
+    let (before_the_stop, _) = why.split_once("stop all nodes").expect(&why);
+    assert!(before_the_stop.contains("backup FILE --read local"), "{why}");
+}
+
+#[test]
 fn old_files_that_name_only_removed_voters_rejoin() {
     let mut site = founded(NEWEST);
     join(&mut site, &[1], FOUNDER);
