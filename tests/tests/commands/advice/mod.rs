@@ -16,6 +16,7 @@ const BAD_STATES: [BadState; 27] = [
         "stop 4, write, lose 1 2 3, start 4",
         "disc ram",
     ),
+    ("two of three diskless nodes are killed", "mmm", "lose 1 2", "disc ram"),
     ("the founder has a new disk", "ddd", "wipe 1, start 1", "disc ram"),
     ("a node is stopped", "ddd", "stop 3, write", "disc ram"),
     ("a node is lost", "ddd", "lose 1", "disc ram"),
@@ -23,7 +24,6 @@ const BAD_STATES: [BadState; 27] = [
     ("two of three are killed", "ddd", "kill 1 2", "disc ram"),
     ("two of three are lost", "ddd", "lose 1 2", "disc ram"),
     ("one of two voters has a new disk", "dd", "wipe 2, start 2", "disc ram"),
-    ("two of three diskless nodes are killed", "mmm", "lose 1 2", "disc ram"),
     ("a diskless majority is killed", "dmm", "lose 2 3", "disc ram"),
     ("the only disk is lost", "dmm", "lose 1", "disc ram"),
     ("the only voter is lost beside a diskless node", "dm", "lose 1", "disc ram"),
@@ -66,9 +66,14 @@ fn the_advice_saves_the_records_of_the_newest_survivor() {
 }
 
 #[test]
+fn the_advice_rebuilds_a_diskless_cluster_from_its_survivor() {
+    check(&BAD_STATES[1..2]);
+}
+
+#[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn the_advice_ends_in_writes_after_lost_nodes() {
-    check(&BAD_STATES[1..13]);
+    check(&BAD_STATES[2..13]);
 }
 
 #[test]

@@ -87,6 +87,8 @@ impl Site {
                 machine.node.flags.extend(peer);
                 machine.start();
             }
+            "stop-clients" => self.are_clients_stopped = true,
+            "start-clients" => self.are_clients_stopped = false,
             "add-disk" => self.add('d'),
             "replace-node" => {
                 self.add('d');
@@ -97,6 +99,7 @@ impl Site {
             // In none of the states does the start of a member empty a table.
             "restore-if-empty" => {}
             "back-up" if machine.node.dir().join(&action.command[1]).try_exists().unwrap() => {}
+            code if action.command.is_empty() => panic!("the operator does not know the action {code}"),
             code => {
                 machine.node.done(action.command.iter().map(String::as_str).collect::<Vec<_>>().as_slice());
                 machine.is_lost &= code != "join";

@@ -15,6 +15,7 @@ pub(super) struct Machine {
 
 pub(super) struct Site {
     pub(super) machines: Vec<Machine>,
+    pub(super) are_clients_stopped: bool,
     /// How many records each table should have.
     records: usize,
 }
@@ -51,7 +52,7 @@ impl Machine {
 impl Site {
     /// One letter for each node: `d` has a disk, `m` is diskless, `l` is a learner, and `h` holds only the table `disc`.
     pub(super) fn new(kinds: &str) -> Self {
-        let mut site = Self { machines: Vec::new(), records: 0 };
+        let mut site = Self { machines: Vec::new(), are_clients_stopped: false, records: 0 };
         kinds.chars().for_each(|kind| site.add(kind));
 
         let voters = if kinds == "dm" { 1 } else { kinds.matches(['d', 'm']).count() };
@@ -92,6 +93,8 @@ impl Site {
 
     /// Adds a record to each table, and waits until all running nodes have applied both.
     pub(super) fn write(&mut self) {
+        assert!(!self.are_clients_stopped, "the advice has left the clients stopped");
+
         self.records += 1;
         for table in ["ram", "disc"] {
             self.asked().until_done(&format!(r#"put {table} {{"id":{}}}"#, self.records));
