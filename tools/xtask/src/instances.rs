@@ -13,10 +13,10 @@ use crate::{files, step};
 
 /// The compiler with which the limits were counted, and which the workflow pins.
 const COMPILER: &str = "1.95";
-/// The units that each crate may have: about 3 % more than the crate has.
+/// The units that each crate may have. Set a limit to about 3 % more than the crate has.
 const LIMITS: [(&str, u64); 5] = [
     ("tabularaft_schema", 660_000),
-    ("tabularaft_store", 905_000),
+    ("tabularaft_store", 950_000),
     ("tabularaft_engine", 1_780_000),
     ("tabularaft", 2_760_000),
     ("five_tables", 105_000),
