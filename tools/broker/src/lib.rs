@@ -5,6 +5,7 @@
 mod access;
 mod broker;
 mod bugs;
+mod byte_stream;
 mod chunks;
 mod clients;
 mod clock;

@@ -1,17 +1,22 @@
 //! A broker on a simulated machine: all of `broker run` apart from its files, its signals and HTTP.
 
 use std::error::Error;
+use std::io;
+use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
-use tabularaft::transport::Network;
+use futures::future::BoxFuture;
+use tabularaft::transport::{Accept, Network};
 use tabularaft::{Node, NodeBuilder};
 use tokio::task::JoinSet;
 
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 pub use crate::bugs::{BUG, Bug};
+use crate::byte_stream::ByteStream;
 use crate::config::Config;
 use crate::listener::Listener;
+use crate::listener::port::ListeningPort;
 use crate::server::{self, hooks};
 use crate::status::Status;
 use crate::store::session_tables::SessionTables;
@@ -51,12 +56,23 @@ impl SimulatedBroker {
         let _freed = FreedWithProcess(Arc::clone(&broker));
         let mut tasks = JoinSet::new();
         server::open(&broker, vec![Arc::clone(&listener)], &mut tasks).await;
-        let socket = network.listen(listener.address)?;
+        let socket = Box::new(SimulatedPort(network.listen(listener.address)?));
         tasks.spawn(listener.run(socket, Arc::clone(&broker)));
         let _ = self.running.set(broker);
 
         tasks.join_next().await;
         Ok(())
+    }
+}
+
+struct SimulatedPort(Box<dyn Accept>);
+
+impl ListeningPort for SimulatedPort {
+    fn accept(&self) -> BoxFuture<'_, io::Result<(Box<dyn ByteStream>, SocketAddr)>> {
+        Box::pin(async {
+            let (stream, address) = self.0.accept().await?;
+            Ok((Box::new(stream) as Box<dyn ByteStream>, address))
+        })
     }
 }
 

@@ -63,8 +63,9 @@ fn dependencies() -> Result<(), String> {
 }
 
 fn lints() -> Result<(), String> {
-    // The workspace as a whole has the features that the tests need; the released command is compiled without them.
-    let mut released = step::cargo(&["clippy", "--locked", "--package", "store-admin"]);
+    // The workspace as a whole has the features that the tests need; the released programs are compiled without them.
+    let mut released =
+        step::cargo(&["clippy", "--locked", "--package=store-admin", "--package=tabularaft-broker"]);
     step::run(released.args(["--", "-D", "warnings"])).and_then(|()| clippy(&[]))
 }
 

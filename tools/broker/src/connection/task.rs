@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt;
-use tabularaft::transport::ByteStream;
 
 use super::attachment::Attachment;
 use super::round::Connection;
@@ -14,6 +13,7 @@ use super::wire::Wire;
 use crate::access::acl::Action;
 use crate::broker::Broker;
 use crate::bugs::Bug;
+use crate::byte_stream::ByteStream;
 use crate::clients::arrivals::ArrivalPlace;
 use crate::clients::client::Client;
 use crate::config::WhenUnavailable;

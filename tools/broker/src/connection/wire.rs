@@ -7,10 +7,10 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use futures::FutureExt;
-use tabularaft::transport::ByteStream;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::time::Instant;
 
+use crate::byte_stream::ByteStream;
 use crate::clock::ExpiryClock;
 use crate::metrics::Counters;
 use crate::mqtt::decode::Frame;

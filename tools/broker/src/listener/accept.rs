@@ -4,18 +4,18 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tabularaft::transport::{Accept, ByteStream};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::TcpSocket;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tokio_rustls::TlsAcceptor;
 
+use super::port::ListeningPort;
 use super::{tls, websocket};
 use crate::access::rate::RateLimit;
 use crate::broker::Broker;
+use crate::byte_stream::ByteStream;
 use crate::config::ListenerSettings;
 use crate::connection::{self, Arrival};
 use crate::metrics::{Incident, Party};
@@ -70,22 +70,6 @@ fn descriptors_max() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(1 << 20)
 }
 
-/// A port of the machine that listens.
-pub(crate) struct TcpPort(pub(crate) TcpListener);
-
-impl Accept for TcpPort {
-    fn accept(&self) -> BoxFuture<'_, std::io::Result<(Box<dyn ByteStream>, SocketAddr)>> {
-        Box::pin(async {
-            let (stream, address) = self.0.accept().await?;
-            // A connection works without these options.
-            let _ = stream.set_nodelay(true);
-            // Nothing else finds a vanished client without a keep-alive. The system's long default spares sleeping devices.
-            let _ = socket2::SockRef::from(&stream).set_keepalive(true);
-            Ok((Box::new(stream) as Box<dyn ByteStream>, address))
-        })
-    }
-}
-
 impl Listener {
     pub(crate) fn new(
         settings: &ListenerSettings,
@@ -113,7 +97,7 @@ impl Listener {
         self.connections_max - self.slots.available_permits()
     }
 
-    pub(crate) async fn run(self: Arc<Self>, socket: Box<dyn Accept>, broker: Arc<Broker>) {
+    pub(crate) async fn run(self: Arc<Self>, socket: Box<dyn ListeningPort>, broker: Arc<Broker>) {
         let mut rate = self.settings.connects_per_second_max.map(RateLimit::new);
         let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
         loop {

@@ -2,7 +2,8 @@
 
 mod accept;
 mod pieces;
+pub(crate) mod port;
 mod tls;
 mod websocket;
 
-pub(crate) use accept::{Listener, TcpPort, bind_all};
+pub(crate) use accept::{Listener, bind_all};

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use tabularaft::transport::ByteStream;
 use tabularaft_http::toolkit::{certificates, in_file, provider, server_config};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::CertificateDer;
@@ -11,6 +10,7 @@ use tokio_rustls::rustls::{self, RootCertStore};
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
+use crate::byte_stream::ByteStream;
 use crate::config::TlsSettings;
 use crate::mqtt::reason::Reason;
 

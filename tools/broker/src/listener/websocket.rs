@@ -6,7 +6,6 @@ use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use futures::{SinkExt, StreamExt};
-use tabularaft::transport::ByteStream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::ProtocolError;
@@ -17,6 +16,7 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::pieces::Pieces;
+use crate::byte_stream::ByteStream;
 use crate::mqtt::reason::Reason;
 
 /// The largest frame that is sent, and the largest that arrives as a whole.
