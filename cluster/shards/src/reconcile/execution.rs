@@ -147,7 +147,9 @@ impl<'a> Execution<'a> {
             catalog.may_hold = None;
             catalog.retired.clone_from(&learnt.retired);
         }
-        catalog.raise_epoch(if *is_takeover { epoch_of_takeover(highest) } else { highest + 1 });
+        // A shard replaces another home's directory only with the directory of a later takeover.
+        let takes_over = *is_takeover || found.values().any(|found| self.inquiry.obeys_later_home(found));
+        catalog.raise_epoch(if takes_over { epoch_of_takeover(highest) } else { highest + 1 });
 
         // A silent shard is reconciled already if it has had no part in anything that is settled here.
         let parties = catalog.attempt.iter().flat_map(|attempt| [&attempt.from, &attempt.to]);

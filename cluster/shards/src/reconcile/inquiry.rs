@@ -83,7 +83,8 @@ impl Inquiry {
     async fn find_listed(&mut self, prober: Prober<'_>, named: &[String], options: &ReconcileOptions) {
         let mut asked = Vec::new();
         loop {
-            self.is_takeover |= self.found.values().any(|found| self.obeys_later_home(found));
+            self.is_takeover |=
+                self.found.values().any(|found| self.is_listed(found) && self.obeys_later_home(found));
             if self.is_takeover {
                 // The originals last: creating or dropping a table raises no epoch, so a copy's old list may have theirs.
                 let mut sources: Vec<&Found> = self.found.values().collect();
@@ -140,14 +141,18 @@ impl Inquiry {
         self.catalog.shards.get(&found.shard.name).is_some_and(|listed| listed.cluster == found.cluster())
     }
 
-    /// Whether another home has taken this listed shard over, at the same time as this home or later.
-    fn obeys_later_home(&self, found: &Found) -> bool {
+    /// Whether another home has taken this cluster over, at the same time as this home or later.
+    pub(super) fn obeys_later_home(&self, found: &Found) -> bool {
         let own = takeovers(self.catalog.epoch);
         let other_home =
             found.directory.as_ref().filter(|directory| directory.home.cluster != self.home.cluster);
-        self.is_listed(found)
-            && (takeovers(found.holding.decided) > own
-                || other_home.is_some_and(|it| takeovers(it.epoch) >= own))
+        takeovers(found.holding.decided) > own || other_home.is_some_and(|it| takeovers(it.epoch) >= own)
+    }
+
+    /// Whether this home has taken over from backups, and without this shard. The shard may know of homes that the backups lack.
+    fn is_late_for_takeover(&self, name: &String) -> bool {
+        let catalog = &self.catalog;
+        catalog.may_lack_shards && (catalog.unreconciled.contains(name) || !catalog.shards.contains_key(name))
     }
 
     /// Whether the cluster has been this shard under its present id. Otherwise it is a restored copy, or was recovered.
@@ -196,7 +201,8 @@ impl Inquiry {
 
         // Its epochs would beat those of every shard of this home.
         let is_ahead = |found: &&Found| takeovers(found.holding.decided) > takeovers(catalog.epoch);
-        match self.found.values().find(is_ahead).filter(|_| !self.is_takeover) {
+        let mut punctual = self.found.values().filter(|found| !self.is_late_for_takeover(&found.shard.name));
+        match punctual.find(is_ahead).filter(|_| !self.is_takeover) {
             Some(found) => refused(format!(
                 "the cluster of {} has been reconciled with another home, as in a drill; restore the shard's backup into a \
                  new cluster",

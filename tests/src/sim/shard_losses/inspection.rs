@@ -94,6 +94,18 @@ fn changed_record<T: DeserializeOwned>(view: &View, table: &str, version: &mut u
     Some(serde_json::from_value(json).expect("the fields of the released records stay"))
 }
 
+/// The tables in a shard's copy of the catalog.
+#[cfg(test)]
+pub(super) fn tables_in_directory(view: &View) -> Vec<String> {
+    #[derive(Deserialize)]
+    struct StoredDirectory {
+        tables: std::collections::BTreeMap<String, u32>,
+    }
+
+    let stored: Option<StoredDirectory> = changed_record(view, "shards.directory", &mut 0);
+    stored.map(|directory| directory.tables.into_keys().collect()).unwrap_or_default()
+}
+
 /// The rules of a shard's part of a table. `None` if the shard has no such part.
 pub(super) fn rules_of(view: &View, table: Table) -> Option<Rules> {
     let part = view.schema().table(part_name(table).as_str())?;

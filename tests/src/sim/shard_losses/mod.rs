@@ -6,6 +6,7 @@
 //! | file | holds |
 //! |---|---|
 //! | `trial.rs` | one run: the choice of events, and the tests |
+//! | `scenarios.rs` | courses that random events seldom take |
 //! | `moves.rs`, `definitions.rs`, `losses.rs`, `drills.rs` | the operator's events |
 //! | `restores.rs` | the restore of every backup of all shards at the end of a run |
 //! | `operator.rs` | the operator's commands, and the audit after each event |
@@ -26,6 +27,8 @@ mod operator;
 mod ownership;
 mod records;
 mod restores;
+#[cfg(test)]
+mod scenarios;
 mod site;
 mod trial;
 

@@ -223,3 +223,45 @@ async fn a_backup_from_an_abandoned_history_takes_no_slot_from_a_shard_that_serv
     reconcile(&shards, &options(dir.path(), &[("b", &abandoned)])).await;
     check_rounds(&shards, |slot| Some(if slot < 512 { 2 } else { 1 })).await;
 }
+
+/// The home's backup has missed these takeovers, and the home has already taken over when it hears of them.
+async fn a_late_shard_is_reconciled_after(takeovers: usize) {
+    let dir = tempfile::tempdir().unwrap();
+    let [mut lost, mut b, rebuilt] = clusters().await;
+    create(&lost, &[("a", &lost), ("b", &b)]).await;
+    let monday = back_up(&lost, dir.path(), "home").await;
+    for _ in 0..takeovers {
+        recover(&mut lost).await;
+        reconcile(&open(&lost).await, &options(dir.path(), &[])).await;
+    }
+    let shards = open(&lost).await;
+    start_mover(&lost);
+    move_slots(&shards, 0..256, "b").await;
+    fill(&shards, 2).await;
+    let b_again = restored(&back_up(&b, dir.path(), "friday").await).await;
+    lost.kill(0).await;
+    b.kill(0).await;
+
+    let home = restored(&monday).await;
+    let shards = open(&home).await;
+    assert_eq!(reconcile(&shards, &options(dir.path(), &[])).await.withheld.len(), 512);
+    assert!(reconcile(&shards, &options(dir.path(), &[("b", &b_again)])).await.unreconciled.is_empty());
+    let round = |slot| Some(if (256..512).contains(&slot) { 1 } else { 2 });
+    check_rounds(&shards, round).await;
+
+    // The late shard has the list of this home, so that shard alone leads to all shards.
+    drop_table(&home, "shards.catalog").await;
+    let report = Shards::rebuild(&client(&rebuilt).await, &options(dir.path(), &[("b", &b_again)])).await;
+    assert_eq!(report.unwrap().unreconciled, [""; 0]);
+    check_rounds(&open(&rebuilt).await, round).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_home_takes_a_late_shard_that_has_seen_as_many_takeovers() {
+    a_late_shard_is_reconciled_after(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restored_home_takes_a_late_shard_that_has_seen_more_takeovers() {
+    a_late_shard_is_reconciled_after(2).await;
+}
