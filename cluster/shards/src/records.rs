@@ -298,7 +298,7 @@ impl Listed {
     }
 }
 
-/// How often a new home had taken the shards over by this epoch.
+/// How often a home had taken shards over from another home by this epoch.
 pub(crate) fn takeovers(epoch: u64) -> u64 {
     epoch / EPOCHS_PER_HOME
 }

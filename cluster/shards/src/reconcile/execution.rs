@@ -148,12 +148,13 @@ impl<'a> Execution<'a> {
             catalog.retired.clone_from(&learnt.retired);
         }
         // A shard replaces another home's directory only with the directory of a later takeover.
-        let takes_over = *is_takeover || found.values().any(|found| self.inquiry.obeys_later_home(found));
-        catalog.raise_epoch(if takes_over { epoch_of_takeover(highest) } else { highest + 1 });
+        let needs_takeover_epoch =
+            *is_takeover || found.values().any(|found| self.inquiry.obeys_later_home(found));
+        catalog.raise_epoch(if needs_takeover_epoch { epoch_of_takeover(highest) } else { highest + 1 });
 
         // A silent shard is reconciled already if it has had no part in anything that is settled here.
         let parties = catalog.attempt.iter().flat_map(|attempt| [&attempt.from, &attempt.to]);
-        let involved: Vec<_> = parties.chain(&catalog.unreconciled).collect();
+        let involved: Vec<_> = parties.chain(&catalog.unreconciled).chain(&learnt.unreconciled).collect();
         let waiting = silent.keys().filter(|name| *is_takeover || involved.contains(name));
         catalog.unreconciled = found.keys().chain(waiting).cloned().collect();
 

@@ -92,6 +92,8 @@ impl Inquiry {
                 for directory in sources.into_iter().filter_map(|found| found.directory.as_ref()) {
                     merge(&mut self.catalog, directory);
                 }
+            } else {
+                self.learn_from_late_shards();
             }
 
             let mut due = Vec::from_iter(self.catalog.shards.clone());
@@ -149,10 +151,26 @@ impl Inquiry {
         takeovers(found.holding.decided) > own || other_home.is_some_and(|it| takeovers(it.epoch) >= own)
     }
 
-    /// Whether this home has taken over from backups, and without this shard. The shard may know of homes that the backups lack.
-    fn is_late_for_takeover(&self, name: &String) -> bool {
-        let catalog = &self.catalog;
-        catalog.may_lack_shards && (catalog.unreconciled.contains(name) || !catalog.shards.contains_key(name))
+    /// Whether this home took over with only restored shards, and has not reconciled this shard yet. Such a shard may know of
+    /// homes and shards that are newer than all those backups.
+    fn is_late(&self, found: &Found) -> bool {
+        self.catalog.may_lack_shards && self.catalog.unreconciled.contains(&found.shard.name)
+    }
+
+    /// Lists the shards of which only a late shard tells. They get no id, because in a drill they are the running originals.
+    fn learn_from_late_shards(&mut self) {
+        let late = self.found.values().filter(|found| self.is_late(found));
+        let directories = late.filter_map(|found| found.directory.as_ref());
+        let former = directories.filter(|directory| directory.home.cluster != self.home.cluster);
+        let told: Vec<_> = former.flat_map(|directory| directory.shards.clone()).collect();
+
+        let catalog = &mut self.catalog;
+        for (name, listed) in told {
+            if !catalog.shards.contains_key(&name) && catalog.retired.iter().all(|it| it.name != name) {
+                catalog.shards.insert(name.clone(), Listed::new(Listed::NO_CLUSTER, listed.seeds));
+                catalog.unreconciled.push(name);
+            }
+        }
     }
 
     /// Whether the cluster has been this shard under its present id. Otherwise it is a restored copy, or was recovered.
@@ -201,8 +219,9 @@ impl Inquiry {
 
         // Its epochs would beat those of every shard of this home.
         let is_ahead = |found: &&Found| takeovers(found.holding.decided) > takeovers(catalog.epoch);
-        let mut punctual = self.found.values().filter(|found| !self.is_late_for_takeover(&found.shard.name));
-        match punctual.find(is_ahead).filter(|_| !self.is_takeover) {
+        let mut must_not_be_ahead =
+            self.found.values().filter(|found| !self.is_takeover && !self.is_late(found));
+        match must_not_be_ahead.find(is_ahead) {
             Some(found) => refused(format!(
                 "the cluster of {} has been reconciled with another home, as in a drill; restore the shard's backup into a \
                  new cluster",

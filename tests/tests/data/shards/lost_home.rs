@@ -265,3 +265,29 @@ async fn a_restored_home_takes_a_late_shard_that_has_seen_as_many_takeovers() {
 async fn a_restored_home_takes_a_late_shard_that_has_seen_more_takeovers() {
     a_late_shard_is_reconciled_after(2).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_shard_tells_a_restored_home_of_a_newer_shard() {
+    let dir = tempfile::tempdir().unwrap();
+    let [mut lost, mut b, mut c] = clusters().await;
+    let shards = create(&lost, &[("a", &lost), ("b", &b)]).await;
+    let monday = back_up(&lost, dir.path(), "home").await;
+    shards.add("c", seeds(&c)).await.unwrap();
+    start_mover(&lost);
+    move_slots(&shards, 0..256, "c").await;
+    fill(&shards, 2).await;
+    lost.kill(0).await;
+    b.stop(0).await;
+    c.stop(0).await;
+
+    let home = restored(&monday).await;
+    let shards = open(&home).await;
+    reconcile(&shards, &options(dir.path(), &[])).await;
+    restart(&mut b).await;
+    let report = reconcile(&shards, &options(dir.path(), &[("b", &b)])).await;
+    assert!(report.silent.contains_key("c") && report.withheld.contains(&0), "{report:?}");
+
+    restart(&mut c).await;
+    assert_eq!(reconcile(&shards, &options(dir.path(), &[("c", &c)])).await.unreconciled, [""; 0]);
+    check_rounds(&shards, |slot| Some(if (256..512).contains(&slot) { 1 } else { 2 })).await;
+}
