@@ -1,6 +1,5 @@
 //! Serves one connection of the calls lane: forwarded writes, reads, membership, administration.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
@@ -286,8 +285,7 @@ async fn presence(node: &NodeShared, replica: &Replica) -> Presence {
 
     Presence {
         node: replica.node(),
-        crash_recovering: replica.raft().is_none()
-            || replica.crash_state.withholds_vote.load(Ordering::Acquire),
+        crash_recovering: replica.raft().is_none(),
         crashed: replica.crash_state.began_after_crash() || has_old_files,
         stopping: node.is_stopping() || node.membership.is_rebuild,
         diskless: node.storage.is_diskless(),

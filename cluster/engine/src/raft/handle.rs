@@ -70,8 +70,6 @@ pub struct RaftHandle {
     pub(super) metrics: MetricsReceiver,
     /// openraft's own switch holds back only the elections after a timeout.
     pub(super) may_campaign: Arc<AtomicBool>,
-    /// Set after a crash of the machine, while this node only takes entries.
-    pub(super) withholds_vote: Arc<AtomicBool>,
     pub(super) heard: HeardLeaders,
     /// When and why the last snapshot was given up for lack of room.
     pub(super) refused_snapshot: Arc<Mutex<Option<(std::time::Instant, String)>>>,

@@ -1,7 +1,5 @@
 //! Raft messages from one peer, handed to openraft in the order of their arrival.
 
-use std::sync::atomic::Ordering;
-
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -108,12 +106,6 @@ async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Rep
         RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,
-        // A transfer would make the node vote for itself.
-        RaftMessage::Vote(_) | RaftMessage::PreVote(_) | RaftMessage::TransferLeader(_)
-            if handle.withholds_vote.load(Ordering::Acquire) =>
-        {
-            None
-        }
         RaftMessage::Vote(request) => match request.for_voter(handle.vote()) {
             request if handle.is_foreign(&request.vote) => None,
             request => raft.vote(request).await.ok().map(|answer| RaftAnswer::Vote(answer.into())),

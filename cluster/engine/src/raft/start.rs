@@ -1,7 +1,6 @@
 //! Starting openraft on a store and a log.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 
 use openraft::{Config, Raft, SnapshotPolicy};
 use parking_lot::Mutex;
@@ -46,7 +45,6 @@ pub(crate) struct RaftParts {
     pub(crate) complete_until: Option<Position>,
     /// Whether this node starts elections; see [`RaftHandle::campaigns`].
     pub(crate) campaigns: bool,
-    pub(crate) withholds_vote: Arc<AtomicBool>,
     pub(crate) decisions: Decisions,
 }
 
@@ -106,7 +104,6 @@ pub(crate) async fn start(
         log,
         metrics,
         may_campaign: Arc::new(parts.campaigns.into()),
-        withholds_vote: parts.withholds_vote,
         heard: HeardLeaders::default(),
         refused_snapshot: Arc::default(),
         lag: Arc::new(Mutex::new(CommitLag::new(lag_window))),

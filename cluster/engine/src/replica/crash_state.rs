@@ -1,8 +1,8 @@
 //! What a replica knows of crashes: its own, and those that have cost other members their ids.
 
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
@@ -13,8 +13,6 @@ use crate::raft::StoredVoters;
 pub struct CrashState {
     /// This incarnation began after a crash of the machine; see `crash_rejoin`.
     crashed: AtomicBool,
-    /// This node takes a leader's entries, but has no part in elections, because its log may lack what it has acknowledged.
-    pub withholds_vote: Arc<AtomicBool>,
     /// No member has answered the check at the start, so this node may run on a copy beside its original.
     pub is_unchecked: AtomicBool,
     /// What the disk says of the cluster. Set when a start replays the log, and empty after a join.

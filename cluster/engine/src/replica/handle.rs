@@ -248,7 +248,6 @@ impl Replica {
                 contradicted_by: idle.contradicted_by,
                 complete_until: self.complete_until(),
                 campaigns,
-                withholds_vote: Arc::clone(&self.crash_state.withholds_vote),
                 decisions: Decisions::new(Arc::clone(&activity), &self.work),
             };
             let (raft, watching) =

@@ -11,8 +11,6 @@
 //! The nodes start again together only if no majority without such a loss is left (`crash_rejoin_decision`), and
 //! only once all voters are present: the most up-to-date log has everything that was synced, and everything that
 //! any other log has. So nodes with shorter logs vote, but do not campaign until there has been a leader.
-//!
-//! If the leader of the other voters commits nothing, this node follows that leader under its old id (`stalled_leader`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -25,10 +23,9 @@ use tabularaft_engine::rpc::message::{Answer, Call, Electorate, Presence};
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
 
-use super::crash_rejoin_decision::{Heard, Verdict, as_voter, lagging_majority, verdict};
+use super::crash_rejoin_decision::{Heard, Verdict, as_voter, verdict};
 use super::incarnation_check::passes_before_rejoin;
 use super::rejoin_attempt::rejoin_later;
-use super::stalled_leader::{self, MajorityProgress};
 use crate::node::shared::NodeShared;
 
 const ASK_EVERY_MS: u64 = 300;
@@ -39,16 +36,9 @@ const COPY_BEGINS_MS: u64 = 5_000;
 /// Asks the other voters until it is clear how this node may rejoin.
 pub(crate) async fn resolve(node: Weak<NodeShared>, replica: Weak<Replica>) {
     let mut copying = Copying::default();
-    let mut progress = MajorityProgress::default();
     loop {
         let (Some(node), Some(now)) = (node.upgrade(), replica.upgrade()) else { return };
         let heard = ask(&now).await;
-        if let Some(stalled) = progress.stalled(&now, lagging_majority(now.node(), &heard))
-            && passes_before_rejoin(&node, &now, &stalled.leader).await
-        {
-            return stalled_leader::help(node, &now, stalled.others_last).await;
-        }
-
         match verdict(now.node(), &heard) {
             Verdict::StartTogether { others_last } => {
                 node.storage.clear_crash();
