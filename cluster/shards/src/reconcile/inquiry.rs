@@ -154,10 +154,14 @@ impl Inquiry {
     /// Whether this home took over with only restored shards, and has not reconciled this shard yet. Such a shard may know of
     /// homes and shards that are newer than all those backups.
     fn is_late(&self, found: &Found) -> bool {
-        self.catalog.may_lack_shards && self.catalog.unreconciled.contains(&found.shard.name)
+        let name = &found.shard.name;
+        // Giving another shard up clears `may_lack_shards`. Such a takeover has also listed the silent shards without ids.
+        let lacks_id = self.catalog.shards.get(name).is_some_and(|listed| listed.id() == Listed::NO_CLUSTER);
+
+        (self.catalog.may_lack_shards || lacks_id) && self.catalog.unreconciled.contains(name)
     }
 
-    /// Lists the shards of which only a late shard tells. They get no id, because in a drill they are the running originals.
+    /// Lists the shards of which only a late shard tells. They get no id, so that the clients of a drill reach no running original.
     fn learn_from_late_shards(&mut self) {
         let late = self.found.values().filter(|found| self.is_late(found));
         let directories = late.filter_map(|found| found.directory.as_ref());

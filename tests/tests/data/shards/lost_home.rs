@@ -266,11 +266,14 @@ async fn a_restored_home_takes_a_late_shard_that_has_seen_more_takeovers() {
     a_late_shard_is_reconciled_after(2).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_late_shard_tells_a_restored_home_of_a_newer_shard() {
+/// Shard b is silent at the takeover, and shard c is newer than the home's backup. The empty shard d may be lost too.
+async fn a_late_shard_tells_of_a_newer_shard(is_d_given_up: bool) {
     let dir = tempfile::tempdir().unwrap();
-    let [mut lost, mut b, mut c] = clusters().await;
+    let [mut lost, mut b, mut c, mut d] = clusters().await;
     let shards = create(&lost, &[("a", &lost), ("b", &b)]).await;
+    if is_d_given_up {
+        shards.add("d", seeds(&d)).await.unwrap();
+    }
     let monday = back_up(&lost, dir.path(), "home").await;
     shards.add("c", seeds(&c)).await.unwrap();
     start_mover(&lost);
@@ -279,10 +282,17 @@ async fn a_late_shard_tells_a_restored_home_of_a_newer_shard() {
     lost.kill(0).await;
     b.stop(0).await;
     c.stop(0).await;
+    d.kill(0).await;
 
     let home = restored(&monday).await;
     let shards = open(&home).await;
     reconcile(&shards, &options(dir.path(), &[])).await;
+    if is_d_given_up {
+        let mut give_up = options(dir.path(), &[]);
+        give_up.give_up.insert("d".into());
+        reconcile(&shards, &give_up).await;
+    }
+
     restart(&mut b).await;
     let report = reconcile(&shards, &options(dir.path(), &[("b", &b)])).await;
     assert!(report.silent.contains_key("c") && report.withheld.contains(&0), "{report:?}");
@@ -290,4 +300,14 @@ async fn a_late_shard_tells_a_restored_home_of_a_newer_shard() {
     restart(&mut c).await;
     assert_eq!(reconcile(&shards, &options(dir.path(), &[("c", &c)])).await.unreconciled, [""; 0]);
     check_rounds(&shards, |slot| Some(if (256..512).contains(&slot) { 1 } else { 2 })).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_shard_tells_a_restored_home_of_a_newer_shard() {
+    a_late_shard_tells_of_a_newer_shard(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_late_shard_tells_of_a_newer_shard_after_another_shard_was_given_up() {
+    a_late_shard_tells_of_a_newer_shard(true).await;
 }
