@@ -129,6 +129,8 @@ pub enum Mutation {
     AnswersTakenForWork,
     /// The advice replaces tables while clients write.
     ReplacementAdvised,
+    /// After the crash of a single machine, its voter votes by its shortened log.
+    CrashedVoterTrusted,
 }
 
 struct Simulation {

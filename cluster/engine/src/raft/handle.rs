@@ -23,6 +23,7 @@ use super::log_filter::LogFilter;
 use super::network::Network;
 use super::pacing::Pacing;
 use super::read_confirmation::ReadConfirmations;
+use super::required_log::RequiredLog;
 use super::restored_log::RestoredLogCheck;
 use super::stall::StallWatch;
 use super::state_machine::StateMachine;
@@ -70,6 +71,7 @@ pub struct RaftHandle {
     pub(super) metrics: MetricsReceiver,
     /// openraft's own switch holds back only the elections after a timeout.
     pub(super) may_campaign: Arc<AtomicBool>,
+    pub(super) required_log: RequiredLog,
     pub(super) heard: HeardLeaders,
     /// When and why the last snapshot was given up for lack of room.
     pub(super) refused_snapshot: Arc<Mutex<Option<(std::time::Instant, String)>>>,

@@ -102,6 +102,11 @@ pub fn vote_only_after(log: &RaftLog, node: u64, term: u64) -> Boxed<'_, io::Res
     })
 }
 
+/// Waits for [`RaftLog::sync`].
+pub fn sync_log(log: &RaftLog) -> Boxed<'_, io::Result<()>> {
+    runtime::boxed(async move { written(|done| log.sync(done)).await })
+}
+
 /// Waits for [`RaftLog::sync_every_entry`].
 pub fn sync_every_entry(log: &RaftLog) -> Boxed<'_, io::Result<()>> {
     runtime::boxed(async move { written(|done| log.sync_every_entry(done)).await })

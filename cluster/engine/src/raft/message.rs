@@ -113,7 +113,7 @@ impl AppendAnswer {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct VoteRequest {
     vote: Vote,
-    last: Option<Position>,
+    pub(super) last: Option<Position>,
     /// The leader has handed over to the candidate, or a majority has found the leader's process gone.
     overrides_lease: bool,
 }

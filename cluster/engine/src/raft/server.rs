@@ -106,6 +106,11 @@ async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Rep
         RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,
+        RaftMessage::Vote(request) | RaftMessage::PreVote(request)
+            if !handle.required_log.is_reached_by(request.last) =>
+        {
+            None
+        }
         RaftMessage::Vote(request) => match request.for_voter(handle.vote()) {
             request if handle.is_foreign(&request.vote) => None,
             request => raft.vote(request).await.ok().map(|answer| RaftAnswer::Vote(answer.into())),
@@ -126,6 +131,8 @@ async fn answer_transfer(
 ) -> Option<RaftAnswer> {
     if *request.to_node_id() != handle.node() {
         handle.times.note_hand_over(request.from_leader().leader_id.term);
+    } else if handle.required_log.is_set() {
+        return None;
     }
     let answer = handle.raft.handle_transfer_leader(request).await.ok()?;
     Some(RaftAnswer::TransferLeader(TransferRefusal::of(answer)))

@@ -21,6 +21,7 @@ use super::log_store::{LogStore, saved_vote};
 use super::network::Network;
 use super::pacing::Pacing;
 use super::read_confirmation::ReadConfirmations;
+use super::required_log::RequiredLog;
 use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
 use super::stall::{Decisions, StallWatch};
@@ -45,6 +46,7 @@ pub(crate) struct RaftParts {
     pub(crate) complete_until: Option<Position>,
     /// Whether this node starts elections; see [`RaftHandle::campaigns`].
     pub(crate) campaigns: bool,
+    pub(crate) required_log: RequiredLog,
     pub(crate) decisions: Decisions,
 }
 
@@ -104,6 +106,7 @@ pub(crate) async fn start(
         log,
         metrics,
         may_campaign: Arc::new(parts.campaigns.into()),
+        required_log: parts.required_log,
         heard: HeardLeaders::default(),
         refused_snapshot: Arc::default(),
         lag: Arc::new(Mutex::new(CommitLag::new(lag_window))),
@@ -143,7 +146,7 @@ fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openr
         enable_leader_restore: Some(false),
         enable_elect: campaigns,
         // A leader must not stop because a follower has lost acknowledged entries. Crash rejoin
-        // (`membership::crash_rejoin`) ensures that such a follower does not count towards a quorum.
+        // (`membership::crash_rejoin`) keeps such a follower from electing a leader that lacks them.
         allow_log_reversion: Some(true),
         ..Config::default()
     }

@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
 
-use crate::raft::StoredVoters;
+use crate::raft::{RequiredLog, StoredVoters};
 
 #[derive(Default)]
 pub struct CrashState {
-    /// This incarnation began after a crash of the machine; see `crash_rejoin`.
+    /// This incarnation began after a crash of the machine, and its log may still lack entries; see `crash_rejoin`.
     crashed: AtomicBool,
+    pub required_log: RequiredLog,
     /// No member has answered the check at the start, so this node may run on a copy beside its original.
     pub is_unchecked: AtomicBool,
     /// What the disk says of the cluster. Set when a start replays the log, and empty after a join.
@@ -26,6 +27,12 @@ pub struct CrashState {
 impl CrashState {
     pub fn note_crash(&self) {
         self.crashed.store(true, Ordering::Release);
+    }
+
+    /// The log has again all entries that this node may have acknowledged, or no voter has them any more.
+    pub fn note_recovery(&self) {
+        self.required_log.set(None);
+        self.crashed.store(false, Ordering::Release);
     }
 
     pub fn began_after_crash(&self) -> bool {

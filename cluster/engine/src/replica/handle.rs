@@ -248,6 +248,7 @@ impl Replica {
                 contradicted_by: idle.contradicted_by,
                 complete_until: self.complete_until(),
                 campaigns,
+                required_log: self.crash_state.required_log.clone(),
                 decisions: Decisions::new(Arc::clone(&activity), &self.work),
             };
             let (raft, watching) =

@@ -269,7 +269,7 @@ pub struct Presence {
     pub node: NodeId,
     /// True while the node holds back its vote because its machine crashed.
     pub crash_recovering: bool,
-    /// True if this incarnation began after a crash of the machine, whether or not the node votes again.
+    /// True while the log may lack entries because the machine crashed, whether or not the node votes again.
     pub crashed: bool,
     /// True when it is about to stop permanently.
     pub stopping: bool,

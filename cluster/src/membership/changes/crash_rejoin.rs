@@ -11,6 +11,8 @@
 //! The nodes start again together only if no majority without such a loss is left (`crash_rejoin_decision`), and
 //! only once all voters are present: the most up-to-date log has everything that was synced, and everything that
 //! any other log has. So nodes with shorter logs vote, but do not campaign until there has been a leader.
+//!
+//! If the leader of the other voters commits nothing, this node follows that leader under its old id (`stalled_leader`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -18,17 +20,19 @@ use std::time::Instant;
 
 use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::{Answer, Call, Electorate, Presence};
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
 
-use super::crash_rejoin_decision::{Heard, Verdict, as_voter, verdict};
+use super::crash_rejoin_decision::{Heard, Verdict, as_voter, lagging_majority, verdict};
 use super::incarnation_check::passes_before_rejoin;
 use super::rejoin_attempt::rejoin_later;
+use super::stalled_leader::{self, MajorityProgress, MajorityState};
 use crate::node::shared::NodeShared;
 
-const ASK_EVERY_MS: u64 = 300;
+pub(super) const ASK_EVERY_MS: u64 = 300;
 const ANSWER_MS: u64 = 1_000;
 /// How long a rejoining node waits for other nodes to begin copying the tables that they lack.
 const COPY_BEGINS_MS: u64 = 5_000;
@@ -36,15 +40,25 @@ const COPY_BEGINS_MS: u64 = 5_000;
 /// Asks the other voters until it is clear how this node may rejoin.
 pub(crate) async fn resolve(node: Weak<NodeShared>, replica: Weak<Replica>) {
     let mut copying = Copying::default();
+    let mut progress = MajorityProgress::default();
     loop {
         let (Some(node), Some(now)) = (node.upgrade(), replica.upgrade()) else { return };
         let heard = ask(&now).await;
+        let majority = progress.observe(&now, lagging_majority(now.node(), &heard));
+        if let MajorityState::Stalled(stalled) = &majority
+            && passes_before_rejoin(&node, &now, &stalled.leader).await
+        {
+            return stalled_leader::follow(node, now, stalled.others_last).await;
+        }
+
         match verdict(now.node(), &heard) {
             Verdict::StartTogether { others_last } => {
                 node.storage.clear_crash();
                 start_together(node, &now, others_last).await;
                 return;
             }
+            // A rejoin needs a commit. A failed attempt would restart the replica, and with it the watch on the majority.
+            Verdict::Rejoin(_) if !matches!(majority, MajorityState::Working) => {}
             // The rejoin discards the ram tables of this replica, so nodes that have just started copy them first.
             Verdict::Rejoin(peer) if copying.is_awaited(&now, &peer).await => {}
             Verdict::Rejoin(peer) if !passes_before_rejoin(&node, &now, &peer).await => {}
@@ -100,16 +114,24 @@ async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_la
     replica.announce();
     // A leader named on disk proves nothing. An applied entry beyond this node's own log comes from a new leader.
     let mut applied = replica.applied.clone();
-    let led = applied.wait_for(|applied| *applied > own_last.map_or(0, |last| last.index)).await;
-    if led.is_ok()
-        && let Some(raft) = replica.raft()
-    {
-        raft.campaigns(true);
+    let has_leader =
+        applied.wait_for(|applied| *applied > own_last.map_or(0, |last| last.index)).await.is_ok();
+    let Some(raft) = replica.raft().filter(|_| has_leader) else { return };
+    raft.campaigns(true);
+
+    // If this node still counted as crashed, the next crash of a single voter would pass for the crash of a majority.
+    while replica.last_position() < others_last {
+        if applied.changed().await.is_err() {
+            return;
+        }
+    }
+    if !simulation::has(Mutation::CrashedVoterTrusted) {
+        replica.crash_state.note_recovery();
     }
 }
 
 /// Asks the voters that this node knows, and then all other nodes whose addresses it has.
-async fn ask(replica: &Replica) -> Heard {
+pub(super) async fn ask(replica: &Replica) -> Heard {
     let mut heard = Heard { electorates: vec![replica.electorate()], ..Heard::default() };
     let mut asked = BTreeSet::from([replica.node()]);
     let voters =

@@ -11,10 +11,12 @@
 //! The voters are those that the most up-to-date log names. The crash-recovering node's own log may be older than
 //! the present configuration, or newer than the other nodes' logs, which name the voters that elect among them.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 use tabularaft_engine::rpc::message::{Electorate, Presence};
+use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 use tabularaft_store::Position;
 
@@ -40,6 +42,13 @@ pub(crate) struct Heard {
     pub(crate) electorates: Vec<Electorate>,
     /// As `electorates`, but only from nodes whose machines have not crashed.
     pub(crate) sound: Vec<Electorate>,
+}
+
+impl Heard {
+    /// The address and the answer of a node whose log is complete.
+    fn uncrashed(&self, node: NodeId) -> Option<&(String, Presence)> {
+        self.present.get(&node).filter(|(_, presence)| !presence.crashed)
+    }
 }
 
 /// If the node that answers for a voter has another id, it has rejoined after a crash of its own, before this node
@@ -70,6 +79,48 @@ pub(crate) fn verdict(own: NodeId, heard: &Heard) -> Verdict {
     }
     let others_last = voters().filter_map(|voter| presence(voter)?.last).max();
     Verdict::StartTogether { others_last }
+}
+
+/// The voters that have not crashed have a leader, and no majority of them has the leader's last entry.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct LaggingMajority {
+    /// The leader's address.
+    pub(super) leader: String,
+    /// The last position that a majority has without the crashed voters.
+    pub(super) reached: Option<Position>,
+    /// The end of the most up-to-date log of the other voters.
+    pub(super) others_last: Option<Position>,
+}
+
+pub(super) fn lagging_majority(own: NodeId, heard: &Heard) -> Option<LaggingMajority> {
+    let others_last = last_of_other_voters(own, heard);
+    let sets = newest(&heard.electorates);
+    if others_last.is_none() || sets.iter().all(|set| !set.contains_key(&own)) {
+        return None;
+    }
+
+    let mut named = heard.present.values().filter_map(|(_, presence)| presence.leader.as_ref());
+    let (address, leader) = named.find_map(|(id, _)| heard.uncrashed(*id))?;
+
+    let mut reached = leader.last;
+    for set in sets {
+        let mut ends: Vec<_> = set.keys().filter_map(|voter| Some(heard.uncrashed(*voter)?.1.last)).collect();
+        ends.lean_sort_by_key(|end| Reverse(*end));
+        reached = reached.min(*ends.get(set.len() / 2)?);
+    }
+    (reached < leader.last).then(|| LaggingMajority { leader: address.clone(), reached, others_last })
+}
+
+/// The end of the most up-to-date log of the other voters. `None` unless all of them answer, because any of their logs may
+/// have entries that this voter has lost.
+pub(super) fn last_of_other_voters(own: NodeId, heard: &Heard) -> Option<Position> {
+    let mut last = None;
+    for voter in newest(&heard.electorates).iter().flat_map(BTreeMap::keys).filter(|voter| **voter != own) {
+        // A voter may only have moved away from the address at which another node answers.
+        let (_, presence) = heard.present.get(voter).filter(|(_, presence)| presence.node == *voter)?;
+        last = last.max(presence.last);
+    }
+    last
 }
 
 /// The voters according to the most up-to-date log.
@@ -128,6 +179,30 @@ mod tests {
     fn a_crashed_node_waits_while_a_healthy_majority_has_no_leader_yet() {
         let heard = heard(&[&[1, 2, 3]], &[(2, false, false, 7), (3, false, false, 7)]);
         assert_eq!(verdict(RECOVERING, &heard), Verdict::Wait);
+    }
+
+    #[test]
+    fn a_majority_lags_only_if_all_voters_answer_and_too_few_of_them_have_the_leaders_last_entry() {
+        let lagging =
+            |voters: &[NodeId], others: &[Voter]| lagging_majority(RECOVERING, &heard(&[voters], others));
+        let others = [(2, false, false, 5), (3, false, true, 9)];
+        let expected = LaggingMajority {
+            leader: "p3".to_owned(),
+            reached: Some(Position::new(1, 5)),
+            others_last: Some(Position::new(1, 9)),
+        };
+        assert_eq!(lagging(&[1, 2, 3], &others), Some(expected));
+
+        assert_eq!(lagging(&[1, 2, 3], &[(2, false, false, 9), (3, false, true, 9)]), None);
+        assert_eq!(lagging(&[1, 2, 3], &[(2, false, false, 5), (3, false, false, 9)]), None, "no leader");
+        assert_eq!(lagging(&[1, 2, 3], &[(2, true, false, 5), (3, false, true, 9)]), None, "a joint start");
+        assert_eq!(lagging(&[2, 3], &others), None, "a learner");
+        let others = [(2, false, false, 5), (3, false, true, 9), (4, false, false, 9)];
+        assert_eq!(lagging(&[1, 2, 3, 4, 5], &others), None, "a silent voter");
+
+        let mut heard = heard(&[&[1, 2, 3]], &others[..2]);
+        heard.present.get_mut(&3).unwrap().1.node = 5;
+        assert_eq!(last_of_other_voters(RECOVERING, &heard), None, "another node at a voter's address");
     }
 
     #[test]

@@ -55,6 +55,7 @@ pub(crate) mod presence;
 mod rejoin_attempt;
 pub(crate) mod removal_watch;
 pub(crate) mod remove;
+mod stalled_leader;
 pub(crate) mod vote_changes;
 
 pub(crate) use admit::{admit, finish};

@@ -152,7 +152,8 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     }
 
     // A majority that is gone may have acknowledged writes to any table which no running member has received.
-    let may_lack_writes = facts.is_majority(|it| !it.is_in_raft);
+    // A voter that awaits a newer log may have lost such writes too.
+    let may_lack_writes = facts.is_majority(|it| !it.is_in_raft || it.awaits_newer_log);
     let at_risk = facts
         .restorable_tables()
         .filter(|(_, table)| may_lack_writes || recovering::newest_holder(facts, table).is_none());

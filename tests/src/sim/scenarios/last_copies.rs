@@ -166,8 +166,8 @@ fn a_crashed_machine_hands_its_copy_over_before_it_rejoins() {
     await_records(&mut world, 3, 1);
 }
 
-#[test]
-fn an_outdated_last_copy_is_kept_until_it_is_restored() {
+/// [`HOLDER`] runs, but has missed a write, and cannot catch up.
+fn cluster_with_outdated_holder() -> World {
     let mut world = waiting_cluster(|world| {
         stop(world, HOLDER);
         write(world, 0, "missed");
@@ -175,6 +175,23 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     outrun_holder(&mut world);
     world.start(HOLDER, None);
     assert!(!world.wait(5_000, |world| records(world, 0).is_some()));
+    world
+}
+
+fn restore_holders_copy(world: &mut World) {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("backup");
+    let options = BackupOptions { tables: vec![table()], read: ReadMode::Local };
+    in_time(world, HOLDER, |node| async move { node.backup(file, &options).await }).unwrap();
+    let file = folder.path().join("backup");
+    let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+    in_time(world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
+    await_records(world, 3, 1);
+}
+
+#[test]
+fn an_outdated_last_copy_is_kept_until_it_is_restored() {
+    let mut world = cluster_with_outdated_holder();
     let step = next_step(&mut world, 0);
     assert_eq!(
         [outline(&step.actions), outline(while_clients_stop(&step))],
@@ -186,16 +203,33 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
         "the holder counts for no quorum: {refused}"
     );
 
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("backup");
-    let options = BackupOptions { tables: vec![table()], read: ReadMode::Local };
-    in_time(&mut world, HOLDER, |node| async move { node.backup(file, &options).await }).unwrap();
-    let file = folder.path().join("backup");
-    let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
-    in_time(&mut world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
-    await_records(&mut world, 3, 1);
+    restore_holders_copy(&mut world);
     // The nodes have kept their modes.
     assert_warns(&mut world, "disc_word is on the disks of 1 of 3 voters");
+}
+
+/// The other voter and the holder elect a leader that commits nothing, so the crashed voter can get no new id.
+#[test]
+fn beside_an_outdated_holder_either_voter_comes_back_after_a_crash_of_its_machine() {
+    for crashed in [0, 1] {
+        let mut world = cluster_with_outdated_holder();
+        world.machine(crashed).lose_power();
+        world.machine(crashed).power_up();
+        world.start(crashed, None);
+        let has_quorum = world.wait(30_000, |world| {
+            [0, 1].into_iter().all(|host| node(world, host).is_some_and(|node| node.leader().is_some()))
+                && node(world, crashed).is_some_and(|node| node.standing().is_some())
+        });
+        assert!(has_quorum, "{:#?}", status(&mut world, 0));
+        world.wait(3_000, |_| false);
+        restore_holders_copy(&mut world);
+
+        // The crashed voter votes again.
+        stop(&mut world, 1 - crashed);
+        let has_elected = world.wait(30_000, |world| world.nodes().any(|(_, node)| node.is_leader()));
+        assert!(has_elected);
+        write(&mut world, crashed, "later");
+    }
 }
 
 #[test]

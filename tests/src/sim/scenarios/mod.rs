@@ -3,6 +3,7 @@
 mod abandoned_writes;
 pub(crate) mod basics;
 pub(crate) mod copied_data;
+mod crashed_voters;
 pub(crate) mod cut_changes;
 pub(crate) mod deaths_in_changes;
 pub(crate) mod dropped_calls;
