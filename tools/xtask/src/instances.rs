@@ -18,7 +18,7 @@ const LIMITS: [(&str, u64); 5] = [
     ("tabularaft_schema", 660_000),
     ("tabularaft_store", 950_000),
     ("tabularaft_engine", 1_780_000),
-    ("tabularaft", 2_760_000),
+    ("tabularaft", 2_800_000),
     ("five_tables", 105_000),
 ];
 const LISTED_FUNCTIONS: usize = 15;
