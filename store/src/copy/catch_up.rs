@@ -37,6 +37,15 @@ impl CatchUp {
         Ok(Self { table, cluster })
     }
 
+    /// The last entry that the view of this `snapshot` has applied.
+    ///
+    /// # Errors
+    /// As [`CatchUp::new`].
+    pub fn position_of(snapshot: &[u8]) -> Result<Option<Position>, StoreError> {
+        let cluster = ClusterState::unseal(snapshot).map_err(|source| StoreError::Snapshot { source })?;
+        Ok(cluster.applied)
+    }
+
     /// The table that this is a copy of.
     pub fn table(&self) -> TableId {
         self.table.id

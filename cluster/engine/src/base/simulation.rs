@@ -131,6 +131,8 @@ pub enum Mutation {
     ReplacementAdvised,
     /// After the crash of a single machine, its voter votes by its shortened log.
     CrashedVoterTrusted,
+    /// A copy is taken from a member outside Raft, whichever entries that member has applied.
+    SourceHistoryUnchecked,
 }
 
 struct Simulation {

@@ -15,7 +15,7 @@ use super::copy_sources::{Source, why_waiting};
 use super::progress::{Obstacle, ObstacleCause};
 use super::reconcile::{Next, Reconcile};
 use super::restart_notes::note_restarts;
-use super::{Replica, informants};
+use super::{Replica, informants, source_history};
 use crate::base::backoff::Backoff;
 use crate::base::concurrent::join_all;
 use crate::base::simulation::{self, Mutation};
@@ -151,6 +151,7 @@ impl CopyLoader {
                 tables,
             )
             .await;
+            let opened = async { source_history::check(replica, opened?).await }.await;
             let is_open = opened.is_ok();
             let copied = async { copy(replica, &mut run, opened?).await }.await;
             let Err(error) = copied else {

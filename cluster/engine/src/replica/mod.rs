@@ -56,6 +56,7 @@ pub(crate) mod record_ends;
 mod rejections;
 mod restart_notes;
 mod sliced_scan;
+mod source_history;
 pub mod supervisor;
 mod task_writes;
 pub(crate) mod ttl;

@@ -5,6 +5,7 @@ use tabularaft::simulation::{self, Mutation};
 use tabularaft::{Node, ReadError, Reason};
 
 use super::basics::{form_of, form_with_learner};
+use super::dropped_calls::{in_time, node};
 use crate::sim::network::Host;
 use crate::sim::world::World;
 use crate::tables::RamWord;
@@ -91,6 +92,42 @@ fn outlive(seed: u64, bug: Option<Mutation>) -> Option<u64> {
     world.wait(20_000, agree).then(|| {
         crate::sim::marks::counted().get("node that had applied what the quorum forgot").copied().unwrap_or(0)
     })
+}
+
+/// The learner's next sync fails, so the learner is outside Raft with its ram table when the voters look for a copy.
+/// Returns whether all nodes serve the table empty in the end; `None` if the voters have lost no entry.
+fn restarts_empty_after_a_failed_sync(seed: u64, bug: Option<Mutation>) -> Option<bool> {
+    let mut world = form_with_learner(seed, LEARNER);
+    in_time(&mut world, 1, |node| async move { node.create_table::<RamWord>().await }).unwrap();
+    write(&mut world, 1, 10);
+    assert!(world.wait(5_000, agree));
+    simulation::mutate(bug);
+
+    let applied = node(&world, LEARNER)?.standing()?.applied;
+    world.machine(LEARNER).disk.fail_next_sync(true);
+    for host in VOTERS {
+        world.machine(host).lose_power();
+        world.machine(host).power_up();
+    }
+    VOTERS.into_iter().for_each(|host| world.start(host, None));
+
+    let log_ends = |world: &World| VOTERS.map(|host| Some(node(world, host)?.standing()?.last));
+    assert!(world.wait(30_000, |world| log_ends(world).iter().all(Option::is_some)));
+    if log_ends(&world).contains(&Some(applied)) {
+        return None;
+    }
+
+    Some(world.wait(30_000, agree) && words(node(&world, 0).unwrap()).unwrap().is_empty())
+}
+
+#[test]
+fn a_learner_outside_raft_gives_no_copy_with_entries_that_the_voters_have_lost() {
+    let outcomes: Vec<_> = (0..6).map(|seed| restarts_empty_after_a_failed_sync(seed, None)).collect();
+    assert!(outcomes.contains(&Some(true)) && !outcomes.contains(&Some(false)), "{outcomes:?}");
+
+    let bug = Some(Mutation::SourceHistoryUnchecked);
+    let is_found = (0..6).any(|seed| restarts_empty_after_a_failed_sync(seed, bug) == Some(false));
+    assert!(is_found, "the test finds nothing");
 }
 
 #[test]
