@@ -1,5 +1,6 @@
 //! The requests of clients and their outcomes, as the clients saw them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -23,6 +24,8 @@ struct Book {
     losses: u32,
     /// When all processes had ended, the last time.
     died_us: Option<u64>,
+    /// When the last restore of each table began.
+    restored_us: BTreeMap<String, u64>,
 }
 
 /// One operation of one client. A client runs one operation at a time; one that dies, or does not learn the
@@ -171,6 +174,17 @@ impl ClientLog {
     /// When all processes had ended, the last time.
     pub(crate) fn died_us(&self) -> Option<u64> {
         self.book().died_us
+    }
+
+    /// Notes that a restore of this table begins.
+    pub(crate) fn note_restore(&self, table: &str) {
+        let now_us = self.now_us();
+        self.book().restored_us.insert(table.to_owned(), now_us);
+    }
+
+    /// When the last restore of each table began.
+    pub(crate) fn restored_us(&self) -> BTreeMap<String, u64> {
+        self.book().restored_us.clone()
     }
 
     /// How often all copies of the ram tables were lost.

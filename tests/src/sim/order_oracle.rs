@@ -31,6 +31,17 @@ pub(super) fn check(operations: &[Operation], of_elements: &BTreeMap<u64, u64>) 
     Ok(())
 }
 
+/// Exempts the writes that a restore may have written again: their records have the version of the restore.
+///
+/// Limit: a restore is a write of its own (errors.md, "The order of a caller's writes").
+pub(super) fn exempt_restored(operations: &mut [Operation], restored_us: &BTreeMap<String, u64>) {
+    for operation in operations {
+        if restored_us.get(operation.table).is_some_and(|at_us| operation.began_us <= *at_us) {
+            operation.caller = None;
+        }
+    }
+}
+
 /// The value or element, which no other write has.
 fn written(operation: &Operation) -> Option<u64> {
     match operation.what {
@@ -76,5 +87,19 @@ mod tests {
         assert!(after_unknown(add(1, 2, 4, Reply::Done)).is_ok());
         assert!(after_unknown(add(2, 2, 6, Reply::Done)).is_ok());
         assert!(after_unknown(add(1, 2, 6, Reply::Unknown)).is_ok());
+    }
+
+    #[test]
+    fn a_restore_exempts_only_the_earlier_writes_of_its_table() {
+        let reversed = BTreeMap::from([(1, 20), (2, 10)]);
+        let after_restore = |table: &str, at_us| {
+            let mut operations = [add(1, 1, 10, Reply::Unknown), add(1, 2, 20, Reply::Done)];
+            exempt_restored(&mut operations, &BTreeMap::from([(table.to_owned(), at_us)]));
+            check(&operations, &reversed)
+        };
+
+        assert!(after_restore("disc_event", 30).is_ok());
+        assert!(after_restore("disc_event", 9).is_err());
+        assert!(after_restore("ram_event", 30).is_err());
     }
 }

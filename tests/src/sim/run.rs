@@ -289,10 +289,13 @@ impl Run {
         self.stage.check_copy_modes()?;
         self.stage.world.compare_nodes();
         self.stage.world.verdict()?;
-        let operations = self.stage.ledger.operations();
+        let mut operations = self.stage.ledger.operations();
         if let Some(died_us) = self.stage.ledger.died_us() {
             oracle::check_dead(&operations, died_us, &holdings)?;
         }
+
+        // `check_dead` needs the callers that this removes.
+        super::order_oracle::exempt_restored(&mut operations, &self.stage.ledger.restored_us());
         oracle::check(&operations, self.stage.ledger.losses(), &holdings)
     }
 

@@ -58,6 +58,10 @@ async fn replace_tables(session: &Session, details: &StatusDetails, restore: &Ad
         session.model(family, |model| model.expose(session.clock.now_ms(), saved_upto));
     }
 
+    for table in restore.tables.values() {
+        session.client_log.note_restore(table.as_str());
+    }
+
     let options = RestoreOptions {
         tables: restore.tables.keys().cloned().collect(),
         into: restore.tables.clone().into_iter().collect(),

@@ -195,6 +195,7 @@ impl Operator {
             cluster: stage.cluster,
             clock: stage.world.clock(),
             notes: Arc::clone(&self.notes),
+            client_log: stage.ledger.clone(),
             file: self.backups.path().join(self.sessions.to_string()),
             is_advised: false,
         }

@@ -18,6 +18,7 @@ use super::deployments::Passes;
 use super::kind::classify;
 use super::model::{Doomed, Model};
 use super::records::{Family, family_of};
+use crate::sim::client_log::ClientLog;
 use crate::sim::clock::Clock;
 
 const POLL: Duration = Duration::from_millis(25);
@@ -43,6 +44,7 @@ pub(in crate::sim) struct Session {
     pub(super) cluster: u128,
     pub(super) clock: Clock,
     pub(super) notes: Arc<Mutex<Notes>>,
+    pub(super) client_log: ClientLog,
     /// Where it may write a backup.
     pub(super) file: PathBuf,
     /// Whether the status has named the command as the way to keep the records. It must remove none then.
