@@ -35,6 +35,8 @@ struct Way {
     /// `None` within the node.
     connection: Option<Connection>,
     sent: BTreeSet<u64>,
+    /// Nothing waits for these requests any more. The way is kept, because each later request overtakes them too.
+    is_given_up: bool,
 }
 
 /// A request's place in the order, until it is dropped.
@@ -75,15 +77,18 @@ impl Ticket<'_> {
         };
         let take = |state: &mut State, waits: bool| {
             // A change of the address book ends no request.
-            let comes_back =
-                |way: &Way| is_left_behind(way) && (way.is_closed() || way.route.instance.is_some());
+            let comes_back = |way: &Way| {
+                !way.is_given_up && is_left_behind(way) && (way.is_closed() || way.route.instance.is_some())
+            };
             if !state.is_first(number) || (waits && state.ways.iter().any(comes_back)) {
                 return false;
             }
             let is_passed = |way: &Way| way.has_before(number) && (way.route != *route || way.is_closed());
             if state.ways.iter().any(is_passed) {
                 state.overtaker = state.overtaker.max(number);
-                state.ways.retain(|way| !is_left_behind(way));
+                for way in &mut state.ways {
+                    way.is_given_up |= is_left_behind(way);
+                }
             }
             state.newest_sent = state.newest_sent.max(number);
             if routes.is_some() {
@@ -162,7 +167,7 @@ impl State {
     }
 
     fn note_sent(&mut self, number: u64, route: &Route, connection: Option<&Connection>) {
-        match self.ways.iter_mut().find(|way| way.route == *route && !way.is_closed()) {
+        match self.ways.iter_mut().find(|way| way.route == *route && !way.is_closed() && !way.is_given_up) {
             Some(way) => way.sent.extend([number]),
             None => {
                 self.ways.retain(|way| !way.sent.is_empty());
@@ -170,6 +175,7 @@ impl State {
                     route: route.clone(),
                     connection: connection.cloned(),
                     sent: [number].into(),
+                    is_given_up: false,
                 });
             }
         }
@@ -189,5 +195,35 @@ impl Way {
 
     fn is_closed(&self) -> bool {
         self.connection.as_ref().is_some_and(Connection::is_closed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends a request to the only provider, without waiting for earlier requests.
+    async fn send(ticket: &Ticket<'_>, address: &str) {
+        let routes = [Route { address: address.to_owned(), member: None, instance: None }];
+        ticket.take_way(&routes[0], None, Some(&routes), Duration::default).await;
+        ticket.sent();
+    }
+
+    #[tokio::test]
+    async fn a_request_at_a_former_provider_is_overtaken_by_each_later_request_that_is_sent_again() {
+        let order = CallOrder::default();
+        let tickets = [(); 4].map(|()| order.enter());
+        for ticket in &tickets {
+            send(ticket, "former").await;
+        }
+
+        tickets[1].come_back();
+        send(&tickets[1], "next").await;
+        assert!(tickets[0].is_overtaken());
+        assert!(!tickets[2].is_overtaken());
+
+        tickets[3].come_back();
+        send(&tickets[3], "next").await;
+        assert!(tickets[2].is_overtaken());
     }
 }

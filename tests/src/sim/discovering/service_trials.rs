@@ -150,6 +150,14 @@ mod tests {
         passes(|driver| trials::faults(driver, 0, &[Fault::Partition], 20));
     }
 
+    /// A service moves while four calls wait for its cut-off node, and only the second and the fourth call are idempotent.
+    #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
+    fn a_refused_call_does_not_follow_the_later_calls_that_were_sent_again() {
+        let seed = 60_100_257;
+        without_panic(|| run(seed, |driver| trials::faults(driver, seed, &[], 45))).unwrap();
+    }
+
     /// SV-1, SV-5, SV-8, SV-9, LK-1, LK-2
     #[test]
     #[ignore = "`cargo xtask trials` runs it"]
