@@ -39,6 +39,11 @@ impl SideLease {
         self.held_at.is_some()
     }
 
+    /// Whether the last grant is so recent that no other side can have had the lease since.
+    pub(super) fn is_held(&self) -> bool {
+        self.held_at.is_some_and(|at| runtime::now() - at < TRUSTED)
+    }
+
     /// Whether the lease must be kept from members that have lost, and are still away.
     pub(super) fn has_losers(&mut self, members: &[Participant]) -> bool {
         self.losers
@@ -69,7 +74,7 @@ impl SideLease {
                 _ => {}
             }
         }
-        if self.held_at.is_some_and(|at| runtime::now() - at < TRUSTED) {
+        if self.is_held() {
             self.losers.extend(away.cloned());
             return Some(true);
         }

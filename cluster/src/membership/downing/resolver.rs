@@ -130,12 +130,9 @@ impl Resolver {
             Decision::AskLease { is_majority: false } if stable_for < MINORITY_DELAY => {
                 return Verdict::Undecided;
             }
-            // The winners release the lease once they have removed this side.
-            Decision::AskLease { is_majority: false }
-                if node.lifecycle.is_down() || (may_be_removed && !self.lease.was_granted()) =>
-            {
-                false
-            }
+            // The winners release the lease once they have removed this side. They can also remove the majority of a role.
+            Decision::AskLease { .. } if may_be_removed && !self.lease.is_held() => false,
+            Decision::AskLease { is_majority: false } if node.lifecycle.is_down() => false,
             Decision::AskLease { is_majority } => match self.lease.hold(node, members).await {
                 None if is_majority && stable_for < LEASE_PATIENCE && !self.lease.was_granted() => {
                     return Verdict::Undecided;

@@ -68,6 +68,48 @@ fn a_member_that_autoclean_may_have_removed_does_not_take_the_lease() {
 }
 
 #[test]
+fn the_majority_of_a_role_does_not_take_the_lease_after_autoclean_has_removed_it() {
+    let mut sides = Sides::new(1, 3);
+    let config = &mut sides.fleet.config;
+    config.downing.strategy = DowningStrategy::LeaseMajority;
+    config.downing.role = Some("r".to_owned());
+    config.downing.stable_after_ms = 1_000;
+    config.membership.autoclean_ms = Some(8_000);
+    for host in 0..3 {
+        sides.fleet.config.roles = (host == 1).then(|| "r".to_owned()).into_iter().collect();
+        sides.add(host).unwrap();
+    }
+
+    sides.fleet.world.partition(&[1]);
+    sides.fleet.world.machine(1).stop();
+    sides.fleet.until("it is removed", |fleet| fleet.node(0).members().len() == 2);
+    sides.fleet.pass(45_000);
+
+    sides.fleet.world.machine(1).resume();
+    sides.fleet.pass(10_000);
+    assert_eq!(sides.running(), [0, 2]);
+}
+
+#[test]
+fn a_frozen_holder_does_not_renew_the_lease_after_autoclean_has_removed_it() {
+    let mut sides =
+        formed(3, DowningStrategy::LeaseMajority, |config| config.membership.autoclean_ms = Some(20_000));
+    sides.fleet.world.partition(&[1]);
+    [0, 2].into_iter().for_each(|host| sides.fleet.world.machine(host).stop());
+    sides.fleet.pass(12_000);
+    assert!(sides.running().contains(&1), "the minority has not got the lease");
+
+    sides.fleet.world.machine(1).stop();
+    [0, 2].into_iter().for_each(|host| sides.fleet.world.machine(host).resume());
+    sides.fleet.pass(130_000);
+    assert_eq!(sides.fleet.node(0).members().len(), 2);
+
+    sides.fleet.world.machine(1).resume();
+    sides.fleet.pass(10_000);
+    assert_eq!(sides.running(), [0, 2]);
+}
+
+#[test]
 fn a_member_that_joins_counts_as_new_when_restarts_have_lost_the_report_of_the_other_side() {
     let mut sides = Sides::new(1, 3);
     let downing = &mut sides.fleet.config.downing;
