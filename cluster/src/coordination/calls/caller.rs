@@ -198,26 +198,26 @@ impl Caller {
             if !may_repeat {
                 return Err(error);
             }
-            ticket.come_back();
+            let is_overtaken = ticket.come_back();
             if error.may_have_run() && !ticket.is_newest() {
                 request.passed_at.push(route.address.clone());
             }
-            if !self.keeps_order(&ticket, &error, routes > 1)
-                || !self.recover(request, Some(route.address)).await
-            {
+            let keeps_order =
+                ticket.is_newest() || (!is_overtaken && self.later_requests_follow(&error, routes > 1));
+            if !keeps_order || !self.recover(request, Some(route.address)).await {
                 return Err(error);
             }
         }
     }
 
-    /// Whether another attempt after this error keeps the order of the caller's requests.
-    fn keeps_order(&self, ticket: &Ticket, error: &RawError, had_choice: bool) -> bool {
+    /// Whether the later requests that were sent on the same way come back after this error too, and follow another attempt.
+    fn later_requests_follow(&self, error: &RawError, had_choice: bool) -> bool {
         // Later requests on the same way have failed too, unless this one has started before them.
         let way_has_ended =
             !matches!(error, CallError::NodeDown(_) | CallError::NoSuchService { moved: false, .. });
         // Later requests have started at the other members, and one of those would get this one.
         let is_spread = had_choice && self.pick.spreads();
-        ticket.is_newest() || (way_has_ended && !is_spread && !ticket.is_overtaken())
+        way_has_ended && !is_spread
     }
 
     /// Waits until the request is sent. Returns it with its route, and the number of routes that there were.

@@ -25,8 +25,6 @@ struct State {
     /// The requests that wait to be sent.
     waiting: BTreeMap<u64, Option<Waker>>,
     ways: Vec<Way>,
-    /// The newest request that was sent while an earlier one waited for its reply on another way.
-    overtaker: u64,
 }
 
 /// Requests that arrive in order, and wait for their replies.
@@ -37,6 +35,8 @@ struct Way {
     sent: BTreeSet<u64>,
     /// Nothing waits for these requests any more. The way is kept, because each later request overtakes them too.
     is_given_up: bool,
+    /// The newest request that was sent on another way while an earlier request waited for its reply on this way.
+    overtaker: u64,
 }
 
 /// A request's place in the order, until it is dropped.
@@ -83,10 +83,9 @@ impl Ticket<'_> {
             if !state.is_first(number) || (waits && state.ways.iter().any(comes_back)) {
                 return false;
             }
-            let is_passed = |way: &Way| way.has_before(number) && (way.route != *route || way.is_closed());
-            if state.ways.iter().any(is_passed) {
-                state.overtaker = state.overtaker.max(number);
-                for way in &mut state.ways {
+            for way in &mut state.ways {
+                if way.has_before(number) && (way.route != *route || way.is_closed()) {
+                    way.overtaker = way.overtaker.max(number);
                     way.is_given_up |= is_left_behind(way);
                 }
             }
@@ -108,13 +107,17 @@ impl Ticket<'_> {
     }
 
     /// The request waits again, before all later ones.
-    pub(super) fn come_back(&self) {
+    ///
+    /// Returns whether a later request was sent on another way while this request waited for its reply.
+    pub(super) fn come_back(&self) -> bool {
         self.change(|state| {
+            let is_overtaken = state.is_overtaken(self.number);
             state.leave_way(self.number);
             // The request that was first must step back.
             state.wake_first();
             state.waiting.entry(self.number).or_default();
-        });
+            is_overtaken
+        })
     }
 
     /// Whether no later request has been sent.
@@ -122,15 +125,11 @@ impl Ticket<'_> {
         self.order.0.lock().newest_sent <= self.number
     }
 
-    /// Whether a later request was sent on another way while this one waited for its reply.
-    pub(super) fn is_overtaken(&self) -> bool {
-        self.order.0.lock().overtaker > self.number
-    }
-
-    fn change(&self, change: impl FnOnce(&mut State)) {
+    fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.order.0.lock();
-        change(&mut state);
+        let result = change(&mut state);
         state.wake_first();
+        result
     }
 
     /// Only a change for the first request that waits wakes it.
@@ -160,6 +159,10 @@ impl State {
         self.waiting.first_key_value().is_some_and(|(first, _)| *first == number)
     }
 
+    fn is_overtaken(&self, number: u64) -> bool {
+        self.ways.iter().any(|way| way.overtaker > number && way.sent.contains(&number))
+    }
+
     fn wake_first(&mut self) {
         if let Some(waker) = self.waiting.values_mut().next().and_then(Option::take) {
             waker.wake();
@@ -176,6 +179,7 @@ impl State {
                     connection: connection.cloned(),
                     sent: [number].into(),
                     is_given_up: false,
+                    overtaker: 0,
                 });
             }
         }
@@ -217,13 +221,24 @@ mod tests {
             send(ticket, "former").await;
         }
 
-        tickets[1].come_back();
-        send(&tickets[1], "next").await;
-        assert!(tickets[0].is_overtaken());
-        assert!(!tickets[2].is_overtaken());
+        for resent in [1, 3] {
+            assert!(!tickets[resent].come_back());
+            send(&tickets[resent], "next").await;
+        }
 
-        tickets[3].come_back();
-        send(&tickets[3], "next").await;
-        assert!(tickets[2].is_overtaken());
+        assert!(tickets[2].come_back());
+        assert!(tickets[0].come_back());
+    }
+
+    #[tokio::test]
+    async fn requests_that_pass_a_former_provider_do_not_overtake_each_other() {
+        let order = CallOrder::default();
+        let tickets = [(); 3].map(|()| order.enter());
+        send(&tickets[0], "former").await;
+        send(&tickets[1], "next").await;
+        send(&tickets[2], "next").await;
+
+        assert!(!tickets[1].come_back());
+        assert!(tickets[0].come_back());
     }
 }
