@@ -1,6 +1,7 @@
 //! The requests of clients and their outcomes, as the clients saw them.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -24,8 +25,8 @@ struct Book {
     losses: u32,
     /// When all processes had ended, the last time.
     died_us: Option<u64>,
-    /// When the last restore of each table began.
-    restored_us: BTreeMap<String, u64>,
+    /// When the last restore of each table ran. A restore that was not acknowledged has no end.
+    restored_us: BTreeMap<String, Range<u64>>,
 }
 
 /// One operation of one client. A client runs one operation at a time; one that dies, or does not learn the
@@ -179,11 +180,19 @@ impl ClientLog {
     /// Notes that a restore of this table begins.
     pub(crate) fn note_restore(&self, table: &str) {
         let now_us = self.now_us();
-        self.book().restored_us.insert(table.to_owned(), now_us);
+        self.book().restored_us.insert(table.to_owned(), now_us..u64::MAX);
     }
 
-    /// When the last restore of each table began.
-    pub(crate) fn restored_us(&self) -> BTreeMap<String, u64> {
+    /// Notes that the last restore of this table was acknowledged.
+    pub(crate) fn note_restored(&self, table: &str) {
+        let now_us = self.now_us();
+        if let Some(restore_us) = self.book().restored_us.get_mut(table) {
+            restore_us.end = now_us;
+        }
+    }
+
+    /// When the last restore of each table ran.
+    pub(crate) fn restored_us(&self) -> BTreeMap<String, Range<u64>> {
         self.book().restored_us.clone()
     }
 

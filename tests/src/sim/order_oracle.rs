@@ -1,6 +1,7 @@
 //! Checks that a caller's writes keep their order. The versions of all tables ascend together, so they show the order of the log.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::client_log::{End, Operation, Reply, What};
 
@@ -31,13 +32,16 @@ pub(super) fn check(operations: &[Operation], of_elements: &BTreeMap<u64, u64>) 
     Ok(())
 }
 
-/// Exempts the writes that a restore may have written again: their records have the version of the restore.
+/// Lets each unknown write that a restore may have written again end with that restore, whose version its record has.
 ///
 /// Limit: a restore is a write of its own (errors.md, "The order of a caller's writes").
-pub(super) fn exempt_restored(operations: &mut [Operation], restored_us: &BTreeMap<String, u64>) {
+pub(super) fn extend_to_restores(operations: &mut [Operation], restored_us: &BTreeMap<String, Range<u64>>) {
     for operation in operations {
-        if restored_us.get(operation.table).is_some_and(|at_us| operation.began_us <= *at_us) {
-            operation.caller = None;
+        if let Some(restore_us) = restored_us.get(operation.table)
+            && operation.began_us <= restore_us.start
+            && let Some(End { at_us, reply: Reply::Unknown }) = &mut operation.end
+        {
+            *at_us = restore_us.end.max(*at_us);
         }
     }
 }
@@ -90,16 +94,17 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_exempts_only_the_earlier_writes_of_its_table() {
+    fn a_restore_excuses_only_an_earlier_write_of_its_table_and_only_until_its_end() {
         let reversed = BTreeMap::from([(1, 20), (2, 10)]);
-        let after_restore = |table: &str, at_us| {
+        let after_restore = |table: &str, restore_us| {
             let mut operations = [add(1, 1, 10, Reply::Unknown), add(1, 2, 20, Reply::Done)];
-            exempt_restored(&mut operations, &BTreeMap::from([(table.to_owned(), at_us)]));
+            extend_to_restores(&mut operations, &BTreeMap::from([(table.to_owned(), restore_us)]));
             check(&operations, &reversed)
         };
 
-        assert!(after_restore("disc_event", 30).is_ok());
-        assert!(after_restore("disc_event", 9).is_err());
-        assert!(after_restore("ram_event", 30).is_err());
+        assert!(after_restore("disc_event", 30..40).is_ok());
+        assert!(after_restore("disc_event", 16..19).is_err());
+        assert!(after_restore("disc_event", 9..40).is_err());
+        assert!(after_restore("ram_event", 30..40).is_err());
     }
 }

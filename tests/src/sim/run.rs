@@ -294,8 +294,8 @@ impl Run {
             oracle::check_dead(&operations, died_us, &holdings)?;
         }
 
-        // `check_dead` needs the callers that this removes.
-        super::order_oracle::exempt_restored(&mut operations, &self.stage.ledger.restored_us());
+        // `check_dead` needs the times that this changes.
+        super::order_oracle::extend_to_restores(&mut operations, &self.stage.ledger.restored_us());
         oracle::check(&operations, self.stage.ledger.losses(), &holdings)
     }
 

@@ -68,6 +68,10 @@ async fn replace_tables(session: &Session, details: &StatusDetails, restore: &Ad
         on_existing: OnExisting::Replace,
     };
     session.client().restore(&file, &options, |_| {}).await?;
+    for table in restore.tables.values() {
+        session.client_log.note_restored(table.as_str());
+    }
+
     std::fs::remove_file(file)?;
     session.count("advice followed: backup and restore", 1);
     Ok(())
