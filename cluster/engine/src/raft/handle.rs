@@ -298,6 +298,11 @@ impl RaftHandle {
         }
     }
 
+    /// Whether this node has led a majority within `within_ms`, or has heard from a leader that did.
+    pub fn has_had_leader(&self, within_ms: u64) -> bool {
+        self.hearing(within_ms).leader(self.node()).is_some() || self.majority.has_led(runtime::ms(within_ms))
+    }
+
     /// Whether this node's log is known to match the quorum's: it is a voter, or its last entry has the term of a
     /// leader with a majority that it heard from within `within_ms`. That term must be at least `known_term`,
     /// which another node reports: the last leader may have been heard just before all voters lost power.

@@ -37,6 +37,8 @@ pub(super) struct MajorityWatch {
     commits: Arc<Mutex<Commits>>,
     /// How long entries may wait while nothing is committed: as long as their callers wait for them.
     commits_within: Duration,
+    /// When this node last reported, as the leader, that a majority answers.
+    led_at: Arc<Mutex<Option<Instant>>>,
 }
 
 impl MajorityWatch {
@@ -46,6 +48,7 @@ impl MajorityWatch {
             within: runtime::ms(config.election_ms),
             commits: Arc::default(),
             commits_within: config.write_timeout(),
+            led_at: Arc::default(),
         }
     }
 
@@ -69,7 +72,17 @@ impl MajorityWatch {
             let metrics = metrics.borrow_watched();
             (majority_answered(&metrics, self.within), acknowledged_by(&metrics, follower))
         };
-        LeaderReport { majority_answers: is_answered && self.commits(), acknowledged }
+
+        let majority_answers = is_answered && self.commits();
+        if majority_answers {
+            *self.led_at.lock() = Some(runtime::now());
+        }
+        LeaderReport { majority_answers, acknowledged }
+    }
+
+    /// Whether this node has led a majority within the given time, also if the node has stepped down since.
+    pub(super) fn has_led(&self, within: Duration) -> bool {
+        self.led_at.lock().is_some_and(|at| runtime::now().saturating_duration_since(at) < within)
     }
 
     /// Whether entries are committed, if there are any to commit.

@@ -108,13 +108,17 @@ impl Resolver {
             self.lease.release(node).await;
         }
         self.guards_lease = guards_lease;
+
+        // The winners release the lease once they have removed this side. They can also remove the majority of a role.
+        let must_not_ask = may_be_removed && !self.lease.is_held();
         let stable_for = match partition {
             Partition::None if guards_lease && self.lease.hold(node, members).await == Some(false) => {
                 return lost_lease();
             }
             Partition::None => return Verdict::Whole,
             Partition::Changing
-                if self.lease.was_granted() && self.lease.hold(node, members).await != Some(true) =>
+                if self.lease.was_granted()
+                    && (must_not_ask || self.lease.hold(node, members).await != Some(true)) =>
             {
                 return lost_lease();
             }
@@ -130,8 +134,7 @@ impl Resolver {
             Decision::AskLease { is_majority: false } if stable_for < MINORITY_DELAY => {
                 return Verdict::Undecided;
             }
-            // The winners release the lease once they have removed this side. They can also remove the majority of a role.
-            Decision::AskLease { .. } if may_be_removed && !self.lease.is_held() => false,
+            Decision::AskLease { .. } if must_not_ask => false,
             Decision::AskLease { is_majority: false } if node.lifecycle.is_down() => false,
             Decision::AskLease { is_majority } => match self.lease.hold(node, members).await {
                 None if is_majority && stable_for < LEASE_PATIENCE && !self.lease.was_granted() => {
@@ -168,8 +171,7 @@ async fn note_gone_voters(replica: &Arc<Replica>, members: &mut [Participant]) -
 
 /// Whether this node has been out of contact for so long that autoclean may have removed it.
 fn may_be_removed(replica: &Replica, members: &[Participant]) -> bool {
-    let is_silent =
-        |ms: u64| replica.raft().is_none_or(|raft| raft.hearing(ms / 2).leader(replica.node()).is_none());
+    let is_silent = |ms: u64| replica.raft().is_none_or(|raft| !raft.has_had_leader(ms / 2));
     replica.config.membership.autoclean_ms.is_some_and(is_silent)
         && is_majority_of_voters(members, |member| !member.is_reachable)
 }

@@ -91,6 +91,19 @@ fn the_majority_of_a_role_does_not_take_the_lease_after_autoclean_has_removed_it
 }
 
 #[test]
+fn a_former_leader_takes_the_lease_long_before_autoclean() {
+    let mut sides = formed(3, DowningStrategy::LeaseMajority, |config| {
+        config.membership.autoclean_ms = Some(86_400_000);
+    });
+    assert_eq!(sides.fleet.node(0).leader(), Some(sides.fleet.member(0, 0).name));
+
+    sides.fleet.world.partition(&[0]);
+    [1, 2].into_iter().for_each(|host| sides.fleet.world.machine(host).stop());
+    sides.fleet.pass(12_000);
+    assert!(sides.running().contains(&0));
+}
+
+#[test]
 fn a_frozen_holder_does_not_renew_the_lease_after_autoclean_has_removed_it() {
     let mut sides =
         formed(3, DowningStrategy::LeaseMajority, |config| config.membership.autoclean_ms = Some(20_000));
