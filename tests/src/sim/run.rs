@@ -2,6 +2,7 @@
 
 mod forming;
 mod long_absence;
+mod lost_quorum;
 mod operated;
 mod outside_clients;
 mod stalled_leader;
@@ -240,6 +241,18 @@ impl Run {
 
     /// Ends all faults, and waits until every machine is a member that serves.
     fn heal(&mut self) -> Result<(), String> {
+        if self.heals()? { Ok(()) } else { Err(self.why_not_healed()) }
+    }
+
+    fn why_not_healed(&self) -> String {
+        let nodes = self.stage.world.diagnosis();
+        let sound = self.stage.situation().sound;
+        let commands = self.operator.as_ref().map(Operator::diagnosis).unwrap_or_default();
+        format!("not healed within {HEALING_MS} ms: {nodes}\nsound machines: {sound:?}\n{commands}")
+    }
+
+    /// As `heal`, but returns whether the time has sufficed. An error is a broken invariant.
+    fn heals(&mut self) -> Result<bool, String> {
         for fault in self.faults.all_ends() {
             self.apply(&fault)?;
         }
@@ -250,12 +263,7 @@ impl Run {
         let deadline = self.stage.world.now_ms() + HEALING_MS;
         while !self.stage.is_healed() || self.operator.as_ref().is_some_and(|it| !it.is_done(&self.stage)) {
             if self.stage.world.now_ms() > deadline {
-                let nodes = self.stage.world.diagnosis();
-                let sound = self.stage.situation().sound;
-                let commands = self.operator.as_ref().map(Operator::diagnosis).unwrap_or_default();
-                return Err(format!(
-                    "not healed within {HEALING_MS} ms: {nodes}\nsound machines: {sound:?}\n{commands}"
-                ));
+                return Ok(false);
             }
             self.stage.bring_back();
             self.follow_advice();
@@ -268,7 +276,7 @@ impl Run {
                 self.step()?;
             }
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Lets the clients end, reads everything on every node, and checks it.

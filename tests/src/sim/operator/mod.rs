@@ -31,6 +31,7 @@ mod requests;
 mod session;
 mod swarm;
 
+pub(super) use advice::last_resort;
 pub(super) use badges::prepare_badges;
 pub(super) use driver::Operator;
 pub(super) use held_tables::{hold_only_list, with_list};

@@ -43,7 +43,9 @@ impl Run {
         if random.once_in(2) {
             self.test_the_status(&swarm, &mut random)?;
         }
-        self.heal()?;
+        if !self.heals()? {
+            return self.check_lost_quorum();
+        }
         if swarm.has_slow_disks() {
             self.keep_a_leader()?;
             for host in self.hosts() {
@@ -252,7 +254,11 @@ impl Run {
     }
 
     /// Runs a command at a node, and lets time pass until it has ended. The outer error is a broken invariant.
-    fn command<T, F>(&mut self, host: Host, command: impl FnOnce(Session) -> F) -> Result<Attempt<T>, String>
+    pub(super) fn command<T, F>(
+        &mut self,
+        host: Host,
+        command: impl FnOnce(Session) -> F,
+    ) -> Result<Attempt<T>, String>
     where
         T: Send + 'static,
         F: Future<Output = Attempt<T>> + Send + 'static,

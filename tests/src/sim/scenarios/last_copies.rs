@@ -15,6 +15,7 @@ use super::dropped_calls::{in_time, node};
 use super::rescue_advice::while_clients_stop;
 use crate::sim::network::Host;
 use crate::sim::pace::Pace;
+use crate::sim::restores::recoveries::recover_offline;
 use crate::sim::world::World;
 use crate::tables::{DiscWord, RamWord};
 
@@ -230,6 +231,37 @@ fn beside_an_outdated_holder_either_voter_comes_back_after_a_crash_of_its_machin
         assert!(has_elected);
         write(&mut world, crashed, "later");
     }
+}
+
+/// A voter that has lost its data needs a commit to rejoin, and the holder takes no entries.
+#[test]
+fn beside_an_outdated_holder_the_advised_recovery_from_a_lost_voter_keeps_the_copy() {
+    let mut world = cluster_with_outdated_holder();
+    world.machine(1).kill();
+    world.machine(1).disk.wipe();
+    world.start(1, Some(0));
+    world.wait(10_000, |_| false);
+
+    let step = next_step(&mut world, 0);
+    assert_eq!(step.code, "no-quorum");
+    let mut advised = outline(&step.last_resort);
+    advised.retain(|action| ["back-up n3", "recover n1", "restore n3"].contains(&action.as_str()));
+    assert_eq!(advised, ["back-up n3", "recover n1", "restore n3"], "{step:#?}");
+
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("backup");
+    let options = BackupOptions { tables: vec![table()], read: ReadMode::Local };
+    in_time(&mut world, HOLDER, |node| async move { node.backup(file, &options).await }).unwrap();
+    (0..3).for_each(|host| world.machine(host).kill());
+
+    recover_offline(world.machine(0)).unwrap();
+    world.start(0, None);
+    assert!(world.wait(30_000, |world| node(world, 0).is_some_and(|node| node.is_leader())));
+
+    let file = folder.path().join("backup");
+    let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
+    in_time(&mut world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
+    await_records(&mut world, 1, 1);
 }
 
 #[test]
