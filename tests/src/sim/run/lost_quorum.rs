@@ -3,6 +3,7 @@
 //! Limit: a voter that keeps an outdated last copy is out of the quorum, so the loss of one more voter may need a recovery
 //! (rare-failures.md, "Bringing back a table that waits"). The model does not follow a recovery; the trial `on-call` does.
 
+use tabularaft::NodeName;
 use tabularaft::admin::AdvisedAction;
 use tabularaft::schema::Table;
 
@@ -23,16 +24,7 @@ impl Run {
         }
         advised.retain(|actions| !actions.is_empty());
 
-        let keeps_the_copy = |actions: &Vec<AdvisedAction>| {
-            let steps =
-                actions.iter().filter(|action| action.node == holder_name || action.code == "recover");
-            let codes = steps.map(|action| action.code.as_str());
-            codes
-                .filter(|code| ["back-up", "recover", "restore"].contains(code))
-                .take(3)
-                .eq(["back-up", "recover", "restore"])
-        };
-        if advised.is_empty() || !advised.iter().all(keeps_the_copy) {
+        if advised.is_empty() || !advised.iter().all(|actions| keeps_copy_of(&holder_name, actions)) {
             return Err(format!(
                 "no way out keeps the copy of {holder_name}: {advised:?}\n{}",
                 self.why_not_healed()
@@ -68,6 +60,19 @@ impl Run {
                     && !others.clone().any(|machine| has_loaded(machine, table))
             })
     }
+}
+
+/// Whether the cluster is recovered from the holder, or the holder's copy is saved before the recovery and restored after it.
+fn keeps_copy_of(holder: &NodeName, actions: &[AdvisedAction]) -> bool {
+    let Some(recovery) = actions.iter().position(|action| action.code == "recover") else { return false };
+    let (before, after) = actions.split_at(recovery);
+
+    after[0].node == *holder
+        || (has_action(before, "back-up", holder) && has_action(after, "restore", holder))
+}
+
+fn has_action(actions: &[AdvisedAction], code: &str, node: &NodeName) -> bool {
+    actions.iter().any(|action| action.code == code && action.node == *node)
 }
 
 /// The last purged entry and the last entry of a running node's log.

@@ -244,24 +244,16 @@ fn beside_an_outdated_holder_the_advised_recovery_from_a_lost_voter_keeps_the_co
 
     let step = next_step(&mut world, 0);
     assert_eq!(step.code, "no-quorum");
-    let mut advised = outline(&step.last_resort);
-    advised.retain(|action| ["back-up n3", "recover n1", "restore n3"].contains(&action.as_str()));
-    assert_eq!(advised, ["back-up n3", "recover n1", "restore n3"], "{step:#?}");
+    let advised = outline(while_clients_stop(&step));
+    assert_eq!(advised[..6], ["back-up n1", "stop n1", "stop n3", "recover n3", "start n3", "restore n1"]);
 
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("backup");
-    let options = BackupOptions { tables: vec![table()], read: ReadMode::Local };
-    in_time(&mut world, HOLDER, |node| async move { node.backup(file, &options).await }).unwrap();
-    (0..3).for_each(|host| world.machine(host).kill());
-
-    recover_offline(world.machine(0)).unwrap();
-    world.start(0, None);
-    assert!(world.wait(30_000, |world| node(world, 0).is_some_and(|node| node.is_leader())));
-
-    let file = folder.path().join("backup");
-    let options = RestoreOptions { on_existing: OnExisting::Replace, ..RestoreOptions::default() };
-    in_time(&mut world, 0, |node| async move { node.restore(file, &options).await }).unwrap();
-    await_records(&mut world, 1, 1);
+    world.machine(1).kill();
+    stop(&mut world, 0);
+    stop(&mut world, HOLDER);
+    recover_offline(world.machine(HOLDER)).unwrap();
+    world.start(HOLDER, None);
+    assert!(world.wait(30_000, |world| is_ready(world, HOLDER) && records(world, HOLDER) == Some(1)));
+    write(&mut world, HOLDER, "later");
 }
 
 #[test]
