@@ -67,7 +67,7 @@ fn keeps_copy_of(holder: &NodeName, actions: &[AdvisedAction]) -> bool {
     let Some(recovery) = actions.iter().position(|action| action.code == "recover") else { return false };
     let (before, after) = actions.split_at(recovery);
 
-    after[0].node == *holder
+    has_action(after, "recover", holder)
         || (has_action(before, "back-up", holder) && has_action(after, "restore", holder))
 }
 
