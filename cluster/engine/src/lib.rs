@@ -18,6 +18,7 @@ pub mod transport;
 pub mod config;
 pub mod copy_safety;
 pub mod error;
+pub mod findings;
 pub mod raft;
 pub mod replica;
 pub mod rpc;

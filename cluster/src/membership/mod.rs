@@ -9,10 +9,10 @@ pub(crate) mod downing;
 pub(crate) mod drain;
 pub(crate) mod failure_detector;
 pub(crate) mod formation;
-pub(crate) mod history;
 pub(crate) mod recover;
 pub(crate) mod roster;
 pub(crate) mod rules;
+pub(crate) mod standing;
 pub(crate) mod state;
 
 pub use changes::LocalData;

@@ -15,7 +15,6 @@ pub(crate) mod health;
 pub(crate) mod journal;
 pub(crate) mod lifecycle;
 mod missing_files;
-pub(crate) mod old_files;
 pub(crate) mod readiness;
 pub(crate) mod reason;
 pub(crate) mod running;

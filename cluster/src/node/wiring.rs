@@ -16,6 +16,8 @@ pub(crate) struct Wiring {
     pub(crate) run_again: fn(&Arc<NodeShared>) -> BoxFuture<'_, bool>,
     /// Joins again through this peer under a new id, for the tasks of an incarnation that must not continue.
     pub(crate) rejoin: for<'a> fn(&'a Arc<NodeShared>, &'a str) -> Joining<'a>,
+    /// Why the node, with this replica, does not take part in Raft.
+    pub(crate) why_excluded: fn(&NodeShared, &Replica) -> Option<String>,
     /// Stops all parts of the node in order. With `true` the node also leaves its cluster.
     pub(crate) stop: fn(&NodeShared, bool) -> BoxFuture<'_, ()>,
     /// Releases the node's locks.

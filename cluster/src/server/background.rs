@@ -21,17 +21,19 @@ use crate::membership::changes::deleted_records::DeletedRecords;
 use crate::membership::changes::departure_check::DiskSurvey;
 use crate::membership::changes::held_tables::HeldTables;
 use crate::membership::changes::incarnation::run_again;
-use crate::membership::changes::incarnation_check::IncarnationCheck;
-use crate::membership::changes::removal_watch::RemovalWatch;
 use crate::membership::changes::remove::MemberChanges;
-use crate::membership::changes::{LocalData, disk_recovery, diverged_copy, join};
-use crate::membership::history::comparison;
+use crate::membership::changes::{LocalData, join};
 use crate::membership::roster::autopilot::Autopilot;
 use crate::membership::roster::full_volumes::FullVolumes;
 use crate::membership::roster::own_status::OwnStatus;
 use crate::membership::roster::placement::Placement;
 use crate::membership::roster::settings_drift;
 use crate::membership::roster::upgrade::LevelOnDisk;
+use crate::membership::standing::history::comparison;
+use crate::membership::standing::incarnation_check::IncarnationCheck;
+use crate::membership::standing::node_standing::NodeStanding;
+use crate::membership::standing::removal_watch::RemovalWatch;
+use crate::membership::standing::{disk_recovery, diverged_copy};
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 use crate::node::wiring::{When, Wiring};
@@ -86,6 +88,7 @@ pub(super) static WIRING: Wiring = Wiring {
     spawn_tasks,
     run_again: |node| run_again(node).boxed(),
     rejoin: |node, peer| join(node, peer, LocalData::Discard, Reason::Rejoin).boxed(),
+    why_excluded: |node, replica| NodeStanding::with(node, Some(replica)).why_excluded(),
     stop: |node, leaves| stop::stop(node, leaves).boxed(),
     end_lock_session: |node| crate::coordination::locks::keeper::end_session(node).boxed(),
     finish_calls: |node| node.coordination.services.calls.finish().boxed(),

@@ -14,6 +14,7 @@ use crate::membership::changes::incarnation::{bootstrap, start_replica};
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::changes::{self, LocalData};
 use crate::membership::rules::starting::{JoinFlag, StartAction, StartFacts, StoredRole, start_action};
+use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::readiness;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;
@@ -60,7 +61,7 @@ impl NodeBuilder {
                 boot_tables::check_tables(inner, &wanted).await?;
                 boot_tables::update_tables(inner, wanted, false).await?;
                 // A leftover `--join` does not say which of two histories an operator wants.
-                match join.filter(|_| inner.storage.why_stopped_for_old_files().is_none()) {
+                match join.filter(|_| !NodeStanding::of(inner).is_stopped_for_old_files()) {
                     Some(peer) => self.consider_join(inner, stored_role::of(&replica), peer).await,
                     None => Ok(()),
                 }

@@ -25,12 +25,14 @@ use crate::admin::handlers::watch_elsewhere;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::AdminReply;
 use crate::data::ddl::compare;
+use crate::membership::changes;
 use crate::membership::changes::leader_answer::answer_of;
-use crate::membership::changes::removal_watch::{accept_removal, other_members};
-use crate::membership::changes::{self, incarnation_check};
 use crate::membership::failure_detector::prober;
-use crate::membership::history::summary::HistorySummary;
 use crate::membership::roster::{details, leadership};
+use crate::membership::standing::history::summary::HistorySummary;
+use crate::membership::standing::incarnation_check;
+use crate::membership::standing::node_standing::NodeStanding;
+use crate::membership::standing::removal_watch::{accept_removal, other_members};
 use crate::node::health;
 use crate::node::shared::NodeShared;
 
@@ -279,14 +281,15 @@ async fn presence(node: &NodeShared, replica: &Replica) -> Presence {
     } else {
         replica.leadership.borrow().leader()
     };
+    let standing = NodeStanding::with(node, Some(replica));
     // The log of another history says nothing about the cluster's entries or voters.
-    let has_old_files = node.storage.why_stopped_for_old_files().is_some();
+    let has_old_files = standing.is_stopped_for_old_files();
     let last = replica.last_position().filter(|_| !has_old_files);
 
     Presence {
         node: replica.node(),
-        crash_recovering: replica.raft().is_none(),
-        crashed: replica.crash_state.began_after_crash() || has_old_files,
+        crash_recovering: !standing.has_started_raft(),
+        crashed: standing.may_lack_entries || has_old_files,
         stopping: node.is_stopping() || node.membership.is_rebuild,
         diskless: node.storage.is_diskless(),
         leader,

@@ -15,8 +15,7 @@ pub(super) fn refuse_voter_that_must_not_vote(
     replica: &Replica,
 ) -> Result<(), StartError> {
     // What is committed may not be applied yet, so the newest voters in the log count.
-    let newest =
-        replica.crash_state.remembered.get().map(|known| known.newest.as_slice()).unwrap_or_default();
+    let newest = replica.stored_voters.get().map(|known| known.newest.as_slice()).unwrap_or_default();
     let is_one_of_several = newest.iter().any(|set| set.len() > 1 && set.contains_key(&replica.node()));
     if config.voter || !is_one_of_several {
         return Ok(());

@@ -42,6 +42,10 @@ pub enum Cause {
     BeforeRecovery,
     /// An HTTP status 429 is about tokens, and not about load.
     WrongTokens,
+    /// A node's membership has ended because of old files. The words begin the reason in the identity file.
+    OldFiles,
+    /// The same for the second of two nodes on copies of one data directory.
+    RefusedCopy,
 }
 
 impl Cause {
@@ -58,6 +62,8 @@ impl Cause {
             Self::TooManyClients => " takes no more clients: ",
             Self::BeforeRecovery => "recovered",
             Self::WrongTokens => "wrong tokens",
+            Self::OldFiles => "stopped for its old files",
+            Self::RefusedCopy => "refused, because",
         }
     }
 
@@ -66,7 +72,7 @@ impl Cause {
     pub fn told_by(message: &str, possible: &[Self]) -> Option<Self> {
         possible.iter().copied().find(|cause| match cause {
             Self::Redefined | Self::BusySource => message == cause.words(),
-            Self::DiskFull => message.starts_with(cause.words()),
+            Self::DiskFull | Self::OldFiles | Self::RefusedCopy => message.starts_with(cause.words()),
             Self::Reshaped => message.ends_with(cause.words()),
             _ => message.contains(cause.words()),
         })
@@ -106,6 +112,17 @@ mod tests {
             let sample = &released[format!("{cause:?}")];
             assert_eq!(sample["words"], cause.words());
             assert_eq!(Cause::told_by(sample["message"].as_str().unwrap(), &ALL), Some(cause));
+        }
+    }
+
+    #[test]
+    fn the_stored_reasons_of_release_0_1_5_keep_their_causes() {
+        for (reason, cause) in [
+            ("stopped for its old files: n1@host (log index 9) has another history", Some(OldFiles)),
+            ("refused, because n1@host already runs at 10.0.0.1:7100", Some(RefusedCopy)),
+            ("removed from the cluster at log index 9", None),
+        ] {
+            assert_eq!(Cause::told_by(reason, &[OldFiles, RefusedCopy]), cause);
         }
     }
 

@@ -21,22 +21,21 @@ use std::sync::Arc;
 use openraft::raft::AppendEntriesRequest;
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Position, Store};
-use tokio::sync::watch;
 
 use super::types::{LogId, TypeConfig, Vote, position};
 use crate::base::simulation::{self, Mutation};
+use crate::findings::Findings;
 
 /// Compares what leaders send with what this node holds.
 pub(super) struct DivergenceCheck {
     store: Arc<Store>,
     log: RaftLog,
-    /// The leader whose entries contradict those that this node has applied.
-    contradicted_by: watch::Sender<Option<u64>>,
+    findings: Arc<Findings>,
 }
 
 impl DivergenceCheck {
-    pub(super) fn new(store: Arc<Store>, log: RaftLog, contradicted_by: watch::Sender<Option<u64>>) -> Self {
-        Self { store, log, contradicted_by }
+    pub(super) fn new(store: Arc<Store>, log: RaftLog, findings: Arc<Findings>) -> Self {
+        Self { store, log, findings }
     }
 
     /// Records the leader's term in the store, before its entries are applied.
@@ -84,7 +83,7 @@ impl DivergenceCheck {
             return false;
         }
         simulation::mark!("node that had applied what the quorum forgot");
-        self.contradicted_by.send_replace(Some(leader));
+        self.findings.contradicted_by.send_replace(Some(leader));
         true
     }
 

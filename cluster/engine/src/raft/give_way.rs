@@ -104,7 +104,7 @@ impl RaftHandle {
     /// Whether this node would do better than a stalled leader.
     pub(super) fn can_work(&self) -> bool {
         let has_slow_disk = self.times.last_sync().is_some_and(|took| took >= self.stalls.hung_after);
-        let may_lead = !self.required_log.is_set() && self.status().fatal.is_none();
+        let may_lead = self.findings.allows_candidacy() && self.status().fatal.is_none();
         self.stalls.longest().is_none() && !has_slow_disk && may_lead
     }
 

@@ -23,7 +23,6 @@ use super::log_filter::LogFilter;
 use super::network::Network;
 use super::pacing::Pacing;
 use super::read_confirmation::ReadConfirmations;
-use super::required_log::RequiredLog;
 use super::restored_log::RestoredLogCheck;
 use super::stall::StallWatch;
 use super::state_machine::StateMachine;
@@ -32,6 +31,7 @@ use crate::base::runtime::Boxed;
 use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
 use crate::error::ReadError;
+use crate::findings::Findings;
 
 /// How long a purge waits for a follower that still receives the entries.
 const PURGE_WAIT_MS: u64 = 1_000;
@@ -71,7 +71,7 @@ pub struct RaftHandle {
     pub(super) metrics: MetricsReceiver,
     /// openraft's own switch holds back only the elections after a timeout.
     pub(super) may_campaign: Arc<AtomicBool>,
-    pub(super) required_log: RequiredLog,
+    pub(super) findings: Arc<Findings>,
     pub(super) heard: HeardLeaders,
     /// When and why the last snapshot was given up for lack of room.
     pub(super) refused_snapshot: Arc<Mutex<Option<(std::time::Instant, String)>>>,

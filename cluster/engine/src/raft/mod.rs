@@ -17,7 +17,7 @@
 //!   after a copy (`RaftHandle::purge_behind` in `handle.rs`).
 //! - A learner that has applied entries which the voters have lost copies its tables again. A learner serves
 //!   no copies until it has an entry of the current leader (`divergence.rs`,
-//!   `membership/changes/diverged_copy.rs`; decision 0010).
+//!   `membership/standing/diverged_copy.rs`; decision 0010).
 
 mod abstention;
 mod applied;
@@ -46,7 +46,6 @@ mod offline_apply;
 mod pacing;
 mod pipeline;
 mod read_confirmation;
-mod required_log;
 mod restored_log;
 mod role_watch;
 mod runtime;
@@ -77,7 +76,6 @@ pub use leadership::Leadership;
 pub use log_store::{sync_every_entry, sync_log, vote_only_after};
 pub(crate) use offline_apply::{StoredVoters, last_changes, read_batches};
 pub use offline_apply::{replay, voters_of};
-pub(crate) use required_log::RequiredLog;
 pub use server::RaftSession;
 pub(crate) use snapshot::Offering;
 pub(crate) use snapshot_offer::{SnapshotAnswer, SnapshotOffer};

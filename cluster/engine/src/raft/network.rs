@@ -30,6 +30,7 @@ use super::types::{LogId, Peer, TypeConfig, Vote};
 use super::{codec, pipeline};
 use crate::base::logging;
 use crate::base::simulation::{self, Mutation};
+use crate::findings::Findings;
 use crate::rpc::client::Peers;
 use crate::rpc::message::GROUP;
 use crate::transport::{Connection, Lane, Order};
@@ -51,6 +52,7 @@ const VOTE_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(super) peers: Arc<Peers>,
+    pub(super) findings: Arc<Findings>,
     pub(super) offering: Offering,
     pub(super) majority: MajorityWatch,
     pub(super) streams: Arc<Streams>,
@@ -124,9 +126,9 @@ impl Link {
         connected
     }
 
-    /// See [`Peers::uncompared`].
+    /// See [`Findings::uncompared`].
     async fn until_compared(&self) {
-        let mut uncompared = self.network.peers.uncompared.subscribe();
+        let mut uncompared = self.network.findings.uncompared.subscribe();
         let _ = uncompared.wait_for(|members| !members.contains(&self.target)).await;
     }
 
@@ -313,7 +315,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         // It does not wait, because the snapshot holds a view.
-        if self.network.peers.uncompared.borrow().contains(&self.target) {
+        if self.network.findings.uncompared.borrow().contains(&self.target) {
             let why = Unreachable::from_string("the peer's history is not compared yet");
             return Err(StreamingError::Unreachable(why));
         }

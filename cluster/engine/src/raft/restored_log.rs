@@ -1,6 +1,6 @@
 //! Detects at the first message of a leader that this node's log was restored from an older copy.
 //!
-//! A start asks the members for that (`membership::incarnation_check`). But only the leader knows what the node has
+//! A start asks the members for that (`membership/standing/incarnation_check.rs`). But only the leader knows what the node has
 //! acknowledged, and it may answer too late, or have joined after the copy was made.
 
 use parking_lot::Mutex;

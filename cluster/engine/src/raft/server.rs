@@ -107,7 +107,7 @@ async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Rep
         // The node neither votes nor acknowledges until it has rejoined.
         _ if handle.outdated_in().is_some() => None,
         RaftMessage::Vote(request) | RaftMessage::PreVote(request)
-            if !handle.required_log.is_reached_by(request.last) =>
+            if !handle.findings.allows_vote_for(request.last) =>
         {
             None
         }
@@ -131,7 +131,7 @@ async fn answer_transfer(
 ) -> Option<RaftAnswer> {
     if *request.to_node_id() != handle.node() {
         handle.times.note_hand_over(request.from_leader().leader_id.term);
-    } else if handle.required_log.is_set() {
+    } else if !handle.findings.allows_candidacy() {
         return None;
     }
     let answer = handle.raft.handle_transfer_leader(request).await.ok()?;

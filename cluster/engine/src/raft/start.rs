@@ -21,13 +21,13 @@ use super::log_store::{LogStore, saved_vote};
 use super::network::Network;
 use super::pacing::Pacing;
 use super::read_confirmation::ReadConfirmations;
-use super::required_log::RequiredLog;
 use super::restored_log::RestoredLogCheck;
 use super::snapshot::Offering;
 use super::stall::{Decisions, StallWatch};
 use super::state_machine::StateMachine;
 use crate::base::runtime;
 use crate::config::node::NodeConfig;
+use crate::findings::Findings;
 use crate::rpc::client::Peers;
 
 /// What Raft needs to start.
@@ -40,13 +40,11 @@ pub(crate) struct RaftParts {
     pub(crate) offering: Offering,
     pub(crate) applied: AppliedSignals,
     pub(crate) leadership: watch::Sender<Leadership>,
-    /// Receives the leader whose entries contradict what this node has applied.
-    pub(crate) contradicted_by: watch::Sender<Option<u64>>,
     /// The end of the log, if the log should have every entry that this node has acknowledged.
     pub(crate) complete_until: Option<Position>,
     /// Whether this node starts elections; see [`RaftHandle::campaigns`].
     pub(crate) campaigns: bool,
-    pub(crate) required_log: RequiredLog,
+    pub(crate) findings: Arc<Findings>,
     pub(crate) decisions: Decisions,
 }
 
@@ -57,7 +55,8 @@ pub(crate) async fn start(
     let config = openraft_config(&parts.config, parts.campaigns).map_err(failed)?;
     let majority = MajorityWatch::new(&parts.config);
     let applied = parts.applied.index.subscribe();
-    let divergence = DivergenceCheck::new(Arc::clone(&parts.store), parts.log.clone(), parts.contradicted_by);
+    let divergence =
+        DivergenceCheck::new(Arc::clone(&parts.store), parts.log.clone(), Arc::clone(&parts.findings));
     let voted = saved_vote(&parts.log).map_err(failed)?;
     let restored_log =
         RestoredLogCheck::new(parts.complete_until, voted.map_or(0, |vote| vote.leader_id.term));
@@ -69,6 +68,7 @@ pub(crate) async fn start(
     let network = Network {
         pacing: Arc::clone(&pacing),
         peers: Arc::clone(&parts.peers),
+        findings: Arc::clone(&parts.findings),
         offering: parts.offering,
         majority: majority.clone(),
         streams: Arc::default(),
@@ -106,7 +106,7 @@ pub(crate) async fn start(
         log,
         metrics,
         may_campaign: Arc::new(parts.campaigns.into()),
-        required_log: parts.required_log,
+        findings: parts.findings,
         heard: HeardLeaders::default(),
         refused_snapshot: Arc::default(),
         lag: Arc::new(Mutex::new(CommitLag::new(lag_window))),
@@ -146,7 +146,7 @@ fn openraft_config(config: &NodeConfig, campaigns: bool) -> Result<Config, openr
         enable_leader_restore: Some(false),
         enable_elect: campaigns,
         // A leader must not stop because a follower has lost acknowledged entries. Crash rejoin
-        // (`membership::crash_rejoin`) keeps such a follower from electing a leader that lacks them.
+        // (`membership/standing/crash_rejoin.rs`) keeps such a follower from electing a leader that lacks them.
         allow_log_reversion: Some(true),
         ..Config::default()
     }

@@ -20,10 +20,11 @@ use crate::base::runtime::Boxed;
 use crate::base::runtimes::Tasks;
 use crate::config::node::NodeConfig;
 use crate::error::{StartError, WriteError};
+use crate::findings::Findings;
 use crate::raft::{
     AppliedSignals, Decisions, Hearing, Leadership, Offering, RaftHandle, RaftParts, ScopeSignals,
+    StoredVoters,
 };
-use crate::replica::crash_state::CrashState;
 use crate::replica::read_index::ReadIndex;
 use crate::rpc::client::Peers;
 use crate::rpc::leader::LeaderClient;
@@ -96,9 +97,8 @@ pub struct Replica {
     pub scope_signals: ScopeSignals,
     /// The newest applied entry that had to be synced.
     pub last_synced: Arc<Mutex<Option<Position>>>,
-    /// The leader whose entries contradict what this node has applied; see `engine/raft/divergence.rs`.
-    pub contradicted_by: watch::Receiver<Option<NodeId>>,
-    /// Empty while the node must not vote, see `membership/changes/crash_rejoin.rs`.
+    pub findings: Arc<Findings>,
+    /// Empty while the node must not vote, see `membership/standing/crash_rejoin.rs`.
     raft: OnceLock<(RaftHandle, ReadIndex)>,
     /// What [`Replica::start_raft`] starts Raft with; taken once.
     idle: Mutex<Option<Idle>>,
@@ -109,19 +109,21 @@ pub struct Replica {
     /// the request arrived, for each member that this node has admitted.
     pub membership: tokio::sync::Mutex<LiteMap<NodeName, Instant>>,
     pub member_disks: Arc<MemberDisks>,
-    pub crash_state: CrashState,
+    /// The voters that the files named at the start. Set by [`Replica::replay`], and empty after a join.
+    pub stored_voters: OnceLock<StoredVoters>,
+    /// The last start of this node that its files had announced. Set with `stored_voters`.
+    pub former_start: OnceLock<u64>,
+    /// Members whose ids are lost: other nodes run at their addresses, so they will not return under these ids.
+    pub lost_members: Mutex<BTreeSet<NodeId>>,
     /// The reports of the failure detectors.
     pub matrix: watch::Sender<Matrix>,
     /// How long the last answered probe of each watched member took.
     pub round_trips: Mutex<LiteMap<NodeId, Duration>>,
-    /// Why this node is no longer a member of its cluster, if so.
-    removal: OnceLock<String>,
 }
 
 struct Idle {
     applied: AppliedSignals,
     leadership: watch::Sender<Leadership>,
-    contradicted_by: watch::Sender<Option<NodeId>>,
     work: mpsc::Receiver<Work>,
 }
 
@@ -134,7 +136,7 @@ impl Replica {
         let applied_tx = AppliedSignals::at(at);
         let applied = applied_tx.index.subscribe();
         let (leadership_tx, leadership) = watch::channel(Leadership::UNKNOWN);
-        let (contradicted_tx, contradicted_by) = watch::channel(None);
+        let findings = Arc::<Findings>::default();
         let (work, waiting) = mpsc::channel(WORK_WAITING_MAX);
         let (proposer, proposing) = Proposer::new(ProposerParts {
             incarnation,
@@ -178,22 +180,18 @@ impl Replica {
             system_applied: applied_tx.system.subscribe(),
             scope_signals: applied_tx.scopes(),
             last_synced: Arc::clone(&applied_tx.last_synced),
-            contradicted_by,
+            findings,
             raft: OnceLock::new(),
-            idle: Mutex::new(Some(Idle {
-                applied: applied_tx,
-                leadership: leadership_tx,
-                contradicted_by: contradicted_tx,
-                work: waiting,
-            })),
+            idle: Mutex::new(Some(Idle { applied: applied_tx, leadership: leadership_tx, work: waiting })),
             tasks,
             is_pausing: AtomicBool::new(false),
             membership: tokio::sync::Mutex::default(),
             member_disks: Arc::default(),
-            crash_state: CrashState::default(),
+            stored_voters: OnceLock::new(),
+            former_start: OnceLock::new(),
+            lost_members: Mutex::default(),
             matrix: watch::Sender::default(),
             round_trips: Mutex::default(),
-            removal: OnceLock::new(),
         })
     }
 
@@ -204,7 +202,7 @@ impl Replica {
 
     /// The end of the log, unless a machine crash may have shortened it, which `crash_rejoin` handles.
     pub fn complete_until(&self) -> Option<Position> {
-        self.last_position().filter(|_| !self.crash_state.began_after_crash())
+        self.last_position().filter(|_| !self.findings.may_lack_entries())
     }
 
     /// Applies what is known to be committed, for a node that starts without Raft.
@@ -214,9 +212,9 @@ impl Replica {
             let replayed = runtime::blocking(move || crate::raft::replay(&store, &log)).await;
             let failed = |error: &dyn std::fmt::Display| StartError::Raft(error.to_string());
             let remembered = replayed.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
-            let _ = self.crash_state.remembered.set(remembered);
+            let _ = self.stored_voters.set(remembered);
             if let Some(start) = self.store.view().system().starts_of(self.node()).pop() {
-                let _ = self.crash_state.former_start.set(start);
+                let _ = self.former_start.set(start);
             }
             Ok(())
         })
@@ -224,10 +222,9 @@ impl Replica {
 
     /// The voters, as far as this node knows them.
     pub fn electorate(&self) -> Electorate {
-        let newest =
-            || self.crash_state.remembered.get().map(|known| known.newest.clone()).unwrap_or_default();
+        let newest = || self.stored_voters.get().map(|known| known.newest.clone()).unwrap_or_default();
         let sets = self.raft().map_or_else(newest, RaftHandle::voter_sets);
-        Electorate { last: self.last_position(), sets, gone: self.crash_state.gone.lock().clone() }
+        Electorate { last: self.last_position(), sets, gone: self.lost_members.lock().clone() }
     }
 
     /// Starts Raft, and the tasks that read from and write to it. False: it has been started before.
@@ -245,10 +242,9 @@ impl Replica {
                 offering: Offering { sources: Arc::clone(&self.sources), address: self.advertise.clone() },
                 applied: idle.applied,
                 leadership: idle.leadership,
-                contradicted_by: idle.contradicted_by,
                 complete_until: self.complete_until(),
                 campaigns,
-                required_log: self.crash_state.required_log.clone(),
+                findings: Arc::clone(&self.findings),
                 decisions: Decisions::new(Arc::clone(&activity), &self.work),
             };
             let (raft, watching) =
@@ -312,11 +308,11 @@ impl Replica {
     /// Records that the cluster has removed this node: it still serves reads, but rejects writes to replicated
     /// tables.
     pub fn note_removal(&self, reason: String) {
-        let _ = self.removal.set(reason);
+        let _ = self.findings.removal.set(reason);
     }
 
     pub fn removal(&self) -> Option<&str> {
-        self.removal.get().map(String::as_str)
+        self.findings.removal.get().map(String::as_str)
     }
 
     /// Whether the entries that this node has applied are known to match the quorum's.

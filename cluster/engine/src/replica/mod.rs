@@ -30,7 +30,6 @@ pub(crate) mod copy_loader;
 pub mod copy_report;
 mod copy_run;
 pub mod copy_sources;
-pub(crate) mod crash_state;
 pub mod description;
 pub mod disk_failure;
 pub mod failover;

@@ -41,7 +41,7 @@ impl Replica {
 
     /// Whether the files on which this incarnation began name no other voter.
     pub fn began_as_sole_voter(&self) -> bool {
-        self.crash_state.remembered.get().is_some_and(|stored| {
+        self.stored_voters.get().is_some_and(|stored| {
             !stored.newest.is_empty() && stored.newest.iter().all(|voters| voters.keys().eq([&self.node()]))
         })
     }
@@ -128,7 +128,7 @@ async fn may_displace_original(replica: &Replica) -> bool {
         .members
         .get(&replica.node())
         .is_some_and(|own| own.address != replica.advertise);
-    if !has_moved || !replica.crash_state.is_unchecked.load(Ordering::Acquire) {
+    if !has_moved || !replica.findings.is_unchecked.load(Ordering::Acquire) {
         return false;
     }
 

@@ -37,8 +37,6 @@ pub struct Peers {
     /// Empty for a node that only asks whether it may join.
     store: Option<Arc<Store>>,
     book: LearnedAddresses,
-    /// The members that get no Raft message until their history is compared with that of this node.
-    pub uncompared: watch::Sender<Vec<NodeId>>,
 }
 
 /// A member, with the newest address that this node knows of.
@@ -88,15 +86,7 @@ impl Peers {
             None => Arc::new(|_: &str, _: Result<(), &ConnectError>| ()),
         };
         let pool = Pool::new(config.clone(), greeting, observer);
-        Self {
-            pool,
-            faults,
-            config,
-            introduction,
-            store,
-            book: LearnedAddresses::default(),
-            uncompared: watch::Sender::default(),
-        }
+        Self { pool, faults, config, introduction, store, book: LearnedAddresses::default() }
     }
 
     /// Separate connections under the same name, but without a node id. If `cluster_id` is given, only nodes of

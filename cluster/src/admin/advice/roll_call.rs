@@ -25,7 +25,6 @@ use crate::membership::rules::cluster_facts::{
     Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
 };
 use crate::membership::rules::voting;
-use crate::node::old_files::STOPPED_FOR_OLD_FILES;
 use crate::node::shared::NodeShared;
 
 /// The answers of all members to one request for the status.
@@ -107,8 +106,7 @@ impl<'a> RollCall<'a> {
 
     /// Such a peer is as useless to this history as a node of another cluster, and needs the same join.
     pub(super) fn has_old_files(&self, node: NodeId) -> bool {
-        let error = self.report(node).and_then(|report| report.details.last_error.as_ref());
-        node != self.replica.node() && error.is_some_and(|error| error.starts_with(STOPPED_FOR_OLD_FILES))
+        node != self.replica.node() && self.report(node).is_some_and(|report| report.is_stopped_for_old_files)
     }
 
     fn presence(&self, node: NodeId) -> Option<&Presence> {

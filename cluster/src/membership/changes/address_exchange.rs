@@ -46,7 +46,7 @@ impl Reconcile for AddressExchange {
 
 /// When a node checks again whether it is [connected](is_connected). A new leader triggers a check. A leader
 /// that becomes unreachable does not, so there is also a timer.
-pub(super) fn next_look(replica: &Replica) -> Next {
+pub(crate) fn next_look(replica: &Replica) -> Next {
     // The learners of a large cluster would keep the voters busy when these have to elect a leader.
     let is_one_of_many = informants::is_large(replica) && !replica.electorate().has(replica.node());
     match replica.raft().filter(|_| is_one_of_many || is_connected(replica)) {

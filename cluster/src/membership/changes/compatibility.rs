@@ -55,7 +55,7 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     let namesake = system.member_named(&request.name).filter(|(id, _)| Some(*id) != own_id);
     // A joiner at this member's address without the member's id has lost that id, which may still be a voter's.
     if let Some((lost, _)) = namesake.filter(|(_, member)| member.address == request.address) {
-        replica.crash_state.gone.lock().insert(lost);
+        replica.lost_members.lock().insert(lost);
     }
     let ours = Fingerprint::of_tables(view.schema().tables().map(|table| table.def.as_ref()));
     let mut differences = mismatches(ours.pairs().collect(), &request.tables);

@@ -21,8 +21,9 @@ use tabularaft_schema::NodeId;
 use tabularaft_store::{MemberChange, feature_level};
 
 use crate::data::ddl::boot_tables;
-use crate::membership::changes::{crash_rejoin, incarnation_check};
-use crate::membership::history::comparison;
+use crate::membership::standing::history::comparison;
+use crate::membership::standing::node_standing::{FileState, NodeStanding};
+use crate::membership::standing::{crash_rejoin, incarnation_check};
 use crate::node::lifecycle::Lifecycle;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
@@ -65,17 +66,17 @@ pub(crate) fn start_replica<'a>(
         };
         let machine_crashed = opened.machine_crashed;
         let replica = open_replica(node, opened);
-        let identity = node.storage.identity();
-        if let Some(term) = identity.as_ref().and_then(|identity| identity.outdated) {
+        let standing = NodeStanding::with(node, Some(&replica));
+        if let FileState::Outdated { term } = standing.files {
             let voted = tabularaft_engine::raft::vote_only_after(&replica.log, replica.node(), term).await;
             voted.map_err(|error| StartError::Raft(error.to_string()))?;
         }
         // The replay comes first, so that the members in the log are known before any of them is asked.
         replica.replay().await?;
         comparison::hold_entries_back(&replica);
-        if let Some(removal) = identity.and_then(|identity| identity.removed) {
-            tracing::warn!(reason = %removal.reason, "this node is no member of its cluster, and does not vote");
-            replica.note_removal(removal.reason);
+        if let Some(ending) = standing.ending {
+            tracing::warn!(reason = %ending.reason, "this node is no member of its cluster, and does not vote");
+            replica.note_removal(ending.reason);
             node.lifecycle.set_removed(true);
         }
         node.set_replica(&replica);
@@ -83,7 +84,7 @@ pub(crate) fn start_replica<'a>(
             return Ok(replica);
         }
         if machine_crashed {
-            replica.crash_state.note_crash();
+            replica.findings.note_crash();
         }
         if !incarnation_check::passes_at_start(node, &replica).await {
             // The node does not announce itself until a member has confirmed its incarnation.

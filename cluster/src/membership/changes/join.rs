@@ -29,7 +29,8 @@ use super::last_copy;
 use super::local_records::{self, GivenUp};
 use crate::data::ddl::boot_tables;
 use crate::membership::changes::incarnation::{open_replica, start_member_tasks};
-use crate::membership::history::other_leader::sole_voter;
+use crate::membership::standing::old_files;
+use crate::membership::standing::removal_watch::other_members;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;
@@ -70,7 +71,7 @@ struct RetiredFiles {
     retired: Option<Retired>,
     /// Whether the files have records that the cluster may lack.
     has_records: bool,
-    /// See `node/old_files.rs`.
+    /// See `standing/old_files.rs`.
     are_old: bool,
 }
 
@@ -177,7 +178,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
         Reason::Rejoin => Ok(GivenUp::default()),
         _ => local_records::give_up(node, joining.local_data).await,
     };
-    let are_old = node.has_old_files() || (reason == Reason::Rejoin && sole_voter(node).is_some());
+    let are_old = old_files::are_kept(node, reason);
     let former = Former::stop(node).await;
     if reason == Reason::Rejoin {
         former.release_memory();
@@ -272,7 +273,7 @@ async fn join_as_learner(
 async fn be_added(node: &NodeShared, replica: &Arc<Replica>, joining: &Joining) -> Result<(), JoinError> {
     let step = "being added to the raft group";
     // The members that it began with may have left or moved since.
-    let members = [joining.members().to_vec(), super::removal_watch::other_members(replica)].concat();
+    let members = [joining.members().to_vec(), other_members(replica)].concat();
     let added = async {
         let finish = Call::JoinFinish { node: replica.node() };
         loop {
@@ -326,7 +327,7 @@ async fn has_leader(replica: &Replica, members: &[String]) -> bool {
 async fn commit_join(node: &Arc<NodeShared>, retired: &RetiredFiles) -> Result<(), JoinError> {
     let RetiredFiles { retired, has_records, are_old } = retired.clone();
     let decided = on_disk(node, move |node| match has_records {
-        _ if are_old => node.storage.keep_old_files(retired.as_ref()),
+        _ if are_old => old_files::keep(&node.storage, retired.as_ref()),
         true => node.storage.discard_records(retired.as_ref()),
         false => node.storage.discard(retired.as_ref()),
     })

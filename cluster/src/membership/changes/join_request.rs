@@ -12,7 +12,6 @@ use tabularaft_engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest, 
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transport::ConnectError;
 use tabularaft_schema::__private::boot_all;
-use tabularaft_schema::NodeId;
 
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
@@ -178,24 +177,6 @@ fn declared_tables() -> Result<Vec<(String, String)>, JoinError> {
     let pairs = fingerprint.pairs().map(|(key, value)| (key.to_owned(), value.to_owned()));
     let types = boot.tables().filter_map(|def| boot.declaration(&def.name));
     Ok(pairs.chain(types.flat_map(super::compatibility::record_type_pairs)).collect())
-}
-
-/// Whether the cluster knows this node under another id, which the node was given for a rejoin and was killed
-/// before it could use; or whether autoheal applies. `None`: the peer does not answer, or has not applied the removal.
-pub(crate) async fn may_rejoin(node: &NodeShared, id: NodeId, peer: &str) -> Option<bool> {
-    let peers = node.peers_without_id(node.storage.identity().map(|identity| identity.cluster_id));
-    let call = Call::MayRejoin {
-        node: id,
-        name: node.name.clone(),
-        address: node.advertise(),
-        autoheal: node.config.membership.autoheal,
-    };
-    let answer = peers.call_within(peer, &call, 2_000).await;
-    peers.close().await;
-    match answer {
-        Ok(Answer::MayRejoin(may)) => Some(may),
-        _ => None,
-    }
 }
 
 pub(super) fn unreachable(peer: &str, error: PeerError) -> JoinError {

@@ -8,8 +8,9 @@ use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transfer::{CopyError, copies_on_disk};
 use tabularaft_schema::TableId;
 
-use crate::membership::history::other_side::{HistoryAnswer, OtherSide};
 use crate::membership::roster::details::Reported;
+use crate::membership::standing::history::other_side::{HistoryAnswer, OtherSide};
+use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::shared::NodeShared;
 
 /// Before a node replaces its data by that of `peer` in the same cluster: the tables that it has on disk.
@@ -26,7 +27,7 @@ pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<BTreeS
     };
 
     if let HistoryAnswer::Told(other) = history
-        && other.history.is_older_than_that_of(&replica, node.has_old_files())
+        && other.history.is_older_than_that_of(&replica, NodeStanding::of(node).has_old_files())
     {
         return Err(JoinError::NotReady(format!(
             "{peer} lacks changes of the members that this node has; if {peer} runs on restored files, stop that node"

@@ -14,7 +14,7 @@ use tabularaft_store::{MemberStatus, RemovalReason};
 
 use super::former_state::Former;
 use crate::membership::changes::incarnation::bootstrap;
-use crate::membership::changes::removal_watch::other_members;
+use crate::membership::standing::removal_watch::other_members;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;

@@ -18,10 +18,6 @@
 //! - No node gets a vote before the node has loaded every table (`able.rs`, `engine/write/copy_rules.rs`).
 //! - A cluster with disc tables gives up its last disk, or its last voter with a disk, only by a forced
 //!   removal (`departure_check.rs`, `engine/copy_safety.rs`; decision 0049).
-//! - A start on a restored or copied data directory is another incarnation
-//!   (`store/src/data_dir/incarnation.rs`). That incarnation never receives the outcomes of the original's
-//!   requests, and is refused or rejoins (`incarnation_check.rs`, `engine/raft/restored_log.rs`;
-//!   decision 0025).
 
 mod able;
 pub(crate) mod address_exchange;
@@ -30,17 +26,12 @@ pub(crate) mod admit;
 pub(crate) mod api;
 pub(crate) mod compatibility;
 mod copy_hooks;
-pub(crate) mod crash_rejoin;
-pub(crate) mod crash_rejoin_decision;
 pub(crate) mod deleted_records;
 pub(crate) mod departure_check;
-pub(crate) mod disk_recovery;
-pub(crate) mod diverged_copy;
 pub(crate) mod export_tables;
 pub(crate) mod former_state;
 pub(crate) mod held_tables;
 pub(crate) mod incarnation;
-pub(crate) mod incarnation_check;
 pub(crate) mod join;
 pub(crate) mod join_checks;
 mod join_copy;
@@ -50,19 +41,14 @@ mod last_copy;
 pub(crate) mod leader_answer;
 mod leave;
 mod local_records;
-pub(crate) mod not_member;
 pub(crate) mod presence;
-mod rejoin_attempt;
-pub(crate) mod removal_watch;
 pub(crate) mod remove;
-mod stalled_leader;
 pub(crate) mod vote_changes;
 
 pub(crate) use admit::{admit, finish};
 pub(crate) use compatibility::check_joiner;
 pub use export_tables::LocalData;
 pub(crate) use join::{join, join_cluster};
-pub(crate) use join_request::may_rejoin;
 pub(crate) use leave::{
     be_removed, bootstrap_with_retries, give_vote_back, leave, let_vote, member_id, remove_member,
     withdraw_diskless,

@@ -16,7 +16,7 @@ use tabularaft_store::{Effect, Identity, MemberChange, Recovery};
 
 use super::plan::Known;
 use super::{Consequences, Plan, RecoverError, epoch};
-use crate::node::old_files::has_yielded;
+use crate::membership::standing::ending::{Ending, EndingCause};
 use crate::node::storage::{NodeStorage, StorageSeams};
 
 /// A stopped node's data, opened to recover the cluster from it.
@@ -60,8 +60,9 @@ impl Survivor {
         let disk = Arc::clone(&seams.disk);
         let no_node = || RecoverError::NoNode { path: data_dir.to_owned() };
         let identity = Identity::load_from(data_dir, disk.as_ref())?.ok_or_else(no_node)?;
-        if let Some(removal) = identity.removed.as_ref().filter(|removal| !has_yielded(removal)) {
-            return Err(RecoverError::Removed { reason: removal.reason.clone() });
+        // A node that has only yielded to another node was removed by no cluster, so an operator may choose its history.
+        if let Some(Ending { cause: EndingCause::Removed, reason }) = Ending::stored_in(&identity) {
+            return Err(RecoverError::Removed { reason });
         }
         let config = NodeConfig { cluster_name: identity.cluster.clone(), ..NodeConfig::default() };
         let storage = NodeStorage::open(identity.node.clone(), config, Some(data_dir), seams)?;

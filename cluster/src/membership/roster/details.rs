@@ -23,6 +23,8 @@ use crate::membership::changes::held_tables;
 use crate::membership::roster::index_memory;
 use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
+use crate::membership::standing::ending::EndingCause;
+use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::health;
 use crate::node::shared::NodeShared;
 
@@ -64,6 +66,9 @@ pub(crate) struct Reported {
     /// Whether it cannot open its data again, which only an operator can change.
     #[serde(default)]
     pub(crate) is_damaged: bool,
+    /// Whether it is stopped for its old files. Only the words of its last error carry that.
+    #[serde(skip)]
+    pub(crate) is_stopped_for_old_files: bool,
     /// The first of its tables that wait for a member.
     #[serde(default)]
     pub(crate) waiting: Vec<Waiting>,
@@ -128,6 +133,14 @@ impl Reported {
             && self.details.fsync_pending_ms.is_none()
     }
 
+    fn decode(json: &str) -> Option<Self> {
+        let mut reported: Self = serde_json::from_str(json).ok()?;
+
+        let cause = reported.details.last_error.as_deref().map(EndingCause::told_by);
+        reported.is_stopped_for_old_files = cause == Some(EndingCause::OldFiles);
+        Some(reported)
+    }
+
     fn only(details: NodeDetails) -> Self {
         Self {
             details,
@@ -141,6 +154,7 @@ impl Reported {
             is_diskless: false,
             is_out_of_raft: false,
             is_damaged: false,
+            is_stopped_for_old_files: false,
             waiting: Vec::new(),
             declines_vote: false,
             drift: Vec::new(),
@@ -155,6 +169,7 @@ impl Reported {
 
 fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
     let verdict = health::of(node);
+    let own = NodeStanding::with(node, replica);
     let last = replica.and_then(Replica::last_position);
     let (standing, last_error) = standing(node, replica, verdict.disk.clone());
     let details = NodeDetails {
@@ -195,7 +210,8 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         clock_ahead_ms: Some(0),
         is_diskless: node.storage.is_diskless(),
         is_out_of_raft: verdict.why_out_of_raft().is_some(),
-        is_damaged: node.reopening_failure.lock().is_some() && !node.runtimes().failed.borrow().is_empty(),
+        is_damaged: own.reopening_failure.is_some() && !node.runtimes().failed.borrow().is_empty(),
+        is_stopped_for_old_files: own.is_stopped_for_old_files(),
         waiting: replica.map(first_waiting_tables).unwrap_or_default(),
         declines_vote: !node.config.voter,
         drift: replica.map(|replica| drift(node, &replica.store.view())).unwrap_or_default(),
@@ -285,7 +301,7 @@ pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -
         match replica.peers.call_within(&member.address, &Call::Details, within_ms).await {
             // Another node may run at the member's address.
             Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => {
-                let reported = serde_json::from_str(&json).unwrap_or_else(|_| Reported::only(unknown));
+                let reported = Reported::decode(&json).unwrap_or_else(|| Reported::only(unknown));
                 // Releases up to 0.1.2 may leave out whether they have a disk.
                 if reported.cluster_level.is_some() {
                     replica.member_disks.note(member.id, !reported.is_diskless);
@@ -299,15 +315,16 @@ pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -
             // A member that joins has no incarnation yet, and neither has a member that cannot open its data. A member whose
             // rejoin has failed runs under its former id.
             Ok(Answer::Details { json, .. }) => {
-                let theirs =
-                    serde_json::from_str(&json).ok().filter(|it: &Reported| it.details.name == unknown.name);
-                let Some(Reported { details, is_damaged, standing, .. }) = theirs else {
+                let theirs = Reported::decode(&json).filter(|it| it.details.name == unknown.name);
+                let Some(Reported { details, is_damaged, is_stopped_for_old_files, standing, .. }) = theirs
+                else {
                     return Reported::only(unknown);
                 };
                 let problem = details.problem.filter(|_| details.copying.is_empty());
 
                 Reported {
                     is_damaged,
+                    is_stopped_for_old_files,
                     standing,
                     ..Reported::only(NodeDetails {
                         problem,

@@ -19,7 +19,7 @@ use tabularaft_store::Member;
 use super::details;
 use crate::membership::changes::leader_answer::not_leader;
 use crate::membership::changes::presence::presence_of;
-use crate::membership::changes::removal_watch::other_members;
+use crate::membership::standing::removal_watch::other_members;
 
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the choice of a successor waits for the voters' reports. A leader that stops has one second in all.

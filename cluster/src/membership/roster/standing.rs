@@ -12,6 +12,7 @@ use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{Position, TableView};
 
+use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::health::indexes::no_room_text;
 use crate::node::shared::NodeShared;
 
@@ -64,9 +65,9 @@ pub(super) fn standing(
     replica: Option<&Replica>,
     disk_error: Option<String>,
 ) -> (Standing, Option<String>) {
-    let disk_error = node.reopening_failure.lock().clone().or(disk_error);
-    let is_in_raft =
-        replica.is_some_and(|replica| replica.raft().is_some() && replica.own_status().is_some());
+    let own = NodeStanding::with(node, replica);
+    let disk_error = own.reopening_failure.clone().or(disk_error);
+    let is_in_raft = own.has_started_raft() && replica.is_some_and(|replica| replica.own_status().is_some());
     let rejoin_error =
         node.membership.rejoins.lock().last_error.clone().filter(|_| disk_error.is_none() && !is_in_raft);
     let missing_file = node.why_files_missing().filter(|_| disk_error.is_none() && rejoin_error.is_none());
@@ -82,8 +83,7 @@ pub(super) fn standing(
                 Hearing::Majority(_) | Hearing::LeadsMajority
             )
         }),
-        awaits_newer_log: raft.is_some_and(|raft| !raft.may_campaign())
-            && replica.is_some_and(|it| it.crash_state.began_after_crash()),
+        awaits_newer_log: raft.is_some_and(|raft| !raft.may_campaign()) && own.may_lack_entries,
         heard_followers: replica.and_then(heard_followers),
         follower_errors: raft.map(RaftHandle::follower_errors).unwrap_or_default(),
         why_stuck: raft.and_then(why_stuck),
@@ -121,7 +121,10 @@ pub(super) fn standing(
     };
     (
         standing,
-        disk_error.or(rejoin_error).or(missing_file).or_else(|| node.storage.why_stopped_for_old_files()),
+        disk_error
+            .or(rejoin_error)
+            .or(missing_file)
+            .or_else(|| own.why_stopped_for_old_files().map(str::to_owned)),
     )
 }
 

@@ -5,7 +5,7 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_store::TableView;
 
 use super::indexes;
-use super::verdict::{Exclusion, Facts, ReplicaFacts, Verdict, judge};
+use super::verdict::{Facts, ReplicaFacts, Verdict, judge};
 use crate::node::shared::NodeShared;
 
 /// The health of this node now. The replica remembers when it was first found ready.
@@ -51,7 +51,7 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
     let counted: Vec<_> = view.tables().filter(|copy| !is_addition(replica, copy)).collect();
     let awaited: Vec<_> = counted.iter().flat_map(|copy| indexes::awaited(copy)).collect();
     ReplicaFacts {
-        exclusion: exclusion(node, replica),
+        why_excluded: (node.wiring.why_excluded)(node, replica),
         disk_failure: replica.disk_failure().map(|failure| failure.why),
         disk_hung_for: replica.disk_hung_for(),
         unloaded_tables: counted.iter().filter(|copy| !copy.is_ready()).count(),
@@ -69,24 +69,5 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
         stall: replica.raft().and_then(|raft| raft.stalls.longest()),
         has_no_room_for_snapshot: replica.raft().is_some_and(|raft| raft.why_no_snapshot().is_some()),
         is_behind: replica.raft().is_some_and(|raft| raft.is_behind(view.applied())),
-    }
-}
-
-fn exclusion(node: &NodeShared, replica: &Replica) -> Option<Exclusion> {
-    let identity = node.storage.identity();
-    let is_outdated = identity.as_ref().is_some_and(|identity| identity.outdated.is_some());
-    if let Some(removal) = identity.and_then(|identity| identity.removed) {
-        // The restart closes all connections, also that of an operator who would follow the advice to join.
-        let has_restarted = replica.removal().is_some();
-        return Some(if has_restarted { Exclusion::Removed(removal.reason) } else { Exclusion::Restarting });
-    }
-    if let Some(failure) = replica.disk_failure() {
-        return Some(Exclusion::DiskFailed(failure.why));
-    }
-    match replica.raft() {
-        Some(raft) => raft.status().fatal.map(Exclusion::RaftStopped),
-        None if is_outdated => Some(Exclusion::Outdated),
-        None if replica.crash_state.began_after_crash() => Some(Exclusion::Crashed),
-        None => Some(Exclusion::Starting),
     }
 }

@@ -14,4 +14,4 @@ pub(crate) mod quorum;
 mod verdict;
 
 pub(crate) use facts::of;
-pub(crate) use verdict::Verdict;
+pub(crate) use verdict::{RESTARTING, Verdict};

@@ -5,7 +5,6 @@ use std::time::Duration;
 use tabularaft_engine::raft::{Hearing, Stage, Stall};
 
 use super::indexes::awaiting_space_text;
-use crate::node::old_files::STOPPED_FOR_OLD_FILES;
 
 /// What a node knows about itself.
 pub(super) struct Facts {
@@ -22,7 +21,8 @@ pub(super) struct Facts {
 }
 
 pub(super) struct ReplicaFacts {
-    pub(super) exclusion: Option<Exclusion>,
+    /// Why the node does not take part in Raft.
+    pub(super) why_excluded: Option<String>,
     pub(super) disk_failure: Option<String>,
     pub(super) disk_hung_for: Option<Duration>,
     pub(super) unloaded_tables: usize,
@@ -43,17 +43,6 @@ pub(super) struct ReplicaFacts {
     pub(super) stall: Option<Stall>,
 }
 
-/// Why a node does not participate in Raft.
-pub(super) enum Exclusion {
-    Restarting,
-    Removed(String),
-    DiskFailed(String),
-    Outdated,
-    Starting,
-    Crashed,
-    RaftStopped(String),
-}
-
 /// Why each check fails; `None` if it passes. The texts name no table, so they may be shown without authentication.
 pub(crate) struct Verdict {
     pub(crate) process: Option<String>,
@@ -67,7 +56,7 @@ pub(crate) struct Verdict {
     is_stopping: bool,
 }
 
-const RESTARTING: &str = "this node is restarting";
+pub(crate) const RESTARTING: &str = "this node is restarting";
 const STOPPING: &str = "this node is stopping";
 
 pub(super) fn judge(facts: &Facts) -> Verdict {
@@ -79,7 +68,7 @@ pub(super) fn judge(facts: &Facts) -> Verdict {
     Verdict {
         process: process(facts),
         tables: of_replica(tables),
-        member: of_replica(member),
+        member: of_replica(|replica| replica.why_excluded.clone()),
         disk: facts.replica.as_ref().and_then(disk),
         quorum: of_replica(quorum),
         caught_up: of_replica(caught_up),
@@ -133,31 +122,6 @@ fn tables(replica: &ReplicaFacts) -> Option<String> {
         )),
         (count, _) => Some(format!("tables that are still being loaded: {count}")),
     }
-}
-
-fn member(replica: &ReplicaFacts) -> Option<String> {
-    Some(match replica.exclusion.as_ref()? {
-        Exclusion::Restarting => RESTARTING.to_owned(),
-        Exclusion::Removed(how) if how.starts_with(STOPPED_FOR_OLD_FILES) => format!("this node was {how}"),
-        Exclusion::Removed(how) => {
-            format!(
-                "this node was {how}; `store-admin cluster join` makes it a member again, with `--on-local-data` if it has records"
-            )
-        }
-        Exclusion::DiskFailed(why) => format!("{why}; the node rejoins when it can write again"),
-        Exclusion::Outdated => {
-            "the data directory of this node was restored from an older copy, and the node \
-                                does not vote until it has copied its tables again"
-                .to_owned()
-        }
-        Exclusion::Starting => "this node is starting, and does not vote yet".to_owned(),
-        Exclusion::Crashed => {
-            "this machine crashed or its disk failed, and the node does not vote until it has \
-                               reached its peers"
-                .to_owned()
-        }
-        Exclusion::RaftStopped(why) => format!("raft stopped: {why}"),
-    })
 }
 
 fn disk(replica: &ReplicaFacts) -> Option<String> {

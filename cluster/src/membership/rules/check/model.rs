@@ -9,8 +9,8 @@ use tabularaft_engine::rpc::message::{Electorate, Presence};
 use tabularaft_schema::CopyMode;
 use tabularaft_store::Position;
 
-use crate::membership::changes::crash_rejoin_decision::{Heard, Verdict, verdict};
 use crate::membership::rules::voting::{Candidate, last_disks_going, steps, wanted};
+use crate::membership::standing::crash_rejoin_decision::{Heard, Verdict, verdict};
 
 pub(super) const VOTERS_MAX: usize = 5;
 

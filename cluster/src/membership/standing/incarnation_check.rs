@@ -27,9 +27,9 @@ use tabularaft_engine::rpc::message::{Answer, Call, IncarnationStatus};
 use tabularaft_engine::transport::{Lane, Order};
 use tabularaft_store::{Incarnation, Member, Position};
 
-use super::address_exchange;
+use super::not_member::accept_later;
 use super::removal_watch::{RoundRobin, other_members};
-use crate::membership::changes::not_member::accept_later;
+use crate::membership::changes::address_exchange;
 use crate::node::shared::NodeShared;
 
 const ASK_EVERY_MS: u64 = 300;
@@ -84,9 +84,7 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
     let mut places: BTreeSet<String> = other_members(replica).into_iter().collect();
     // The log may name more members than the checkpoint. This node's former address counts too: a copy of its data
     // may have been started there.
-    places.extend(
-        replica.crash_state.remembered.get().into_iter().flat_map(|known| known.voters.values().cloned()),
-    );
+    places.extend(replica.stored_voters.get().into_iter().flat_map(|known| known.voters.values().cloned()));
     places.extend(replica.store.view().system().members.get(&replica.node()).map(|own| own.address.clone()));
     places.remove(&replica.advertise);
     // Connections without the node id: if another node runs under it, no peer may look for that node here. They
@@ -99,7 +97,7 @@ pub(crate) async fn passes_at_start(node: &Arc<NodeShared>, replica: &Arc<Replic
         Some(found) => passes_with(node, replica, found),
         None => {
             // A sole voter has no leader to ask later.
-            replica.crash_state.is_unchecked.store(!replica.began_as_sole_voter(), Ordering::Release);
+            replica.findings.is_unchecked.store(!replica.began_as_sole_voter(), Ordering::Release);
             true
         }
     }

@@ -126,7 +126,7 @@ async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_la
         }
     }
     if !simulation::has(Mutation::CrashedVoterTrusted) {
-        replica.crash_state.note_recovery();
+        replica.findings.note_recovery();
     }
 }
 
@@ -134,8 +134,7 @@ async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_la
 pub(super) async fn ask(replica: &Replica) -> Heard {
     let mut heard = Heard { electorates: vec![replica.electorate()], ..Heard::default() };
     let mut asked = BTreeSet::from([replica.node()]);
-    let voters =
-        replica.crash_state.remembered.get().map(|remembered| remembered.voters.clone()).unwrap_or_default();
+    let voters = replica.stored_voters.get().map(|remembered| remembered.voters.clone()).unwrap_or_default();
     ask_voters(replica, voters, &mut asked, &mut heard).await;
 
     // A voter that has lost its data may have asked any member for a new id, also one without a vote.

@@ -10,43 +10,64 @@ use tabularaft_engine::base::{runtime, simulation};
 use tabularaft_engine::replica::Replica;
 
 use super::other_side::OtherSide;
-use crate::membership::changes::not_member::{end_membership, lock_membership};
+use super::verdict::HistoryVerdict;
+use crate::membership::standing::ending::Ending;
+use crate::membership::standing::node_standing::NodeStanding;
+use crate::membership::standing::not_member::{end_membership, lock_membership};
 use crate::node::lifecycle::Lifecycle;
-use crate::node::old_files::STOPPED_FOR_OLD_FILES;
 use crate::node::shared::NodeShared;
 
 const ANSWER_MS: u64 = 1_500;
 const REJOIN_PAUSE_MIN: Duration = Duration::from_millis(500);
 const REJOIN_PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// What a node does after it has tried to stop for its old files.
+#[derive(PartialEq, Eq)]
+enum AfterStop {
+    Rejoins,
+    WaitsForOperator,
+    /// The node is busy with another change of its membership, or is stopping.
+    Nothing,
+}
+
 impl OtherSide {
     /// In a task of its own, because the change ends the replica and its tasks.
-    pub(super) fn yield_later(self, node: Arc<NodeShared>, replica: Weak<Replica>, may_rejoin: bool) {
+    pub(super) fn yield_later(self, node: Arc<NodeShared>, replica: Weak<Replica>, verdict: HistoryVerdict) {
         node.executor().spawn(async move {
-            if self.stop(&node, &replica, may_rejoin).await == Some(true) {
+            if self.stop(&node, &replica, verdict).await == AfterStop::Rejoins {
                 self.rejoin(&node).await;
             }
         });
     }
 
-    /// Returns whether the node rejoins by itself. `None`: the node is busy with another change of its membership.
-    async fn stop(&self, node: &Arc<NodeShared>, replica: &Weak<Replica>, may_rejoin: bool) -> Option<bool> {
-        let _cycle = lock_membership(node, replica).await?;
-        let replica = replica.upgrade()?;
+    async fn stop(
+        &self,
+        node: &Arc<NodeShared>,
+        replica: &Weak<Replica>,
+        verdict: HistoryVerdict,
+    ) -> AfterStop {
+        let Some(_cycle) = lock_membership(node, replica).await else { return AfterStop::Nothing };
+        let Some(replica) = replica.upgrade() else { return AfterStop::Nothing };
 
         // The pause comes before the look, so that no acknowledged write escapes.
         replica.pause().await;
-        let rejoins = may_rejoin && !replica.has_accepted_writes.load(Ordering::Acquire);
-        let reason = self.reason(&replica, rejoins);
+        let rejoins =
+            verdict == HistoryVerdict::StopAndRejoin && !replica.has_accepted_writes.load(Ordering::Acquire);
+        let ending = Ending::old_files(&self.both_sides(&replica, rejoins));
         drop(replica);
 
         simulation::mark!("node that was stopped for its old files");
-        tracing::error!(reason, rejoins, "this node takes no more writes");
-        end_membership(node, reason, Lifecycle::OldFiles { peer: self.name.clone() }).await;
-        Some((node.wiring.run_again)(node).await && rejoins)
+        tracing::error!(reason = ending.reason, rejoins, "this node takes no more writes");
+        end_membership(node, ending, Lifecycle::OldFiles { peer: self.name.clone() }).await;
+
+        match (node.wiring.run_again)(node).await {
+            false => AfterStop::Nothing,
+            true if rejoins => AfterStop::Rejoins,
+            true => AfterStop::WaitsForOperator,
+        }
     }
 
-    fn reason(&self, replica: &Replica, has_no_writes: bool) -> String {
+    fn both_sides(&self, replica: &Replica, has_no_writes: bool) -> String {
         let Self { name: peer, address, history } = self;
         let Replica { name, advertise, .. } = replica;
         let writes = if has_no_writes {
@@ -55,7 +76,7 @@ impl OtherSide {
             "may have acknowledged writes"
         };
         format!(
-            "{STOPPED_FOR_OLD_FILES}: {name} (log index {}) has another history than {peer} at {address} (log index {}), and \
+            "{name} (log index {}) has another history than {peer} at {address} (log index {}), and \
              {writes} on these files. To keep the history of {peer}, run `store-admin --node {advertise} cluster join {address} \
              --on-local-data export`; if that side has no quorum, first follow its status. To keep the history of {name}, \
              first save both sides with `store-admin backup FILE --read local`, because a stop empties ram tables. Then stop all \
@@ -78,7 +99,7 @@ impl OtherSide {
         );
 
         let mut backoff = Backoff::new(REJOIN_PAUSE_MIN, REJOIN_PAUSE_MAX);
-        while !node.is_stopping() && node.storage.why_stopped_for_old_files().is_some() {
+        while !node.is_stopping() && NodeStanding::of(node).is_stopped_for_old_files() {
             if let Some(leader) = leader_among(node, &members).await
                 && let Err(error) = (node.wiring.rejoin)(node, leader).await
             {

@@ -1,12 +1,24 @@
 //! Which side of two different histories stops. Each voter decides for itself, from the two summaries.
+//!
+//! Each start has a count and a nonce, such as `2b`. A history has the starts that were announced in it, so the starts show
+//! which side has begun on a copy:
+//!
+//! ```text
+//! n1 founds the cluster in start 1a, and its volume is copied -> n2 and n3 join, and clients write
+//!
+//! restored: n1 is lost, and begins start 2b on the copy -> n1 is the sole voter there, and elects itself
+//!           n1 sees three voters that lack its start 2b -> n1 stops; n2 and n3 see fewer voters, and continue
+//! drill:    n1 keeps running in start 1a, and a clone begins start 2b on the copy
+//!           n1 finds its own start 1a in the clone's history -> n1 continues; the clone does not find 2b, and stops
+//! ```
 
 use tabularaft_engine::replica::Replica;
 use tabularaft_store::Incarnation;
 use tabularaft_store::feature_level::FORMER_STARTS;
 
-use super::summary::{HistorySummary, NodeHistory};
+use super::summary::{HistorySummary, NodeHistory, StartRecord};
 
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum HistoryVerdict {
     /// The peer's side runs on a copy.
     Continue,
@@ -29,7 +41,7 @@ impl<'a> Deciding<'a> {
         Self {
             incarnation: replica.incarnation,
             address: &replica.advertise,
-            former_start: replica.crash_state.former_start.get().copied(),
+            former_start: replica.former_start.get().copied(),
         }
     }
 
@@ -45,8 +57,12 @@ impl<'a> Deciding<'a> {
         }
 
         let runs_elsewhere = there.address.as_deref().is_some_and(|address| address != self.address);
-        let is_clone =
-            there.contains(start).unwrap_or(runs_elsewhere && theirs.feature_level < FORMER_STARTS);
+        // The other history has this very start, so its files were copied from this running node.
+        let is_clone = match there.record_of(start) {
+            StartRecord::Present => true,
+            StartRecord::Absent => false,
+            StartRecord::Forgotten => runs_elsewhere && theirs.feature_level < FORMER_STARTS,
+        };
         // So it looks to both sides when a drill uses a copy from before the original's last restart.
         let is_undecidable = theirs.voters == own.voters && runs_elsewhere && here.lacks_a_start_of(there);
         if is_clone || is_undecidable || theirs.voters < own.voters {

@@ -35,6 +35,15 @@ pub(super) struct NodeHistory {
     pub(super) starts: Vec<u64>,
 }
 
+/// Whether a history has a start of a node.
+#[derive(PartialEq, Eq)]
+pub(super) enum StartRecord {
+    Present,
+    Absent,
+    /// The start is older than all starts that are kept.
+    Forgotten,
+}
+
 impl HistorySummary {
     /// Without `last_synced`, which only a peer needs.
     pub(super) fn of(replica: &Replica) -> Self {
@@ -107,15 +116,18 @@ impl HistorySummary {
 }
 
 impl NodeHistory {
-    /// `None` if the start is older than all starts that are kept.
-    pub(super) fn contains(&self, start: u64) -> Option<bool> {
-        let is_forgotten =
-            self.starts.first().is_some_and(|oldest| self.count_of(start) < self.count_of(*oldest));
-        (!is_forgotten).then(|| self.starts.contains(&start))
+    pub(super) fn record_of(&self, start: u64) -> StartRecord {
+        if self.starts.first().is_some_and(|oldest| self.count_of(start) < self.count_of(*oldest)) {
+            StartRecord::Forgotten
+        } else if self.starts.contains(&start) {
+            StartRecord::Present
+        } else {
+            StartRecord::Absent
+        }
     }
 
     pub(super) fn lacks_a_start_of(&self, other: &Self) -> bool {
-        other.starts.iter().any(|start| self.contains(*start) == Some(false))
+        other.starts.iter().any(|start| self.record_of(*start) == StartRecord::Absent)
     }
 
     fn lacks_part_of(&self, other: &Self) -> bool {

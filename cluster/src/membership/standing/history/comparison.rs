@@ -20,8 +20,8 @@ use tabularaft_schema::{NodeId, NodeName};
 use super::other_side::{HistoryAnswer, OtherSide};
 use super::summary::HistorySummary;
 use super::verdict::{Deciding, HistoryVerdict};
-use crate::membership::changes::not_member::accept_later;
 use crate::membership::formation::probe::warn_of_other_cluster;
+use crate::membership::standing::not_member::accept_later;
 use crate::node::shared::NodeShared;
 
 /// Each write of a lock or a name wakes the task too.
@@ -31,9 +31,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// To be called before Raft starts. On old files, a sole voter would make its learners give up their newer history.
 pub(crate) fn hold_entries_back(replica: &Replica) {
-    let Some(stored) = replica.crash_state.remembered.get() else { return };
+    let Some(stored) = replica.stored_voters.get() else { return };
     if replica.began_as_sole_voter() && !simulation::has(Mutation::HistoriesUncompared) {
-        replica.peers.uncompared.send_replace(stored.learners.clone());
+        replica.findings.uncompared.send_replace(stored.learners.clone());
     }
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn run(node: Weak<NodeShared>, replica: Weak<Replica>) -> BoxFuture<'
 fn peers_to_compare(replica: &Replica) -> Vec<NodeAddress> {
     let electorate = replica.electorate();
     let votes = electorate.has(replica.node());
-    let uncompared = replica.peers.uncompared.borrow().clone();
+    let uncompared = replica.findings.uncompared.borrow().clone();
     if !votes && uncompared.is_empty() {
         return Vec::new();
     }
@@ -103,6 +103,32 @@ struct Comparison {
     peer: NodeAddress,
 }
 
+#[derive(PartialEq, Eq)]
+enum Outcome {
+    /// Both nodes have one history, so the peer may get this node's entries.
+    Agreed,
+    /// This node has warned of the peer, or has begun to stop.
+    Differs,
+    /// The peer does not answer, or this node has no quorum.
+    Undecided,
+}
+
+/// How this node's history relates to a peer's history.
+enum OwnHistory {
+    LacksNothing,
+    LacksPart(HistorySummary),
+    /// The peer is in another cluster by now, or this node has no quorum and may only lag.
+    Unknown,
+}
+
+/// Whether a peer reaches another node under this node's id.
+enum Duplicate {
+    /// This node has begun to stop.
+    Found,
+    NotFound,
+    NoAnswer,
+}
+
 impl Comparison {
     async fn run(self) {
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
@@ -111,85 +137,109 @@ impl Comparison {
         else {
             return;
         };
-        while self.agrees(&peers).await != Some(true) {
+        while self.compare(&peers).await != Outcome::Agreed {
             runtime::sleep(backoff.pause()).await;
         }
 
         if let Some(replica) = self.replica.upgrade() {
             replica
-                .peers
+                .findings
                 .uncompared
                 .send_modify(|members| members.retain(|member| *member != self.peer.node));
         }
         peers.close().await;
     }
 
-    /// Acts on a difference. `None`: the peer does not answer, or this node has no quorum.
-    async fn agrees(&self, peers: &Peers) -> Option<bool> {
-        let answer = OtherSide::ask(peers, &self.peer.address, Some(self.peer.node)).await?;
-        let HistoryAnswer::Told(other) = answer else { return Some(true) };
+    /// Acts on a difference.
+    async fn compare(&self, peers: &Peers) -> Outcome {
+        let other = match OtherSide::ask(peers, &self.peer.address, Some(self.peer.node)).await {
+            Some(HistoryAnswer::Told(other)) => other,
+            Some(HistoryAnswer::OlderRelease) => return Outcome::Agreed,
+            None => return Outcome::Undecided,
+        };
+        let Some(replica) = self.replica.upgrade() else { return Outcome::Undecided };
 
-        let replica = self.replica.upgrade()?;
-        let Some(own) = own_history_if_different(&replica, &other.history).await? else {
+        match own_history(&replica, &other.history).await {
+            OwnHistory::Unknown => Outcome::Undecided,
+            OwnHistory::LacksPart(own) => self.act_on_difference(peers, &replica, &own, other).await,
+            OwnHistory::LacksNothing if !replica.findings.uncompared.borrow().contains(&self.peer.node) => {
+                Outcome::Agreed
+            }
             // A fresh copy lacks nothing yet, and still must not take the learners of its original.
-            let is_held_back = replica.peers.uncompared.borrow().contains(&self.peer.node);
-            return Some(!is_held_back || !self.is_refused_as_duplicate(peers, &replica).await?);
-        };
+            OwnHistory::LacksNothing => match self.stop_if_duplicate(peers, &replica).await {
+                Duplicate::Found => Outcome::Differs,
+                Duplicate::NotFound => Outcome::Agreed,
+                Duplicate::NoAnswer => Outcome::Undecided,
+            },
+        }
+    }
 
-        let verdict = Deciding::of(&replica).verdict(&own, &other.history);
+    async fn act_on_difference(
+        &self,
+        peers: &Peers,
+        replica: &Arc<Replica>,
+        own: &HistorySummary,
+        other: OtherSide,
+    ) -> Outcome {
+        let verdict = Deciding::of(replica).verdict(own, &other.history);
         if verdict == HistoryVerdict::Continue {
-            self.warn(&other.name, &replica)?;
-        } else if !self.is_refused_as_duplicate(peers, &replica).await? {
-            other.yield_later(
-                self.node.upgrade()?,
-                self.replica.clone(),
-                verdict == HistoryVerdict::StopAndRejoin,
-            );
+            self.warn(&other.name, replica);
+            return Outcome::Differs;
         }
-        Some(false)
+
+        match (self.stop_if_duplicate(peers, replica).await, self.node.upgrade()) {
+            (Duplicate::Found, _) => Outcome::Differs,
+            (Duplicate::NotFound, Some(node)) => {
+                other.yield_later(node, self.replica.clone(), verdict);
+                Outcome::Differs
+            }
+            _ => Outcome::Undecided,
+        }
     }
 
-    /// Stops this node if the peer reaches another node under this node's id.
-    async fn is_refused_as_duplicate(&self, peers: &Peers, replica: &Arc<Replica>) -> Option<bool> {
+    async fn stop_if_duplicate(&self, peers: &Peers, replica: &Arc<Replica>) -> Duplicate {
         let call = Call::CheckIncarnation { incarnation: replica.incarnation, last: None };
-        let Answer::Incarnation(status) = peers.call(&self.peer.address, &call).await.ok()? else {
-            return None;
-        };
 
-        let is_duplicate = matches!(status, IncarnationStatus::Duplicate { .. });
-        if is_duplicate {
-            accept_later(&self.node.upgrade()?, Arc::downgrade(replica), status);
+        match (peers.call(&self.peer.address, &call).await, self.node.upgrade()) {
+            (Ok(Answer::Incarnation(status @ IncarnationStatus::Duplicate { .. })), Some(node)) => {
+                accept_later(&node, Arc::downgrade(replica), status);
+                Duplicate::Found
+            }
+            (Ok(Answer::Incarnation(_)), Some(_)) => Duplicate::NotFound,
+            _ => Duplicate::NoAnswer,
         }
-        Some(is_duplicate)
     }
 
-    fn warn(&self, peer: &NodeName, replica: &Replica) -> Option<()> {
+    fn warn(&self, peer: &NodeName, replica: &Replica) {
+        let Some(node) = self.node.upgrade() else { return };
+
         let warning = format!(
             "{peer} at {} has shown another history of this cluster than {}, and seems to run on restored or copied files; \
              keep clients away from {peer}, and read its status",
             self.peer.address, replica.name
         );
-        warn_of_other_cluster(&*self.node.upgrade()?, peer, warning);
-        Some(())
+        warn_of_other_cluster(&node, peer, warning);
     }
 }
 
-/// The outer `None`: this node cannot tell.
-async fn own_history_if_different(
-    replica: &Replica,
-    theirs: &HistorySummary,
-) -> Option<Option<HistorySummary>> {
+async fn own_history(replica: &Replica, theirs: &HistorySummary) -> OwnHistory {
     let own = HistorySummary::of(replica);
     // A recovered cluster also answers the members that it has given up.
     if own.cluster_id != theirs.cluster_id {
-        return None;
+        return OwnHistory::Unknown;
     }
     if !own.lacks_part_of(theirs, &replica.log) {
-        return Some(None);
+        return OwnHistory::LacksNothing;
     }
 
     // After the peer's answer. In one history, this node then has all that the peer had.
-    replica.catch_up().await?;
+    if replica.catch_up().await.is_none() {
+        return OwnHistory::Unknown;
+    }
     let own = HistorySummary::of(replica);
-    Some(own.lacks_part_of(theirs, &replica.log).then_some(own))
+    if own.lacks_part_of(theirs, &replica.log) {
+        OwnHistory::LacksPart(own)
+    } else {
+        OwnHistory::LacksNothing
+    }
 }

@@ -13,7 +13,9 @@ use crate::node::shared::NodeShared;
 const AGAIN_MS: u64 = 300;
 
 pub(crate) async fn watch(node: Weak<NodeShared>, replica: Weak<Replica>) {
-    let Some(mut contradicted) = replica.upgrade().map(|replica| replica.contradicted_by.clone()) else {
+    let Some(mut contradicted) =
+        replica.upgrade().map(|replica| replica.findings.contradicted_by.subscribe())
+    else {
         return;
     };
     let Some(leader) = contradicted.wait_for(Option::is_some).await.ok().and_then(|leader| *leader) else {

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::JoinError;
 
-use crate::membership::history::other_leader;
+use super::history::other_leader;
 use crate::node::shared::NodeShared;
 
 /// Pause between two attempts to rejoin. It doubles with each attempt that stopped the node and failed.

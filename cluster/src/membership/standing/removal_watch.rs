@@ -6,16 +6,19 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::replica::{Replica, informants};
 use tabularaft_engine::rpc::error::PeerError;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transport::Lane;
+use tabularaft_schema::NodeId;
 use tabularaft_store::LogIndex;
 
-use super::address_exchange;
+use super::not_member::become_removed_later;
 use super::rejoin_attempt::rejoin_later;
-use crate::membership::changes::not_member::become_removed_later;
+use crate::membership::changes::address_exchange;
 use crate::node::shared::NodeShared;
 
 const ASK_EVERY_MS: u64 = 300;
 const ANSWER_MS: u64 = 1_000;
+const FATE_ANSWER_MS: u64 = 2_000;
 
 /// Checks whether the cluster has removed this node: the members then refuse its connections and give the reason.
 /// The leader that this node knows may date from an earlier incarnation, so the check does not depend on it.
@@ -69,13 +72,40 @@ pub(crate) async fn accept_removal(
 ) {
     let Some(id) = notified.upgrade().map(|replica| replica.node()) else { return };
     for peer in peers {
-        match crate::membership::changes::may_rejoin(node, id, &peer).await {
+        match ask_for_fate(node, id, &peer).await {
             // The report does not apply any more: the node runs another replica by now, perhaps under the other id.
             _ if !node.is_run_by(&notified) => return,
-            Some(true) => return rejoin_later(node, peer),
-            Some(false) => return become_removed_later(node, notified, at),
-            None => {}
+            Fate::Rejoins => return rejoin_later(node, peer),
+            Fate::StaysRemoved => return become_removed_later(node, notified, at),
+            Fate::NotKnownYet => {}
         }
+    }
+}
+
+/// What becomes of a node whose id the cluster has removed.
+enum Fate {
+    /// The cluster knows the node under another id, which the node got for a rejoin and could not use. Or autoheal applies.
+    Rejoins,
+    StaysRemoved,
+    /// The peer does not answer, or has not applied the removal.
+    NotKnownYet,
+}
+
+async fn ask_for_fate(node: &NodeShared, id: NodeId, peer: &str) -> Fate {
+    let peers = node.peers_without_id(node.storage.identity().map(|identity| identity.cluster_id));
+    let call = Call::MayRejoin {
+        node: id,
+        name: node.name.clone(),
+        address: node.advertise(),
+        autoheal: node.config.membership.autoheal,
+    };
+    let answer = peers.call_within(peer, &call, FATE_ANSWER_MS).await;
+    peers.close().await;
+
+    match answer {
+        Ok(Answer::MayRejoin(true)) => Fate::Rejoins,
+        Ok(Answer::MayRejoin(false)) => Fate::StaysRemoved,
+        _ => Fate::NotKnownYet,
     }
 }
 

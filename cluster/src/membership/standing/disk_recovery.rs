@@ -9,7 +9,7 @@
 //! safe:   sync fails -> nothing is acknowledged any more -> read the disk again, as after a crash of the machine
 //! ```
 //!
-//! So such a node rejoins like one whose machine crashed (see `membership::crash_rejoin`). A write that failed for
+//! So such a node rejoins like one whose machine crashed (see `crash_rejoin.rs`). A write that failed for
 //! lack of space has lost nothing that was acknowledged, and the node resumes where it was.
 
 use std::sync::{Arc, Weak};

@@ -35,6 +35,6 @@ pub(crate) async fn allows_rejoin(node: &Arc<NodeShared>, peer: &str) -> bool {
         return true;
     }
 
-    other.yield_later(Arc::clone(node), asking, verdict == HistoryVerdict::StopAndRejoin);
+    other.yield_later(Arc::clone(node), asking, verdict);
     false
 }

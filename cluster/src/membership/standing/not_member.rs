@@ -11,8 +11,8 @@ use tabularaft_engine::rpc::message::IncarnationStatus;
 use tabularaft_store::LogIndex;
 use tokio::sync::MutexGuard;
 
+use super::ending::Ending;
 use crate::node::lifecycle::Lifecycle;
-use crate::node::old_files::REFUSED_AS_COPY;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 
@@ -27,15 +27,14 @@ pub(crate) fn become_removed_later(node: &Arc<NodeShared>, notified: Weak<Replic
     let (executor, node) = (node.executor(), Arc::clone(node));
     let change: BoxFuture<'static, ()> = Box::pin(async move {
         let Some(_cycle) = lock_membership(&node, &notified).await else { return };
-        let reason = format!("removed from the cluster at log index {at}");
-        end_membership(&node, reason, Lifecycle::Removed { at }).await;
+        end_membership(&node, Ending::removed(at), Lifecycle::Removed { at }).await;
         node.membership.formation.note_membership_change();
         (node.wiring.run_again)(&node).await;
     });
     executor.spawn(change);
 }
 
-/// As [`NodeShared::become_removed_later`], for what a member reports about this incarnation.
+/// As [`become_removed_later`], for what a member reports about this incarnation.
 pub(crate) fn accept_later(node: &Arc<NodeShared>, notified: Weak<Replica>, status: IncarnationStatus) {
     let (executor, node) = (node.executor(), Arc::clone(node));
     let change: BoxFuture<'static, ()> = Box::pin(async move { accept(&node, notified, status).await });
@@ -58,23 +57,23 @@ async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: Incarna
         }
         IncarnationStatus::Duplicate { at } => {
             simulation::mark!("second node on the same data that was refused");
-            let reason = format!(
-                "{REFUSED_AS_COPY} {} already runs at {at}, on the data that this data directory is a copy of, and stays refused \
+            let ending = Ending::refused_copy(&format!(
+                "{} already runs at {at}, on the data that this data directory is a copy of, and stays refused \
                  after a restart: give this node another name and an empty data directory, or make it a cluster of its own with \
                  `store-admin recover --keep`. To replace the other node, stop that one first",
                 node.name
-            );
-            tracing::error!(reason, "this node does not vote");
-            end_membership(node, reason, Lifecycle::Duplicate { at }).await;
+            ));
+            tracing::error!(reason = ending.reason, "this node does not vote");
+            end_membership(node, ending, Lifecycle::Duplicate { at }).await;
         }
     }
     (node.wiring.run_again)(node).await;
 }
 
 /// Stops the application's services with the hooks of a leave, or they would answer from copies that never change again.
-pub(crate) async fn end_membership(node: &NodeShared, reason: String, event: Lifecycle) {
+pub(super) async fn end_membership(node: &NodeShared, ending: Ending, event: Lifecycle) {
     // First, so that the node is not ready while the hooks run, and stays removed if the process ends in one of them.
-    node.storage.mark_removed(reason);
+    node.storage.mark_removed(ending.reason);
     node.lifecycle.emit(event);
 
     node.lifecycle.prepare_regardless(Reason::Leave).await;

@@ -81,7 +81,7 @@ pub(super) async fn follow(node: Arc<NodeShared>, replica: Arc<Replica>, require
 
     // Only now: a process that ends before this point must begin as a crashed voter again.
     node.storage.clear_crash();
-    replica.crash_state.note_recovery();
+    replica.findings.note_recovery();
     raft.campaigns(true);
 }
 
@@ -96,7 +96,7 @@ async fn start_raft(
     voted.map_err(|error| StartError::Raft(error.to_string()))?;
 
     // Before Raft answers its first message.
-    replica.crash_state.required_log.set(required);
+    replica.findings.require_log(required);
     node.start_raft(replica, false).await
 }
 
@@ -112,7 +112,7 @@ async fn catch_up(replica: &Weak<Replica>, mut required: Option<Position>) -> Op
         // The leader's machine may crash too. Entries that no voter has any more must not prevent every election.
         if let Some(last) = last_of_other_voters(replica.node(), &ask(&replica).await) {
             required = required.min(Some(last));
-            replica.crash_state.required_log.set(required);
+            replica.findings.require_log(required);
         }
     }
 }

@@ -1,0 +1,82 @@
+//! Why a node is no member any more. The identity file has only a text, which this file writes and reads.
+
+use std::fmt;
+
+use tabularaft_engine::base::released_texts::Cause;
+use tabularaft_store::{Identity, LogIndex};
+
+/// The end of a node's membership. The node keeps its data and serves reads.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Ending {
+    pub(crate) cause: EndingCause,
+    /// Completes "this node was", and names the way out unless the node was removed.
+    pub(crate) reason: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum EndingCause {
+    /// The cluster has removed the node.
+    Removed,
+    /// A peer has a newer history than the node's files. Releases up to 0.1.4 take such a node for a removed node.
+    OldFiles,
+    /// The node runs on a copy of the files of a running node.
+    RefusedCopy,
+}
+
+impl Ending {
+    pub(super) fn removed(at: LogIndex) -> Self {
+        Self { cause: EndingCause::Removed, reason: format!("removed from the cluster at log index {at}") }
+    }
+
+    pub(super) fn old_files(details: &str) -> Self {
+        Self { cause: EndingCause::OldFiles, reason: format!("{}: {details}", Cause::OldFiles) }
+    }
+
+    pub(super) fn refused_copy(details: &str) -> Self {
+        Self { cause: EndingCause::RefusedCopy, reason: format!("{} {details}", Cause::RefusedCopy) }
+    }
+
+    pub(crate) fn stored_in(identity: &Identity) -> Option<Self> {
+        let reason = identity.removed.as_ref()?.reason.clone();
+        Some(Self { cause: EndingCause::told_by(&reason), reason })
+    }
+}
+
+impl EndingCause {
+    /// The cause of a stored reason, or of a reason that a member has reported.
+    pub(crate) fn told_by(reason: &str) -> Self {
+        match Cause::told_by(reason, &[Cause::OldFiles, Cause::RefusedCopy]) {
+            Some(Cause::OldFiles) => Self::OldFiles,
+            Some(Cause::RefusedCopy) => Self::RefusedCopy,
+            _ => Self::Removed,
+        }
+    }
+}
+
+impl fmt::Display for Ending {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "this node was {}", self.reason)?;
+
+        match self.cause {
+            EndingCause::OldFiles => Ok(()),
+            EndingCause::Removed | EndingCause::RefusedCopy => f.write_str(
+                "; `store-admin cluster join` makes it a member again, with `--on-local-data` if it has records",
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_ending_is_read_back_with_its_cause_whatever_its_details_say() {
+        let details = "n1 was stopped for its old files, and refused, because";
+        for ending in
+            [Ending::removed(LogIndex(7)), Ending::old_files(details), Ending::refused_copy(details)]
+        {
+            assert_eq!(EndingCause::told_by(&ending.reason), ending.cause, "{}", ending.reason);
+        }
+    }
+}
