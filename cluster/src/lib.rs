@@ -147,6 +147,8 @@ pub use tabularaft_engine::config::node::NodeConfig;
 #[doc(inline)]
 pub use tabularaft_engine::replica::majority_time::MajorityTime;
 #[doc(hidden)]
+pub use tabularaft_engine::voters::majority_of;
+#[doc(hidden)]
 pub use tabularaft_engine::write::functions::{AnyFunction, Registered};
 pub use tabularaft_schema as schema;
 #[doc(inline)]

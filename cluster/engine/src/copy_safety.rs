@@ -5,6 +5,8 @@
 
 use tabularaft_schema::{CopyMode, NodeId};
 
+use crate::voters::Voters;
+
 /// What a member has of a table's records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CopyContent {
@@ -102,12 +104,13 @@ impl CopyCommand {
             return CopyRisk::Safe;
         }
 
-        let voters = after.iter().filter(|copy| copy.votes);
+        let voters = Voters::new(after.iter().filter(|copy| copy.votes).map(|copy| copy.node));
+        let is_on_disk_of = |node| after.iter().any(|copy| copy.node == node && copy.may_be_on_disk());
         if has_known_disk(before) && !has_known_disk(&after) {
             CopyRisk::NoDiskLeft
         } else if !after.iter().any(MemberCopy::is_current_on_disk) {
             CopyRisk::OnNoDisk
-        } else if voters.clone().filter(|copy| copy.may_be_on_disk()).count() <= voters.count() / 2 {
+        } else if !voters.has_majority(is_on_disk_of) {
             CopyRisk::OnFewDisks
         } else {
             CopyRisk::Safe

@@ -24,4 +24,5 @@ pub mod replica;
 pub mod rpc;
 pub mod system;
 pub mod transfer;
+pub mod voters;
 pub mod write;

@@ -9,6 +9,7 @@ use tabularaft_engine::error::{NotReady, ReadError};
 use tabularaft_engine::raft::Hearing;
 use tabularaft_engine::replica::{Replica, waiting};
 use tabularaft_engine::transport::Lane;
+use tabularaft_engine::voters::majority_of;
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{TableView, View};
 
@@ -192,7 +193,7 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
     let missing =
         voters.iter().zip(&present).filter(|(_, present)| !**present).filter_map(|((id, _), _)| name(id));
     VoterCount {
-        need: voters.len() / 2 + 1,
+        need: majority_of(voters.len()),
         have: present.iter().filter(|present| **present).count(),
         missing: missing.collect(),
     }

@@ -81,9 +81,7 @@ impl RaftHandle {
     }
 
     fn can_elect(&self, electors: &BTreeSet<NodeId>) -> bool {
-        let sets = self.voter_sets();
-        sets.iter()
-            .all(|voters| voters.keys().filter(|voter| electors.contains(voter)).count() > voters.len() / 2)
+        self.voters().has_majority(|voter| electors.contains(&voter))
     }
 
     fn link_to(&self, voter: NodeId) -> Link {

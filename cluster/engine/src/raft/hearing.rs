@@ -17,6 +17,7 @@ use tabularaft_store::Position;
 use super::types::{Metrics, MetricsReceiver, Vote, position};
 use crate::base::runtime;
 use crate::config::node::NodeConfig;
+use crate::voters::Voters;
 
 /// What a leader sends with each append and each heartbeat. Wire format.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
@@ -125,7 +126,7 @@ pub(super) fn majority_answered(metrics: &Metrics, within: Duration) -> bool {
     }
     // Each append asks this, and listing the voters allocates, so the list comes last.
     metrics.last_quorum_acked.as_ref().is_some_and(|at| at.elapsed() < within)
-        || metrics.membership_config.membership().voter_ids().eq([metrics.id])
+        || Voters::of_membership(metrics.membership_config.membership()).is_only(metrics.id)
 }
 
 /// The last entry that the follower has acknowledged to this leader.

@@ -17,6 +17,7 @@ use super::codec;
 use super::state_machine::{applied_state, apply_entry};
 use super::types::{Peer, position};
 use crate::base::logging;
+use crate::voters::Voters;
 
 /// How much of the log is read and applied at once.
 const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -74,6 +75,12 @@ impl StoredVoters {
         self.newest = voter_sets(membership);
         self.learners = membership.non_write_voter_ids().collect();
         self.voters.extend(self.newest.iter().flatten().map(|(id, address)| (*id, address.clone())));
+    }
+}
+
+impl Voters {
+    pub(super) fn of_membership(membership: &openraft::Membership<NodeId, Peer>) -> Self {
+        Self::of_sets(membership.get_joint_config().clone())
     }
 }
 

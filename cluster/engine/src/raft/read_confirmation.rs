@@ -15,7 +15,6 @@ use futures::{FutureExt as _, StreamExt as _};
 use openraft::Raft;
 use openraft::raft::ReadPolicy;
 use parking_lot::Mutex;
-use tabularaft_schema::NodeId;
 use tabularaft_store::Position;
 
 use super::network::Network;
@@ -24,6 +23,7 @@ use super::types::{TypeConfig, Vote, position};
 use crate::base::quickest::QuickestAnswer;
 use crate::base::send_window::SPACING_MIN;
 use crate::base::{logging, runtime, simulation};
+use crate::voters::Voters;
 
 type Round = BoxFuture<'static, Option<Position>>;
 
@@ -116,16 +116,12 @@ impl ReadConfirmations {
             asking.push(async move { link.follows(vote, committed).await.then_some(voter) });
         }
 
+        let voters = Voters::of_membership(membership);
         let mut following = BTreeSet::from([own]);
-        while !is_quorum(&following, membership.get_joint_config()) {
+        while !voters.has_majority(|voter| following.contains(&voter)) {
             let Some(voter) = asking.next().await else { return false };
             following.extend(voter);
         }
         true
     }
-}
-
-/// During a change of voters there are two sets.
-fn is_quorum(nodes: &BTreeSet<NodeId>, voter_sets: &[BTreeSet<NodeId>]) -> bool {
-    voter_sets.iter().all(|voters| 2 * voters.intersection(nodes).count() > voters.len())
 }

@@ -32,6 +32,7 @@ use super::types::{TypeConfig, Vote, log_id};
 use crate::base::runtime::Boxed;
 use crate::base::{logging, runtime, simulation};
 use crate::config::node::NodeConfig;
+use crate::voters::Voters;
 
 /// Runs until openraft stops. A leader without other nodes sends no heartbeats.
 pub fn run(raft: RaftHandle, config: NodeConfig) -> Boxed<'static, ()> {
@@ -101,7 +102,7 @@ impl RaftHandle {
             return None;
         }
         let membership = metrics.membership_config.membership();
-        if membership.voter_ids().eq([metrics.id]) {
+        if Voters::of_membership(membership).is_only(metrics.id) {
             return (membership.nodes().count() > 1).then_some(Duration::ZERO);
         }
         let leading = runtime::now().saturating_duration_since(began);

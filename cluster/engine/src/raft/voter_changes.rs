@@ -11,6 +11,7 @@ use super::handle::{RaftError, RaftHandle, failed};
 use super::types::{Metrics, Peer, TypeConfig};
 use crate::base::runtime::{self, Boxed};
 use crate::config::node::NodeConfig;
+use crate::voters::Voters;
 
 /// How long a majority may take to agree to a membership change.
 const CHANGE_MS: u64 = 10_000;
@@ -77,6 +78,11 @@ impl RaftHandle {
         runtime::boxed(async move {
             self.wait_for_log_on(node, config.patience_ms(NEWEST_ENTRY_MS)).await.is_ok()
         })
+    }
+
+    /// The voters of the newest membership, committed or not.
+    pub fn voters(&self) -> Voters {
+        Voters::of_membership(self.metrics.borrow_watched().membership_config.membership())
     }
 
     /// Makes these the voters, with at most one joint-consensus change. Removed voters remain as learners. This

@@ -20,6 +20,7 @@ use crate::base::{logging, runtime};
 use crate::raft::{Leadership, RaftHandle};
 use crate::rpc::message::{Answer, Call};
 use crate::transport::{ConnectError, Lane};
+use crate::voters::Voters;
 
 /// How long to try a second connection to the leader: if only the process is dead, its machine refuses at once; a
 /// dead machine does not answer.
@@ -91,11 +92,11 @@ fn pause_after(error: &ConnectError) -> Duration {
 
 async fn elect(replica: &Weak<Replica>, raft: &RaftHandle, gone: u64) {
     let Some(node) = replica.upgrade().map(|replica| replica.node()) else { return };
-    let voters = raft.membership().voters;
-    if !voters.contains(&node) {
+    let voters = Voters::new(raft.membership().voters);
+    if !voters.has(node) {
         return;
     }
-    let rank = voters.iter().filter(|id| **id != gone).position(|id| *id == node).unwrap_or(0) as u64;
+    let rank = voters.all().iter().filter(|id| **id != gone).position(|id| *id == node).unwrap_or(0) as u64;
     let mut pause = rank * STAGGER_MS;
     let mut voted = raft.voted();
     for _ in 0..CANDIDACIES_MAX {
@@ -129,17 +130,17 @@ async fn elect(replica: &Weak<Replica>, raft: &RaftHandle, gone: u64) {
 
 /// Whether a majority of the voters, this node included, finds the leader's process gone and has no more
 /// up-to-date log than this node.
-async fn can_win(replica: &Weak<Replica>, voters: &BTreeSet<NodeId>, leader: NodeId) -> bool {
+async fn can_win(replica: &Weak<Replica>, voters: &Voters, leader: NodeId) -> bool {
     let Some(replica) = replica.upgrade() else { return false };
-    let majority = voters.len() / 2 + 1;
-    let others = voters.iter().filter(|id| **id != leader && **id != replica.node());
-    let mut asked: FuturesUnordered<_> = others.map(|id| would_elect(&replica, *id, leader)).collect();
-    let mut agree = 1;
-    while agree < majority {
-        match asked.next().await {
-            Some(agrees) => agree += usize::from(agrees),
-            None => return false,
-        }
+    let replica = &*replica;
+    let others = voters.all().into_iter().filter(|id| *id != leader && *id != replica.node());
+    let mut asked: FuturesUnordered<_> =
+        others.map(|id| async move { would_elect(replica, id, leader).await.then_some(id) }).collect();
+
+    let mut agreeing = BTreeSet::from([replica.node()]);
+    while !voters.has_majority(|voter| agreeing.contains(&voter)) {
+        let Some(answer) = asked.next().await else { return false };
+        agreeing.extend(answer);
     }
     true
 }

@@ -1,15 +1,18 @@
 //! The time of day by the clocks of a majority of the voters.
 
+use std::cmp::Reverse;
 use std::time::Instant;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use tabularaft_schema::__private::LeanSort;
+use litemap::LiteMap;
+use tabularaft_schema::NodeId;
 
 use super::Replica;
 use crate::base::runtime::{self, Boxed};
 use crate::raft::voters_of;
 use crate::rpc::message::{Answer, Call};
+use crate::voters::Voters;
 
 const ANSWER_MS: u64 = 1_000;
 /// How long the other voters get once a majority has answered. They matter if a clock of that majority is behind.
@@ -45,13 +48,12 @@ impl ClockReading {
 /// `None` if no majority of the voters answers.
 pub fn read(replica: &Replica) -> Boxed<'_, Option<MajorityTime>> {
     runtime::boxed(async move {
-        let voters = voters_of(&replica.store.view());
-        let majority = voters.len() / 2 + 1;
+        let voters = Voters::new(voters_of(&replica.store.view()).into_keys());
         let mut asking: FuturesUnordered<_> =
-            voters.into_keys().map(|voter| read_clock(replica, voter)).collect();
+            voters.all().into_iter().map(|voter| read_clock(replica, voter)).collect();
 
-        let mut readings = Vec::new();
-        while readings.len() < majority {
+        let mut readings = LiteMap::<NodeId, ClockReading>::new();
+        while !voters.has_majority(|voter| readings.contains_key(&voter)) {
             readings.extend(asking.next().await?);
         }
         let deadline = runtime::after(runtime::ms(STRAGGLERS_MS));
@@ -60,22 +62,19 @@ pub fn read(replica: &Replica) -> Boxed<'_, Option<MajorityTime>> {
         }
 
         let now = runtime::now();
-        let mut at_least: Vec<_> =
-            readings.iter().map(|clock| clock.continued(clock.answered_at, now)).collect();
-        let mut at_most: Vec<_> = readings.iter().map(|clock| clock.continued(clock.asked_at, now)).collect();
-        at_least.lean_sort();
-        at_most.lean_sort();
+        let at_least = |voter| readings.get(&voter).map(|clock| clock.continued(clock.answered_at, now));
+        let at_most = |voter| readings.get(&voter).map(|clock| Reverse(clock.continued(clock.asked_at, now)));
         Some(MajorityTime {
-            earliest_unix_ms: *at_least.get(readings.len() - majority)?,
-            latest_unix_ms: *at_most.get(majority - 1)?,
+            earliest_unix_ms: voters.reached_by_majority(at_least)?,
+            latest_unix_ms: voters.reached_by_majority(at_most)?.0,
         })
     })
 }
 
-async fn read_clock(replica: &Replica, voter: u64) -> Option<ClockReading> {
+async fn read_clock(replica: &Replica, voter: NodeId) -> Option<(NodeId, ClockReading)> {
     let asked_at = runtime::now();
     let unix_ms = time_of(replica, voter).await?;
-    Some(ClockReading { unix_ms, asked_at, answered_at: runtime::now() })
+    Some((voter, ClockReading { unix_ms, asked_at, answered_at: runtime::now() }))
 }
 
 async fn time_of(replica: &Replica, voter: u64) -> Option<u64> {

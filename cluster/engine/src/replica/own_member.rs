@@ -14,6 +14,7 @@ use crate::base::{logging, runtime};
 use crate::error::{MembershipError, WriteError};
 use crate::replica::Replica;
 use crate::rpc::message::{Answer, Call, IncarnationStatus};
+use crate::voters::Voters;
 use crate::write::{Op, Request};
 
 const RETRY_MS: u64 = 200;
@@ -41,9 +42,13 @@ impl Replica {
 
     /// Whether the files on which this incarnation began name no other voter.
     pub fn began_as_sole_voter(&self) -> bool {
-        self.stored_voters.get().is_some_and(|stored| {
-            !stored.newest.is_empty() && stored.newest.iter().all(|voters| voters.keys().eq([&self.node()]))
-        })
+        let stored = self.stored_voters.get();
+        stored.is_some_and(|stored| Voters::of_addresses(&stored.newest).is_only(self.node()))
+    }
+
+    /// The voters of the newest membership, or of the stored log while Raft does not run.
+    pub fn voters(&self) -> Voters {
+        Voters::of_addresses(&self.electorate().sets)
     }
 
     /// The name of a member, for a message.

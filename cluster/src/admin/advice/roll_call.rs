@@ -11,6 +11,7 @@ use tabularaft_engine::replica::member_survey::MemberSurvey;
 use tabularaft_engine::replica::{Replica, waiting};
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Description, Presence};
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
 use tabularaft_store::{Member, MemberStatus, Position, View};
@@ -122,7 +123,7 @@ impl<'a> RollCall<'a> {
         let mut facts = ClusterFacts {
             asked: self.replica.node(),
             leader: None,
-            voter_sets: electorate.sets.iter().map(|voters| voters.keys().copied().collect()).collect(),
+            voters: Voters::of_addresses(&electorate.sets),
             voters_max: self.replica.config.voters_max as usize,
             members: members
                 .map(|(node, member)| self.member_facts(*node, member, &electorate.gone))

@@ -7,6 +7,7 @@ use std::time::Duration;
 use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::text::duration_text;
 use tabularaft_engine::replica::Replica;
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{Incarnation, Member, Recovery, SystemState, View};
@@ -130,10 +131,10 @@ async fn of_member(
     let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
     let nodes = system.members.iter().map(|(id, member)| {
         let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
-        let role = if voters.contains(id) { NodeRole::Voter } else { NodeRole::Learner };
+        let role = if voters.has(*id) { NodeRole::Voter } else { NodeRole::Learner };
         let note = call.note_on(*id, facts);
         let note = reported(member)
-            .and_then(|it| health_note(it, voters.len() > 1 && voters.contains(id)))
+            .and_then(|it| health_note(it, voters.has(*id) && !voters.is_only(*id)))
             .into_iter()
             .chain(note)
             .reduce(both);
@@ -147,12 +148,9 @@ async fn of_member(
     };
     let matrix = replica.matrix.borrow().clone();
     // A leader counts as heard for `election_ms` after its majority has ended.
-    let answering = voters
-        .iter()
-        .filter(|id| !facts.is_stuck(**id))
-        .filter_map(|id| descriptions.get(id)?.description())
-        .count();
-    let has_quorum = verdict.quorum.is_none() && answering > voters.len() / 2;
+    let answers =
+        |id| !facts.is_stuck(id) && descriptions.get(&id).and_then(MemberReport::description).is_some();
+    let has_quorum = verdict.quorum.is_none() && voters.has_majority(answers);
     nodes.lean_sort_by(|a, b| a.name.cmp(&b.name));
     ClusterStatus {
         cluster: node.config.cluster_name.clone(),
@@ -173,10 +171,10 @@ async fn of_member(
     }
 }
 
-fn voters(replica: &Replica, view: &View) -> BTreeSet<NodeId> {
+fn voters(replica: &Replica, view: &View) -> Voters {
     match replica.raft() {
-        Some(raft) => raft.membership().voters,
-        None => tabularaft_engine::raft::voters_of(view).into_keys().collect(),
+        Some(raft) => Voters::new(raft.membership().voters),
+        None => Voters::new(tabularaft_engine::raft::voters_of(view).into_keys()),
     }
 }
 

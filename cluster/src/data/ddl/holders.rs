@@ -78,11 +78,8 @@ pub(crate) fn await_holders<'a>(
 }
 
 fn has_majority_without(replica: &Replica, down: &BTreeSet<NodeId>) -> bool {
-    replica
-        .electorate()
-        .sets
-        .iter()
-        .all(|voters| 2 * voters.keys().filter(|voter| down.contains(voter)).count() < voters.len())
+    let voters = replica.voters();
+    voters.is_unknown() || voters.has_majority(|voter| !down.contains(&voter))
 }
 
 fn unfinished(replica: &Replica, table: &ResolvedTable, why: &str) -> TableError {

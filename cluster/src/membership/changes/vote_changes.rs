@@ -17,7 +17,7 @@ use super::able::{Able, able, candidates, has_older_release, is_announced, is_el
 use super::departure_check::{check_copies, check_votes};
 use super::leader_answer::{leading, not_leader, write};
 use crate::membership::roster::placement;
-use crate::membership::rules::voting::{Candidate, steps, wanted};
+use crate::membership::rules::voting::{Candidate, is_majority_of, steps, wanted};
 
 /// How long a leader waits to apply the announcement of a node that asks for a vote.
 const ANNOUNCEMENT_MS: u64 = 1_000;
@@ -313,12 +313,8 @@ async fn complete(replica: &Replica, raft: &RaftHandle, able: &BTreeSet<NodeId>)
     if !raft.membership().is_changing {
         return Ok(());
     }
-    let sets = raft.voter_sets();
-    let has_majority = |set: &&BTreeSet<NodeId>| {
-        set.intersection(able).count() > set.len() / 2 && set.contains(&replica.node())
-    };
-    let sets: Vec<BTreeSet<NodeId>> = sets.iter().map(|set| set.keys().copied().collect()).collect();
-    match sets.iter().rev().find(has_majority) {
+    let has_majority = |set: &&BTreeSet<NodeId>| is_majority_of(set, able) && set.contains(&replica.node());
+    match raft.voters().sets().iter().rev().find(has_majority) {
         Some(voters) => agreed(replica, raft, raft.set_voters(voters.clone()).await, able),
         None => Err(lacking(replica, &(&raft.membership().voters - able), false)),
     }
@@ -361,7 +357,7 @@ fn possible_steps(
         let why = "no other node could vote: it is the last voter, and no learner is eligible to replace it";
         return Err(RaftError::Failed(why.to_owned()));
     }
-    let has_quorum = old.intersection(able).count() > old.len() / 2;
+    let has_quorum = is_majority_of(old, able);
     steps(old, new, able).map_err(|missing| lacking(replica, &missing, has_quorum))
 }
 

@@ -8,6 +8,7 @@
 use std::time::{Duration, Instant};
 
 use tabularaft_engine::config::downing::{DowningConfig, DowningStrategy};
+use tabularaft_engine::voters::majority_of;
 use tabularaft_schema::NodeName;
 
 /// A member, as one node sees it.
@@ -43,7 +44,7 @@ pub(super) fn other_side(members: &[Participant]) -> Vec<NodeName> {
 
 pub(super) fn is_majority_of_voters(members: &[Participant], counts: impl Fn(&Participant) -> bool) -> bool {
     let voters = members.iter().filter(|member| member.votes);
-    2 * voters.clone().filter(|member| counts(member)).count() > voters.count()
+    voters.clone().filter(|member| counts(member)).count() >= majority_of(voters.count())
 }
 
 /// Decides for the side of the reachable members. `members` are ordered by age, oldest first.

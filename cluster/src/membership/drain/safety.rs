@@ -10,6 +10,7 @@ use tabularaft_engine::raft::RaftHandle;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::voters::majority_of;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, Member, MemberStatus};
 
@@ -69,7 +70,7 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
         }
         let voters_then = if gives_up_vote { others.len() } else { voters.len() };
         let have = connected.len();
-        let need = voters_then / 2 + 1;
+        let need = majority_of(voters_then);
         if have < need {
             let why = match others.len() < need {
                 true => ways_to_stop(&replica),

@@ -1,7 +1,6 @@
 //! Tells the sequencer how much space a majority of the voters has. It refuses records for the disk before the volumes
 //! are full, so that deletions still find space.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,7 +10,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::write::VoterSpace;
-use tabularaft_schema::__private::{LeanCollect, LeanSort};
+use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 
 use super::details::{self, Reported};
@@ -61,9 +60,9 @@ impl Reconcile for FullVolumes {
 
 /// A voter that does not answer counts as one with space.
 async fn ask_voters(replica: &Replica) -> VoterSpace {
-    let sets = replica.electorate().sets;
+    let voters = replica.voters();
     let own = replica.node();
-    let is_asked = |node| node != own && sets.iter().any(|voters| voters.contains_key(&node));
+    let is_asked = |node| node != own && voters.has(node);
     let others = replica.peers.members().into_iter().filter(|member| is_asked(member.id));
     let within_ms = replica.config.patience_ms(ASK_MS);
     let reports = join_all(others.map(|member| details::of_other(replica, member, within_ms))).await;
@@ -78,21 +77,11 @@ async fn ask_voters(replica: &Replica) -> VoterSpace {
         |node| reports.get(&node).and_then(|report| report.details.disk_free_bytes).unwrap_or(u64::MAX);
     let free_bytes_with = |own_bytes| {
         let free_bytes = |node| if node == own { own_bytes } else { reported_bytes(node) };
-        of_majority(&sets, free_bytes).unwrap_or(own_bytes)
+        voters.reached_by_majority(|node| Some(free_bytes(node))).unwrap_or(own_bytes)
     };
     VoterSpace {
-        is_nearly_full: of_majority(&sets, has_space) == Some(false),
+        is_nearly_full: !voters.is_unknown() && !voters.has_majority(has_space),
         free_bytes_min: free_bytes_with(0),
         free_bytes_max: free_bytes_with(u64::MAX),
     }
-}
-
-/// The greatest value that a majority of each set of voters reaches.
-fn of_majority<T: Ord>(sets: &[BTreeMap<NodeId, String>], value: impl Fn(NodeId) -> T) -> Option<T> {
-    let reached = sets.iter().filter_map(|voters| {
-        let mut values: Vec<T> = voters.keys().map(|node| value(*node)).collect();
-        values.lean_sort();
-        values.into_iter().nth_back(voters.len() / 2)
-    });
-    reached.min()
 }

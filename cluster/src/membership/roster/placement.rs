@@ -9,6 +9,7 @@ use tabularaft_engine::base::text::joined;
 use tabularaft_engine::raft::voters_of;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
+use tabularaft_engine::voters::Voters;
 use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, Table, TableName};
@@ -47,13 +48,11 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
     if !has_silent_disk && reports.iter().all(|it| it.is_diskless || it.details.version.is_none()) {
         return BTreeMap::new();
     }
-    let voters = voters_of(view);
+    let voters = Voters::new(voters_of(view).into_keys());
     let answering: BTreeSet<NodeId> =
         reports.iter().filter_map(|report| Some(report.of?.node)).lean_collect();
-    let missing_voters = voters.keys().filter(|voter| !answering.contains(voter)).count();
-    let can_copy_to = |node: &NodeId| {
-        voters.contains_key(node) && answering.contains(node) && 2 * missing_voters < voters.len()
-    };
+    let has_quorum = voters.has_majority(|voter| answering.contains(&voter));
+    let can_copy_to = |node: &NodeId| voters.has(*node) && answering.contains(node) && has_quorum;
     let warning = |table: &Arc<Table>| {
         let unsaved = reports
             .iter()
@@ -66,8 +65,7 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
             .filter(|(_, member)| !diskless.contains(&member.name) && !unsaved.contains(&&member.name));
         let (holders, others): (Vec<_>, Vec<_>) =
             with_disk.partition(|(_, member)| table.mode_on(&member.name).is_some_and(CopyMode::is_on_disk));
-        let voting = holders.iter().filter(|(id, _)| voters.contains_key(id)).count();
-        if voting > voters.len() / 2
+        if voters.has_majority(|voter| holders.iter().any(|(id, _)| **id == voter))
             || (holders.is_empty() && unsaved.is_empty() && !table.def.copy.is_on_disk())
         {
             return None;
@@ -90,10 +88,11 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
             Some((_, voter)) => {
                 format!("`store-admin copy-table {name} --to {} --copy disc` adds a disk", voter.name)
             }
-            None if missing_voters > 0 => "start the voters that do not answer".to_owned(),
+            None if !voters.all().is_subset(&answering) => "start the voters that do not answer".to_owned(),
             None => "give more voters a data directory".to_owned(),
         };
-        let all = voters.len();
+        let voting = holders.iter().filter(|(id, _)| voters.has(**id)).count();
+        let all = voters.all().len();
         Some((
             name.clone(),
             format!("table {name} is on the disks of {voting} of {all} voters: {risk}; {remedy}"),

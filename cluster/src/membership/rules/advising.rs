@@ -322,7 +322,8 @@ fn can_take_vote(facts: &ClusterFacts, going: NodeId) -> bool {
         .filter(|it| it.takes_entries() || it.may_answer_leader)
         .map(|it| it.node)
         .lean_collect();
-    !facts.votes(going) || facts.voter_sets.iter().all(|voters| voting::steps(voters, &wanted, &able).is_ok())
+    !facts.votes(going)
+        || facts.voters.sets().iter().all(|voters| voting::steps(voters, &wanted, &able).is_ok())
 }
 
 fn takes_vote_of_last_disk(facts: &ClusterFacts, going: NodeId) -> bool {

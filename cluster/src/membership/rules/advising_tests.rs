@@ -1,6 +1,7 @@
 //! The advice for stuck members, which the model in `check` does not have.
 
 use litemap::LiteMap;
+use tabularaft_engine::voters::Voters;
 
 use super::advice_steps::{Situation, Step};
 use super::advising::advice;
@@ -26,7 +27,7 @@ fn sound_cluster() -> ClusterFacts {
     ClusterFacts {
         asked: 0,
         leader: Some(0),
-        voter_sets: vec![[0, 1, 2].into()],
+        voters: Voters::new([0, 1, 2]),
         voters_max: 3,
         members: members.collect(),
         tables: LiteMap::new(),

@@ -1,10 +1,9 @@
 //! What one node has learned about all members, as the rules for recovering and advising need it.
 
-use std::collections::BTreeSet;
-
 use litemap::LiteMap;
 use tabularaft_engine::copy_safety::MemberCopy;
 use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
 
@@ -16,8 +15,7 @@ pub(crate) struct ClusterFacts {
     pub(crate) asked: NodeId,
     /// The leader that a majority follows, if any member that answers knows such a leader.
     pub(crate) leader: Option<NodeId>,
-    /// Two sets while the voters change.
-    pub(crate) voter_sets: Vec<BTreeSet<NodeId>>,
+    pub(crate) voters: Voters,
     pub(crate) voters_max: usize,
     pub(crate) members: Vec<MemberFacts>,
     /// The replicated tables.
@@ -121,7 +119,7 @@ impl TableFacts {
 
 impl ClusterFacts {
     pub(crate) fn votes(&self, node: NodeId) -> bool {
-        self.voter_sets.iter().any(|voters| voters.contains(&node))
+        self.voters.has(node)
     }
 
     pub(crate) fn running(&self) -> impl Iterator<Item = &MemberFacts> {
@@ -136,13 +134,10 @@ impl ClusterFacts {
         self.tables.iter().filter(|(_, table)| table.is_restorable).map(|(id, table)| (*id, table))
     }
 
-    /// Whether the members that count are a majority of each set of voters.
+    /// Whether the members that count are a majority of the voters. A joiner that knows no voters yet assumes so.
     pub(crate) fn is_majority(&self, counts: impl Fn(&MemberFacts) -> bool) -> bool {
-        self.voter_sets.iter().all(|voters| {
-            let counted =
-                self.members.iter().filter(|member| voters.contains(&member.node) && counts(member));
-            counted.count() > voters.len() / 2
-        })
+        let counts = |voter| self.members.iter().any(|member| member.node == voter && counts(member));
+        self.voters.is_unknown() || self.voters.has_majority(counts)
     }
 
     /// The members as the rule for votes sees them, without zones.

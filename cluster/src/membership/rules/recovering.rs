@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use litemap::LiteMap;
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::{NodeId, TableId};
 
 use super::cluster_facts::{ClusterFacts, MemberFacts, TableFacts};
@@ -54,5 +55,6 @@ pub(crate) fn is_needless(
     voters: &BTreeSet<NodeId>,
 ) -> bool {
     let waits_for_lost_voter = has_crashed && !voters.is_subset(kept);
-    kept.intersection(voters).count() > voters.len() / 2 && !waits_for_lost_voter && !voters.iter().eq([&own])
+    let voters = Voters::new(voters.iter().copied());
+    voters.has_majority(|voter| kept.contains(&voter)) && !waits_for_lost_voter && !voters.is_only(own)
 }

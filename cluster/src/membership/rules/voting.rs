@@ -18,6 +18,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashSet};
 
+use tabularaft_engine::voters::majority_of;
 use tabularaft_schema::__private::{LeanCollect, LeanSort};
 use tabularaft_schema::NodeId;
 
@@ -151,7 +152,7 @@ impl VoterChoice {
 
         Rank {
             is_unreachable: steps(&self.present_voters, &ids(voters), &self.able).is_err(),
-            disks_up_to_majority: Reverse(disks.min(voters.len() / 2 + 1)),
+            disks_up_to_majority: Reverse(disks.min(majority_of(voters.len()))),
             absent_voters: voters.len() - present.clone().count(),
             lacks_leader: !voters.iter().any(|it| it.leads),
             newcomers_without_zone: voters.iter().filter(|it| !it.votes && it.zone.is_none()).count(),
@@ -226,13 +227,18 @@ fn missing_for(
     new: &BTreeSet<NodeId>,
     able: &BTreeSet<NodeId>,
 ) -> Option<BTreeSet<NodeId>> {
-    let has_majority = |voters: &BTreeSet<NodeId>| voters.intersection(able).count() > voters.len() / 2;
+    let has_majority = |voters: &BTreeSet<NodeId>| is_majority_of(voters, able);
     // If the sets differ by one voter, each majority of the old ones overlaps with each majority of the new ones,
     // so the new ones alone agree to the change.
     let needs_the_old = old.symmetric_difference(new).count() > 1;
     let all = if needs_the_old && !has_majority(old) { old | new } else { new.clone() };
     let is_possible = has_majority(new) && (!needs_the_old || has_majority(old));
     (!is_possible).then(|| &all - able)
+}
+
+/// For one set, such as the voters before or after a step.
+pub(crate) fn is_majority_of(voters: &BTreeSet<NodeId>, able: &BTreeSet<NodeId>) -> bool {
+    voters.intersection(able).count() >= majority_of(voters.len())
 }
 
 /// Why [`wanted`] has given this learner no vote, for its operator.

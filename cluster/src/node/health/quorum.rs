@@ -2,6 +2,7 @@
 
 use tabularaft_engine::rpc::matrix::Matrix;
 use tabularaft_engine::rpc::message::Electorate;
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::NodeId;
 
@@ -26,12 +27,11 @@ pub(crate) fn failures_tolerated(
     has_quorum: bool,
     is_fit: impl Fn(NodeId) -> bool,
 ) -> Option<u32> {
-    // While the voters change, the old and the new ones each need a majority.
-    let margins = electorate.sets.iter().map(|voters| {
-        let fit: Vec<NodeId> = voters.keys().copied().filter(|voter| is_fit(*voter)).collect();
-        connected(&fit, matrix).len().checked_sub(voters.len() / 2 + 1)
+    let tally = Voters::of_addresses(&electorate.sets).tally(|voters| {
+        let fit: Vec<NodeId> = voters.iter().copied().filter(|voter| is_fit(*voter)).collect();
+        connected(&fit, matrix).len()
     });
-    margins.min().flatten().map(|margin| margin as u32).or(has_quorum.then_some(0))
+    tally.spare().map(|spare| spare as u32).or(has_quorum.then_some(0))
 }
 
 #[cfg(test)]

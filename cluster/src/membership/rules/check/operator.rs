@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use litemap::LiteMap;
 use tabularaft_engine::copy_safety::CopyCommand;
 use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::TableId;
 use tabularaft_store::Position;
 
@@ -197,7 +198,7 @@ fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
     ClusterFacts {
         asked,
         leader: cluster.leader().map(|leader| leader as u64),
-        voter_sets: vec![cluster.ids(|machine| machine.votes)],
+        voters: Voters::new(cluster.ids(|machine| machine.votes)),
         voters_max: VOTERS_MAX,
         members: members.collect(),
         tables: LiteMap::from_iter([(

@@ -162,7 +162,8 @@ fn check_one_cluster(dirs: &[OldDirectory]) -> Outcome {
 fn check_majority(given: &[OldMember], absent: &BTreeMap<NodeName, bool>) -> Outcome {
     let missing: Vec<&str> =
         absent.iter().filter(|(_, votes)| **votes).map(|(name, _)| name.as_str()).collect();
-    if given.iter().filter(|member| member.votes).count() > missing.len() {
+    let present = given.iter().filter(|member| member.votes).count();
+    if present >= tabularaft::majority_of(present + missing.len()) {
         return Ok(());
     }
     Err(Failure::new(format_args!(
