@@ -106,11 +106,10 @@ pub(super) fn is_spare(view: &View, node: NodeId) -> bool {
     member.is_some_and(|member| member.status.is_active() && !member.draining) && is_eligible(view, node)
 }
 
-/// All members in the Raft group. The member that is `going` may not vote.
+/// All members in the Raft group.
 pub(super) fn candidates(
     replica: &Replica,
     raft: &RaftHandle,
-    going: Option<NodeId>,
     is_able: impl Fn(NodeId) -> bool,
 ) -> Vec<Candidate> {
     let view = replica.store.view();
@@ -123,7 +122,7 @@ pub(super) fn candidates(
         Candidate {
             node,
             // The leader hands over before it loses its vote.
-            may_vote: going != Some(node) && (leads || (member.may_vote && !member.status.is_leaving())),
+            may_vote: leads || (member.may_vote && !member.status.is_leaving()),
             votes: group.voters.contains(&node),
             is_able: is_able(node),
             leads,

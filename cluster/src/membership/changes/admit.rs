@@ -53,7 +53,7 @@ pub(crate) async fn admit(
         if is_alive(replica, *former, former_address).await {
             return Ok(Answer::Failed(format!("the name {name} is taken by the node at {former_address}")));
         }
-        let taken = take_vote(replica, raft, *former, false).await;
+        let taken = take_vote(replica, raft, *former).await;
         taken.map_err(|error| error.context(format!("the dead member {name} cannot be replaced")))?;
         ops.push(Op::Member(MemberChange::Remove { node: *former, reason: RemovalReason::Replaced }));
     }

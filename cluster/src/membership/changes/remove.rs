@@ -22,12 +22,12 @@ use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::write::Op;
 use tabularaft_schema::{NodeId, SchemaChange};
-use tabularaft_store::{Member, MemberChange, RemovalReason};
+use tabularaft_store::{MemberChange, RemovalReason};
 
-use super::departure_check;
+use super::departure_check::DepartureCheck;
 use super::leader_answer::{leading, write_in_term};
-use super::presence::is_alive_after_retries;
-use super::vote_changes::{Departure, adjust, is_at_best, take_vote, transfer_leadership};
+use super::vote_changes::{adjust, is_at_best, take_checked_vote, take_vote, transfer_leadership};
+use crate::membership::rules::removal::Departure;
 
 /// How long the leader tries to notify a node of its removal.
 const NOTIFY_MS: u64 = 1_000;
@@ -43,45 +43,23 @@ pub(crate) fn remove(
 ) -> Boxed<'_, Result<Answer, RaftError>> {
     runtime::boxed(async move {
         let raft = leading(replica)?;
-        let view = replica.store.view();
-        let member = view.system().members.get(&node).cloned();
-        // The caller may have asked an earlier leader, which removed the node and died before it answered.
-        let was_member = view.system().removal(node).is_some();
-        drop(view);
-        if let Some(member) = member.as_ref().filter(|_| !options.live) {
-            // The log has the address of its start; it may have moved since.
-            let address = replica.peers.address_of(node).unwrap_or_else(|| member.address.clone());
-            if node == replica.node() || is_alive_after_retries(replica, node, &address).await {
-                return Ok(Answer::Failed(format!(
-                    "{0} is running: `store-admin cluster leave` at {0} removes it gracefully; to remove it \
-                 anyway, use --live",
-                    member.name
-                )));
-            }
-        }
-        if member.is_none() && !was_member {
-            return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
-        }
+        let member = replica.store.view().system().members.get(&node).cloned();
+        let mut check = DepartureCheck::new(replica, raft, node, Departure::Removal(reason, options));
+        check.begin().await?;
         if node == replica.node() {
-            let departure = if options.force { Departure::Forced } else { Departure::Requested };
-            return transfer_leadership(replica, raft, departure).await;
+            return transfer_leadership(replica, raft, check).await;
         }
+
         let _one_at_a_time = replica.membership.lock().await;
         if !replica.is_leading() {
             return Err(RaftError::NotLeader);
         }
-        // Under the lock: a member may have left while this request waited for it.
-        if reason == RemovalReason::Autoclean && is_needed_for_minimum(replica, node) {
-            let why = "fewer than autoclean_voters_min members that may vote would be left";
-            return Ok(Answer::Failed(why.to_owned()));
-        }
         let name =
             member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
         let stays = |error: RaftError| error.context(format!("{name} stays a member"));
-        if reason != RemovalReason::JoinFailed {
-            departure_check::check_copies(replica, node, options.force).await.map_err(stays)?;
-        }
-        fence(replica, raft, node, options.force, reason).await.map_err(stays)?;
+        take_checked_vote(replica, raft, check).await.map_err(stays)?;
+        fence(replica, node, reason).await.map_err(stays)?;
+
         // The node is no member any more, whatever happens now. `MemberChanges` repeats the last step.
         if let Err(error) = dismiss(replica, raft, node, member.map(|member| member.address)).await {
             tracing::debug!(%error, node, "a removed node stays in the Raft group for now");
@@ -90,24 +68,9 @@ pub(crate) fn remove(
     })
 }
 
-fn is_needed_for_minimum(replica: &Replica, node: NodeId) -> bool {
-    let view = replica.store.view();
-    let (members, counts) = (&view.system().members, |member: &Member| member.may_vote && member.start > 0);
-    members.get(&node).is_some_and(counts)
-        && members.values().filter(|member| counts(member)).count()
-            <= replica.config.membership.autoclean_voters_min as usize
-}
-
-/// The first two steps, as far as they are not done: the node loses its vote and its membership, and stays in the
-/// Raft group until [`dismiss`]. The caller holds [`Replica::membership`].
-async fn fence(
-    replica: &Replica,
-    raft: &RaftHandle,
-    node: NodeId,
-    force: bool,
-    reason: RemovalReason,
-) -> Result<(), RaftError> {
-    take_vote(replica, raft, node, force).await?;
+/// The second step, unless it is done: the node loses its membership, and stays in the Raft group until [`dismiss`]. The
+/// caller holds [`Replica::membership`].
+async fn fence(replica: &Replica, node: NodeId, reason: RemovalReason) -> Result<(), RaftError> {
     let Some(member) = replica.store.view().system().members.get(&node).cloned() else { return Ok(()) };
     let ops = vec![
         Op::Member(MemberChange::Remove { node, reason }),
@@ -180,7 +143,7 @@ async fn complete_now(replica: &Replica, raft: &RaftHandle, may_hand_over: bool)
     drop(view);
     for node in fenced.into_iter().filter(|node| *node != replica.node()) {
         tracing::info!(node, "completes a removal that a leader before this one has begun");
-        take_vote(replica, raft, node, false).await?;
+        take_vote(replica, raft, node).await?;
         dismiss(replica, raft, node, None).await?;
         tabularaft_engine::base::simulation::mark!("removal completed by the next leader");
     }

@@ -4,20 +4,20 @@
 use std::collections::BTreeSet;
 
 use tabularaft_engine::base::runtime;
-use tabularaft_engine::error::WITHOUT_QUORUM;
 use tabularaft_engine::raft::{RaftError, RaftHandle};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::member_survey::learn_disks;
 use tabularaft_engine::rpc::message::Answer;
 use tabularaft_engine::write::Op;
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, MemberChange, MemberStatus, View};
 
 use super::able::{Able, able, candidates, has_older_release, is_announced, is_eligible, is_spare};
-use super::departure_check::{check_copies, check_votes};
+use super::departure_check::{DepartureCheck, VoteChange, names, refused, vote_facts};
 use super::leader_answer::{leading, not_leader, write};
 use crate::membership::roster::placement;
-use crate::membership::rules::voting::{Candidate, is_majority_of, steps, wanted};
+use crate::membership::rules::removal::{Departure, Refusal, possible_steps, vote_refusals};
+use crate::membership::rules::voting::{Candidate, is_majority_of, wanted};
 
 /// How long a leader waits to apply the announcement of a node that asks for a vote.
 const ANNOUNCEMENT_MS: u64 = 1_000;
@@ -36,28 +36,30 @@ pub(super) async fn adjust(
     }
     let able = able(replica, raft).await;
     complete(replica, raft, &able.fit).await?;
-    let candidates = candidates(replica, raft, None, |node| able.fit.contains(&node));
-    change_unasked(replica, raft, &candidates, &able, may_hand_over).await
+    let candidates = candidates(replica, raft, |node| able.fit.contains(&node));
+    change_unasked(replica, raft, candidates, able, may_hand_over).await
 }
 
 /// A change that nobody has asked for. If it is not safe now, it is left for later.
 async fn change_unasked(
     replica: &Replica,
     raft: &RaftHandle,
-    candidates: &[Candidate],
-    able: &Able,
+    candidates: Vec<Candidate>,
+    able: Able,
     may_hand_over: bool,
 ) -> Result<(), RaftError> {
-    let wanted = wanted(candidates, voters_max(replica, raft).await);
+    let voters_max = voters_max(replica, raft).await;
+    let wanted = wanted(&candidates, voters_max);
 
     // An older release would keep both votes, and may hand the leadership back.
     if !wanted.contains(&replica.node()) && (!may_hand_over || has_older_release(replica, &wanted).await) {
         return Ok(());
     }
-    if check_votes(replica, candidates, &wanted, able).is_err() {
+    let votes = vote_facts(replica, raft, candidates, voters_max, &able, false);
+    if let [Refusal::LastVotingDisk(_), ..] = vote_refusals(&votes, &wanted, false).as_slice() {
         return Ok(());
     }
-    change_or_hand_over(replica, raft, wanted, able, false).await
+    change_or_hand_over(replica, raft, VoteChange { wanted, able, is_for_stop: false }).await
 }
 
 /// Whether the voters are those that should vote if all members answer. If so, only a change of members matters.
@@ -65,72 +67,41 @@ pub(super) fn is_at_best(replica: &Replica, raft: &RaftHandle) -> bool {
     let membership = raft.membership();
     let all_able =
         |node: NodeId| membership.voters.contains(&node) || is_eligible(&replica.store.view(), node);
-    let at_best = wanted(&candidates(replica, raft, None, all_able), replica.config.voters_max as usize);
+    let at_best = wanted(&candidates(replica, raft, all_able), replica.config.voters_max as usize);
     // Whether two nodes may both vote depends on their disks, for which `adjust` asks them.
     let is_certain =
         at_best.len() != 2 || at_best.iter().all(|node| replica.member_disks.has_disk(*node).is_some());
     is_certain && at_best == membership.voters && !membership.is_changing
 }
 
-/// Takes the vote of a node other than this leader. If a learner is fit to replace it, the same change makes that
-/// learner a voter. With `force`, the other voters that do not answer lose their votes too, if necessary. The
-/// caller holds [`Replica::membership`].
-pub(super) async fn take_vote(
-    replica: &Replica,
-    raft: &RaftHandle,
-    node: NodeId,
-    force: bool,
-) -> Result<(), RaftError> {
-    let membership = raft.membership();
-    if !membership.voters.contains(&node) && !membership.is_changing {
-        return Ok(());
-    }
-    let able = able(replica, raft).await;
-    let is_for_stop = able.stopping.contains(&node);
-    let agreeing = able.agreeing(is_for_stop);
-    complete(replica, raft, &agreeing).await?;
-    let voters = raft.membership().voters;
-    if !voters.contains(&node) {
-        return Ok(());
-    }
-    let mut others = candidates(replica, raft, Some(node), |other| able.fit.contains(&other));
-    let voters_max = voters_max(replica, raft).await;
-    if force && steps(&voters, &wanted(&others, voters_max), &agreeing).is_err() {
-        others.iter_mut().for_each(|other| other.may_vote &= other.is_able);
-    }
-    let wanted = wanted(&others, voters_max);
-    if !force {
-        check_votes(replica, &others, &wanted, &able)?;
-    }
-    change_or_hand_over(replica, raft, wanted, &able, is_for_stop).await
+/// Takes the vote of a node other than this leader. The caller holds [`Replica::membership`].
+pub(super) async fn take_vote(replica: &Replica, raft: &RaftHandle, node: NodeId) -> Result<(), RaftError> {
+    take_checked_vote(replica, raft, DepartureCheck::new(replica, raft, node, Departure::Demotion)).await
 }
 
-/// Makes these nodes the voters. If this leader is not among them, it hands over instead, and returns
+/// The same as the first step of any departure, if the rule for removals allows that departure.
+pub(super) async fn take_checked_vote(
+    replica: &Replica,
+    raft: &RaftHandle,
+    check: DepartureCheck<'_>,
+) -> Result<(), RaftError> {
+    let Some(change) = check.finish().await? else { return Ok(()) };
+    change_or_hand_over(replica, raft, change).await
+}
+
+/// Makes the wanted nodes the voters. If this leader is not among them, it hands over instead, and returns
 /// [`RaftError::NotLeader`], so that the caller asks the next leader.
 async fn change_or_hand_over(
     replica: &Replica,
     raft: &RaftHandle,
-    wanted: BTreeSet<NodeId>,
-    able: &Able,
-    is_for_stop: bool,
+    change: VoteChange,
 ) -> Result<(), RaftError> {
-    if wanted.contains(&replica.node()) {
-        return propose(replica, raft, wanted, &able.agreeing(is_for_stop)).await;
+    if change.wanted.contains(&replica.node()) {
+        return propose(replica, raft, change.wanted, &change.able.agreeing(change.is_for_stop)).await;
     }
-    promote_and_hand_over(replica, raft, &wanted, able, is_for_stop).await?;
+    promote_and_hand_over(replica, raft, &change).await?;
     await_next_leader(replica).await;
     Err(RaftError::NotLeader)
-}
-
-/// Why a leader is to lose its vote.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Departure {
-    /// A leave, a demotion or a removal.
-    Requested,
-    /// A removal with `--force`.
-    Forced,
-    /// The node is about to stop.
-    Stop,
 }
 
 /// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
@@ -138,19 +109,14 @@ pub(super) enum Departure {
 pub(super) async fn transfer_leadership(
     replica: &Replica,
     raft: &RaftHandle,
-    departure: Departure,
+    check: DepartureCheck<'_>,
 ) -> Result<Answer, RaftError> {
-    let stops = departure == Departure::Stop;
     let one_at_a_time = replica.membership.lock().await;
-    let able = able(replica, raft).await;
-    complete(replica, raft, &able.agreeing(stops)).await?;
-    let others = candidates(replica, raft, Some(replica.node()), |node| able.fit.contains(&node));
-    let wanted = wanted(&others, voters_max(replica, raft).await);
-    if departure != Departure::Forced {
-        check_votes(replica, &others, &wanted, &able)?;
+    if let Some(change) = check.finish().await? {
+        promote_and_hand_over(replica, raft, &change).await?;
     }
-    promote_and_hand_over(replica, raft, &wanted, &able, stops).await?;
     drop(one_at_a_time);
+
     await_next_leader(replica).await;
     Ok(not_leader(replica))
 }
@@ -159,13 +125,12 @@ pub(super) async fn transfer_leadership(
 async fn promote_and_hand_over(
     replica: &Replica,
     raft: &RaftHandle,
-    wanted: &BTreeSet<NodeId>,
-    able: &Able,
-    is_for_stop: bool,
+    change: &VoteChange,
 ) -> Result<(), RaftError> {
-    let agreeing = able.agreeing(is_for_stop);
+    let VoteChange { wanted, able, is_for_stop } = change;
+    let agreeing = able.agreeing(*is_for_stop);
     let voters = raft.membership().voters;
-    possible_steps(replica, &voters, wanted, &agreeing)?;
+    possible_steps(&voters, wanted, &agreeing).map_err(|refusal| impossible(replica, &refusal))?;
 
     let mut successors = &(&voters & wanted) & &able.fit;
     if successors.is_empty() {
@@ -195,10 +160,11 @@ async fn await_next_leader(replica: &Replica) {
 pub(crate) async fn take_vote_of_stopping(replica: &Replica, node: NodeId) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
     if node == replica.node() {
-        return transfer_leadership(replica, raft, Departure::Stop).await;
+        let check = DepartureCheck::new(replica, raft, node, Departure::Demotion).for_stop(true);
+        return transfer_leadership(replica, raft, check).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
-    take_vote(replica, raft, node, false).await?;
+    take_vote(replica, raft, node).await?;
     Ok(Answer::Done)
 }
 
@@ -210,14 +176,13 @@ pub(crate) async fn begin_leave(
     stops: bool,
 ) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
+    let check = DepartureCheck::new(replica, raft, of.node, Departure::Leave);
     if of.node == replica.node() {
-        let departure = if stops { Departure::Stop } else { Departure::Requested };
-        return transfer_leadership(replica, raft, departure).await;
+        return transfer_leadership(replica, raft, check.for_stop(stops)).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
-    check_copies(replica, of.node, false).await.map_err(|error| error.context(stays()))?;
-    take_vote(replica, raft, of.node, false).await.map_err(|error| error.context(stays()))?;
+    take_checked_vote(replica, raft, check).await.map_err(|error| error.context(stays()))?;
     // An incarnation that is down, or not announced yet, leaves without this status.
     if let Err(error) =
         replica.change_members(vec![MemberChange::Status { of, status: MemberStatus::Leaving }]).await
@@ -245,7 +210,7 @@ pub(crate) async fn exchange_voters(
     }
 
     learn_disks(replica, &spares).await;
-    let mut candidates = candidates(replica, raft, None, |_| false);
+    let mut candidates = candidates(replica, raft, |_| false);
     for candidate in &mut candidates {
         candidate.is_absent = candidate.votes && absent.contains(&candidate.node);
         candidate.is_stable = spares.iter().any(|spare| spare.id == candidate.node);
@@ -261,7 +226,7 @@ pub(crate) async fn exchange_voters(
         candidate.is_able = able.fit.contains(&candidate.node);
         candidate.has_disk = replica.member_disks.has_disk(candidate.node);
     }
-    change_unasked(replica, raft, &candidates, &able, true).await
+    change_unasked(replica, raft, candidates, able, true).await
 }
 
 /// Sets whether a member may vote, for an operator.
@@ -272,7 +237,8 @@ pub(crate) async fn set_may_vote(
 ) -> Result<Answer, RaftError> {
     let raft = leading(replica)?;
     if node == replica.node() && !may_vote {
-        return transfer_leadership(replica, raft, Departure::Requested).await;
+        let check = DepartureCheck::new(replica, raft, node, Departure::Demotion);
+        return transfer_leadership(replica, raft, check).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
     if !replica.store.view().system().members.contains_key(&node) {
@@ -283,7 +249,7 @@ pub(crate) async fn set_may_vote(
     }
     // The vote is taken before the setting is written, so that an impossible change is refused and not recorded.
     if !may_vote {
-        take_vote(replica, raft, node, false).await?;
+        take_vote(replica, raft, node).await?;
     }
     write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await?;
     let adjusted = adjust(replica, raft, true).await;
@@ -309,14 +275,21 @@ pub(crate) async fn consider(replica: &Replica, node: NodeId) -> Result<Answer, 
 /// A change of voters takes two entries if a majority of the old voters and one of the new voters need not overlap.
 /// If an earlier leader wrote only the first entry, this writes the second, or undoes the first if the new voters
 /// have no majority.
-async fn complete(replica: &Replica, raft: &RaftHandle, able: &BTreeSet<NodeId>) -> Result<(), RaftError> {
+pub(super) async fn complete(
+    replica: &Replica,
+    raft: &RaftHandle,
+    able: &BTreeSet<NodeId>,
+) -> Result<(), RaftError> {
     if !raft.membership().is_changing {
         return Ok(());
     }
     let has_majority = |set: &&BTreeSet<NodeId>| is_majority_of(set, able) && set.contains(&replica.node());
     match raft.voters().sets().iter().rev().find(has_majority) {
         Some(voters) => agreed(replica, raft, raft.set_voters(voters.clone()).await, able),
-        None => Err(lacking(replica, &(&raft.membership().voters - able), false)),
+        None => {
+            let missing = &raft.membership().voters - able;
+            Err(impossible(replica, &Refusal::NoMajority { missing, has_quorum: false }))
+        }
     }
 }
 
@@ -335,7 +308,7 @@ async fn propose(
     for node in voters.difference(&from) {
         check_tables(replica, *node)?;
     }
-    for to in possible_steps(replica, &from, &voters, able)? {
+    for to in possible_steps(&from, &voters, able).map_err(|refusal| impossible(replica, &refusal))? {
         agreed(replica, raft, raft.set_voters(to.clone()).await, able)?;
         tracing::info!(?from, ?to, "the voters have changed");
         tabularaft_engine::base::simulation::mark!("change of voters");
@@ -345,20 +318,6 @@ async fn propose(
 
 fn check_tables(replica: &Replica, node: NodeId) -> Result<(), RaftError> {
     placement::why_incomplete(&replica.store.view(), node).map_or(Ok(()), |why| Err(RaftError::Failed(why)))
-}
-
-fn possible_steps(
-    replica: &Replica,
-    old: &BTreeSet<NodeId>,
-    new: &BTreeSet<NodeId>,
-    able: &BTreeSet<NodeId>,
-) -> Result<Vec<BTreeSet<NodeId>>, RaftError> {
-    if new.is_empty() {
-        let why = "no other node could vote: it is the last voter, and no learner is eligible to replace it";
-        return Err(RaftError::Failed(why.to_owned()));
-    }
-    let has_quorum = is_majority_of(old, able);
-    steps(old, new, able).map_err(|missing| lacking(replica, &missing, has_quorum))
 }
 
 /// The outcome of a change. An error names the voters that the change waits for.
@@ -377,30 +336,11 @@ fn agreed(
     )))
 }
 
-/// Even a forced removal needs a quorum of the present voters.
-fn lacking(replica: &Replica, missing: &BTreeSet<NodeId>, has_quorum: bool) -> RaftError {
-    let way_out = match has_quorum {
-        true => {
-            "start the missing nodes first, or remove them with `store-admin cluster remove NAME --force`"
-        }
-        false => WITHOUT_QUORUM,
-    };
-    RaftError::Failed(format!(
-        "the reachable voters would not be a majority; missing: {}; {way_out}",
-        names(replica, missing)
-    ))
+/// For a change of the voters that this leader cannot make.
+fn impossible(replica: &Replica, refusal: &Refusal) -> RaftError {
+    refused(replica, replica.node(), refusal)
 }
 
-fn names(replica: &Replica, nodes: &BTreeSet<NodeId>) -> String {
-    let view = replica.store.view();
-    let name = |node: &NodeId| {
-        let member = view.system().members.get(node);
-        member.map_or_else(|| format!("node id {node}"), |member| NodeName::to_string(&member.name))
-    };
-    let names: Vec<String> = nodes.iter().map(name).collect();
-    if names.is_empty() { "no node".to_owned() } else { names.join(", ") }
-}
-
-async fn voters_max(replica: &Replica, raft: &RaftHandle) -> usize {
+pub(super) async fn voters_max(replica: &Replica, raft: &RaftHandle) -> usize {
     crate::membership::roster::settings_drift::voters_max(replica, raft.membership().voters.len()).await
 }

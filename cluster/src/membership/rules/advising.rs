@@ -7,15 +7,16 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use tabularaft_engine::base::simulation::{self, Mutation};
-use tabularaft_engine::copy_safety::{CopyCommand, CopyRisk};
 use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
+use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, TableId};
+use tabularaft_store::RemovalReason;
 
 use super::advice_steps::{Advice, LiveRecords, Situation, Step};
 use super::cluster_facts::{Attendance, ClusterFacts, MemberFacts, MemberFault};
 use super::recovering::{self, BackupSources};
-use super::voting;
+use super::removal::{self, Decision, Departure, Refusal, RemovalFacts, Seat, TableCopies, VoteFacts};
 
 /// `None`: the cluster is sound, or heals by itself.
 pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
@@ -83,7 +84,7 @@ fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {
     let fault = member.fault?;
     let is_spare = facts.is_majority(|other| other.node != node && other.takes_entries())
         && !facts.has_waiting_table
-        && !takes_vote_of_last_disk(facts, node);
+        && !predict(facts, member, Departure::Demotion).refuses(Refusal::is_for_disk);
     let peer = facts.running().find(|other| other.node != node && other.is_in_raft).filter(|_| is_spare);
 
     let mut steps = match (fault, peer) {
@@ -276,21 +277,17 @@ fn for_missing(facts: &ClusterFacts, member: &MemberFacts, leader: NodeId) -> Ad
     };
     let mut advice = Advice::new(Situation::MemberMissing, vec![node], vec![first_step]);
 
-    let departure = CopyCommand::Depart(node);
-    let risks: Vec<_> =
-        facts.restorable_tables().map(|(id, table)| (id, departure.risk(&table.copies))).collect();
-    let worst = risks.iter().map(|(_, risk)| *risk).max().unwrap_or(CopyRisk::Safe);
-
-    if worst == CopyRisk::LastCopy {
+    let decision =
+        predict(facts, member, Departure::Removal(RemovalReason::Operator, RemoveOptions::default()));
+    if decision.refuses(|why| matches!(why, Refusal::LastCopy { .. })) {
         // The table is about to be reported as waiting.
-    } else if member.may_answer_leader {
+    } else if decision.refuses(|why| *why == Refusal::Running) {
         advice.steps.push(Step::AskAt(leader));
-    } else if departure.is_refused_at(worst) || takes_vote_of_last_disk(facts, node) {
+    } else if decision.refuses(Refusal::is_for_disk) {
         advice.last_resort = vec![Step::AddDisk(node)];
-    } else if can_take_vote(facts, node) {
+    } else if let Decision::Granted(grant) = decision {
         advice.last_resort = vec![Step::Remove { node, force: false }];
-        advice.tables_at_risk =
-            risks.iter().filter(|(_, risk)| *risk >= CopyRisk::OnNoDisk).map(|(id, _)| *id).collect();
+        advice.tables_at_risk = grant.tables_at_risk;
 
         let disks = facts.running().filter(|other| other.is_in_raft && other.has_disk == Some(true));
         if let Some(disk) = disks.min_by_key(|other| !facts.votes(other.node)) {
@@ -307,32 +304,31 @@ fn back_on_disk(facts: &ClusterFacts, table: TableId, node: NodeId) -> Option<St
     Some(Step::PutOnDisk { node, table, mode })
 }
 
-fn candidates_without(facts: &ClusterFacts, going: NodeId) -> Vec<voting::Candidate> {
-    let mut candidates = facts.candidates();
-    candidates.iter_mut().for_each(|candidate| candidate.may_vote &= candidate.node != going);
-    candidates
-}
+/// What the leader would decide, as far as the asked node can tell.
+fn predict(facts: &ClusterFacts, member: &MemberFacts, departure: Departure) -> Decision {
+    let ids = |counts: &dyn Fn(&MemberFacts) -> bool| {
+        facts.members.iter().filter(|it| counts(it)).map(|it| it.node).lean_collect()
+    };
+    let votes = || VoteFacts {
+        voters: facts.voters.clone(),
+        candidates: facts.candidates(),
+        voters_max: facts.voters_max,
+        agreeing: ids(&|it| it.takes_entries() || it.may_answer_leader),
+        running: ids(&MemberFacts::runs),
+        disc_holders: ids(&|it| facts.votes(it.node) && may_have_disk_copy(facts, it.node)),
+    };
+    let tables = facts.restorable_tables().map(|(table, its)| TableCopies {
+        table,
+        is_system: false,
+        copies: its.copies.clone(),
+    });
 
-/// Whether enough voters work to agree to the member's removal.
-fn can_take_vote(facts: &ClusterFacts, going: NodeId) -> bool {
-    let wanted = voting::wanted(&candidates_without(facts, going), facts.voters_max);
-    let able = facts
-        .members
-        .iter()
-        .filter(|it| it.takes_entries() || it.may_answer_leader)
-        .map(|it| it.node)
-        .lean_collect();
-    !facts.votes(going)
-        || facts.voters.sets().iter().all(|voters| voting::steps(voters, &wanted, &able).is_ok())
-}
-
-fn takes_vote_of_last_disk(facts: &ClusterFacts, going: NodeId) -> bool {
-    let candidates = candidates_without(facts, going);
-
-    let wanted = voting::wanted(&candidates, facts.voters_max);
-    let running = facts.running().map(|member| member.node).lean_collect();
-    let disks = voting::last_disks_going(&candidates, &wanted, &running);
-    facts.votes(going) && disks.into_iter().any(|node| may_have_disk_copy(facts, node))
+    removal::decide(&RemovalFacts {
+        runs: Some(member.may_answer_leader),
+        tables: Some(tables.collect()),
+        seat: Some(if facts.votes(member.node) { Seat::Voter(votes()) } else { Seat::Learner }),
+        ..RemovalFacts::new(member.node, departure)
+    })
 }
 
 /// The tables whose newest records among the running members are on no disk.

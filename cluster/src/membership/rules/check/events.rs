@@ -1,6 +1,7 @@
 //! Everything that can happen to the model: writes, commands, kills, power losses, lost disks and restarts.
 
 use tabularaft_engine::copy_safety::{CopyCommand, CopyRisk};
+use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 
 use super::model::{Cluster, Machine, Process, Records, mode};
 use super::{Outcomes, explore, operator};
@@ -40,7 +41,7 @@ fn outcomes(cluster: &Cluster, nodes_max: usize) -> Outcomes<Cluster> {
     }
 
     outcomes.extend(commands(cluster).into_iter().filter_map(|command| run(cluster, command)));
-    outcomes.push(after(cluster, |next| _ = next.change_votes(None, false, true)));
+    outcomes.push(after(cluster, |next| next.change_votes(true)));
     if cluster.takes_writes() {
         outcomes.push(after(cluster, |next| next.commit(Records::Current)));
     }
@@ -123,8 +124,7 @@ fn commands(cluster: &Cluster) -> Vec<CopyCommand> {
 /// `None`: the command is refused, or changes nothing.
 fn run(cluster: &Cluster, command: CopyCommand) -> Option<Result<Cluster, &'static str>> {
     let risk = command.risk(&cluster.copies());
-    let next =
-        carried_out(cluster, command).filter(|next| !command.is_refused_at(risk) && next != cluster)?;
+    let next = carried_out(cluster, command, risk).filter(|next| next != cluster)?;
 
     let is_forced = matches!(command, CopyCommand::ForceOut(_));
     if next.newest() < cluster.newest() && !(is_forced && risk == CopyRisk::LastCopy) {
@@ -138,14 +138,27 @@ fn run(cluster: &Cluster, command: CopyCommand) -> Option<Result<Cluster, &'stat
             return Some(Err("a command has given up the last disk copy without a warning"));
         }
     }
+    if next.leader().is_none() {
+        return Some(Err("a command has cost the cluster its quorum"));
+    }
+    if !is_forced && has_voting_disk(cluster) && !next.0.iter().any(|it| it.votes && it.has_disk) {
+        return Some(Err("a command has taken the vote of the last disk without force"));
+    }
     Some(after(&next, |_| ()))
 }
 
-fn carried_out(cluster: &Cluster, command: CopyCommand) -> Option<Cluster> {
+fn has_voting_disk(cluster: &Cluster) -> bool {
+    cluster.0.iter().any(|machine| machine.votes && machine.writes_to_disk())
+}
+
+fn carried_out(cluster: &Cluster, command: CopyCommand, risk: CopyRisk) -> Option<Cluster> {
     let mut next = cluster.clone();
     match command {
-        CopyCommand::Depart(node) => return next.remove(node as usize, false).then_some(next),
-        CopyCommand::ForceOut(node) => return next.remove(node as usize, true).then_some(next),
+        CopyCommand::Depart(node) | CopyCommand::ForceOut(node) => {
+            let options = RemoveOptions { live: true, force: command == CopyCommand::ForceOut(node) };
+            return next.remove(node as usize, options).then_some(next);
+        }
+        _ if command.is_refused_at(risk) => return None,
         // No mode changes while the table waits.
         _ if !cluster.takes_writes() => return None,
         CopyCommand::SetNamedMode(node, mode) => {

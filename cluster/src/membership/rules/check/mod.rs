@@ -1,7 +1,8 @@
 //! Tries the rules in every state of a small cluster. Races of messages belong to the simulation instead.
 //!
 //! 1. No start destroys the last copy of a table, unless the flags are new (`events`).
-//! 2. A command that gives up a table's last copy or last disk is refused, or warns if it was asked to (`events`).
+//! 2. A command that gives up a table's last copy or last disk is refused, or warns if it was asked to. No removal
+//!    costs the quorum (`events`).
 //! 3. Votes come to rest in the documented number, with a majority of disks where possible (`votes`).
 //! 4. Following the advice meets no refusal or circle, ends in writes, and saves the newest copy (`operator`).
 

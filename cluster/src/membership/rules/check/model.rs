@@ -5,11 +5,16 @@
 use std::collections::BTreeSet;
 
 use tabularaft_engine::copy_safety::{CopyContent, MemberCopy};
+use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 use tabularaft_engine::rpc::message::{Electorate, Presence};
-use tabularaft_schema::CopyMode;
-use tabularaft_store::Position;
+use tabularaft_engine::voters::Voters;
+use tabularaft_schema::{CopyMode, TableId};
+use tabularaft_store::{Position, RemovalReason};
 
-use crate::membership::rules::voting::{Candidate, last_disks_going, steps, wanted};
+use crate::membership::rules::removal::{
+    Decision, Departure, RemovalFacts, Seat, TableCopies, VoteFacts, decide, vote_refusals,
+};
+use crate::membership::rules::voting::{Candidate, wanted};
 use crate::membership::standing::crash_rejoin_decision::{Heard, Verdict, verdict};
 
 pub(super) const VOTERS_MAX: usize = 5;
@@ -169,7 +174,7 @@ impl Cluster {
             let before = self.clone();
             self.replicate();
             self.end_crash_recovery();
-            self.change_votes(None, false, false);
+            self.change_votes(false);
             if *self == before {
                 return;
             }
@@ -237,14 +242,13 @@ impl Cluster {
         heard
     }
 
-    /// Returns false if the leader refuses.
-    pub(super) fn change_votes(&mut self, going: Option<usize>, is_forced: bool, has_waited: bool) -> bool {
-        let Some(leader) = self.leader() else { return false };
+    /// What the leader knows about the votes.
+    fn vote_facts(&self, leader: usize, has_waited: bool) -> VoteFacts {
         let able =
             self.ids(|it| it.is_in_raft() && !it.is_behind && (it.votes || it.records != Records::Absent));
         let candidates = (0..).zip(&self.0).map(|(node, machine)| Candidate {
             node,
-            may_vote: going != Some(node as usize),
+            may_vote: true,
             votes: machine.votes,
             is_able: able.contains(&node),
             is_absent: has_waited && !machine.is_in_raft(),
@@ -253,35 +257,50 @@ impl Cluster {
             has_disk: Some(machine.has_disk),
             zone: None,
         });
-        let mut candidates: Vec<_> = candidates.collect();
-
-        let old = self.ids(|machine| machine.votes);
-        let mut new = wanted(&candidates, VOTERS_MAX);
-        if new == old {
-            return true;
+        VoteFacts {
+            voters: Voters::new(self.ids(|machine| machine.votes)),
+            candidates: candidates.collect(),
+            voters_max: VOTERS_MAX,
+            agreeing: able.clone(),
+            running: able,
+            disc_holders: self.ids(Machine::writes_to_disk),
         }
-        if is_forced && steps(&old, &new, &able).is_err() {
-            candidates.iter_mut().for_each(|candidate| candidate.may_vote &= candidate.is_able);
-            new = wanted(&candidates, VOTERS_MAX);
-        }
-
-        let takes_last_disk =
-            !last_disks_going(&candidates, &new, &able).is_disjoint(&self.ids(Machine::writes_to_disk));
-        if steps(&old, &new, &able).is_err() || (takes_last_disk && !is_forced) {
-            return false;
-        }
-        (0..).zip(&mut self.0).for_each(|(id, machine)| machine.votes = new.contains(&id));
-        true
     }
 
-    /// Returns false if the member keeps its vote.
-    pub(super) fn remove(&mut self, member: usize, is_forced: bool) -> bool {
-        let is_removed = self.leader().is_some()
-            && (!self.0[member].votes || self.change_votes(Some(member), is_forced, false));
-        if is_removed {
-            self.0.remove(member);
+    fn set_voters(&mut self, new: &BTreeSet<u64>) {
+        (0..).zip(&mut self.0).for_each(|(id, machine)| machine.votes = new.contains(&id));
+    }
+
+    /// The change of the voters that the leader makes unasked.
+    pub(super) fn change_votes(&mut self, has_waited: bool) {
+        let Some(votes) = self.leader().map(|leader| self.vote_facts(leader, has_waited)) else { return };
+        let new = wanted(&votes.candidates, VOTERS_MAX);
+        if vote_refusals(&votes, &new, false).is_empty() {
+            self.set_voters(&new);
         }
-        is_removed
+    }
+
+    /// Returns false if the removal is refused. A leader that goes has handed over, so its successor decides.
+    pub(super) fn remove(&mut self, member: usize, options: RemoveOptions) -> bool {
+        let Some(leader) = self.leader() else { return false };
+        let machine = self.0[member];
+        let facts = RemovalFacts {
+            runs: Some(machine.runs()),
+            tables: Some(vec![TableCopies { table: TableId(1), is_system: false, copies: self.copies() }]),
+            seat: Some(if machine.votes {
+                Seat::Voter(self.vote_facts(leader, false))
+            } else {
+                Seat::Learner
+            }),
+            ..RemovalFacts::new(member as u64, Departure::Removal(RemovalReason::Operator, options))
+        };
+
+        let Decision::Granted(grant) = decide(&facts) else { return false };
+        if let Some(new) = &grant.new_voters {
+            self.set_voters(new);
+        }
+        self.0.remove(member);
+        true
     }
 }
 

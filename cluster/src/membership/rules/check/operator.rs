@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use litemap::LiteMap;
-use tabularaft_engine::copy_safety::CopyCommand;
 use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
+use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 use tabularaft_engine::voters::Voters;
 use tabularaft_schema::TableId;
 use tabularaft_store::Position;
@@ -114,10 +114,7 @@ impl Operator {
                 self.cluster.commit(self.backup_of(from)?);
             }
             Step::Remove { node, force } => {
-                let command = if force { CopyCommand::ForceOut(node) } else { CopyCommand::Depart(node) };
-                if command.is_refused_at(command.risk(&self.cluster.copies()))
-                    || !self.cluster.remove(node as usize, force)
-                {
+                if !self.cluster.remove(node as usize, RemoveOptions { live: force, force }) {
                     return Err("an advised removal is refused");
                 }
             }
