@@ -7,6 +7,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use super::handle::RaftHandle;
 use super::types::Vote;
 use crate::base::simulation::{self, Mutation};
+use crate::voters::Voters;
 
 impl RaftHandle {
     /// A term has one leader, and no other node is elected while this node is the only voter.
@@ -20,7 +21,7 @@ impl RaftHandle {
 
         let is_second_leader =
             theirs.leader_id.term == own.leader_id.term && theirs.committed && own.committed;
-        let is_only_voter = metrics.membership_config.membership().voter_ids().eq([metrics.id]);
+        let is_only_voter = Voters::of_membership(metrics.membership_config.membership()).is_only(metrics.id);
         (is_second_leader || is_only_voter) && !simulation::has(Mutation::HistoriesUncompared)
     }
 }

@@ -17,7 +17,7 @@
 //!   (`vote_changes.rs`, `node/running.rs`; decision 0027).
 //! - No node gets a vote before the node has loaded every table (`able.rs`, `engine/write/copy_rules.rs`).
 //! - A cluster with disc tables gives up its last disk, or its last voter with a disk, only by a forced
-//!   removal (`departure_check.rs`, `engine/copy_safety.rs`; decision 0049).
+//!   removal (`rules/removal.rs`; decision 0049).
 
 mod able;
 pub(crate) mod address_exchange;

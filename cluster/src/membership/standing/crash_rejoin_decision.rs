@@ -11,12 +11,11 @@
 //! The voters are those that the most up-to-date log names. The crash-recovering node's own log may be older than
 //! the present configuration, or newer than the other nodes' logs, which name the voters that elect among them.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use litemap::LiteMap;
 use tabularaft_engine::rpc::message::{Electorate, Presence};
-use tabularaft_schema::__private::LeanSort;
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::NodeId;
 use tabularaft_store::Position;
 
@@ -71,10 +70,8 @@ pub(crate) fn verdict(own: NodeId, heard: &Heard) -> Verdict {
     let is_here = |voter| voter == own || presence(voter).is_some() || is_gone(voter);
     // An absent voter elects nobody. A lagging log may name a voter that was removed, and that will never return.
     let is_sound = |voter| voter != own && presence(voter).is_some_and(|voter| !voter.crashed);
-    let has_majority =
-        |set: &BTreeMap<NodeId, String>| set.keys().filter(|id| is_sound(**id)).count() > set.len() / 2;
     let voters = || sets.iter().flat_map(|set| set.keys().copied());
-    if !voters().all(is_here) || (!electing.is_empty() && electing.iter().all(has_majority)) {
+    if !voters().all(is_here) || Voters::of_addresses(electing).has_majority(is_sound) {
         return Verdict::Wait;
     }
     let others_last = voters().filter_map(|voter| presence(voter)?.last).max();
@@ -94,20 +91,16 @@ pub(super) struct LaggingMajority {
 
 pub(super) fn lagging_majority(own: NodeId, heard: &Heard) -> Option<LaggingMajority> {
     let others_last = last_of_other_voters(own, heard);
-    let sets = newest(&heard.electorates);
-    if others_last.is_none() || sets.iter().all(|set| !set.contains_key(&own)) {
+    let voters = Voters::of_addresses(newest(&heard.electorates));
+    if others_last.is_none() || !voters.has(own) {
         return None;
     }
 
     let mut named = heard.present.values().filter_map(|(_, presence)| presence.leader.as_ref());
     let (address, leader) = named.find_map(|(id, _)| heard.uncrashed(*id))?;
 
-    let mut reached = leader.last;
-    for set in sets {
-        let mut ends: Vec<_> = set.keys().filter_map(|voter| Some(heard.uncrashed(*voter)?.1.last)).collect();
-        ends.lean_sort_by_key(|end| Reverse(*end));
-        reached = reached.min(*ends.get(set.len() / 2)?);
-    }
+    let end_of_log = |voter| Some(heard.uncrashed(voter)?.1.last);
+    let reached = voters.reached_by_majority(end_of_log)?.min(leader.last);
     (reached < leader.last).then(|| LaggingMajority { leader: address.clone(), reached, others_last })
 }
 

@@ -16,7 +16,7 @@ use crate::node::shared::NodeShared;
 /// The node's replica, if the replica began as the only voter and still is the only voter.
 pub(crate) fn sole_voter(node: &NodeShared) -> Option<Arc<Replica>> {
     let replica = node.replica().filter(|_| !simulation::has(Mutation::HistoriesUncompared))?;
-    let is_alone = replica.electorate().sets.iter().all(|voters| voters.keys().eq([&replica.node()]));
+    let is_alone = replica.voters().is_only(replica.node());
 
     (is_alone && replica.began_as_sole_voter()).then_some(replica)
 }
