@@ -11,10 +11,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tabularaft::TableName;
 use tabularaft::admin::AdminClient;
 use tabularaft::remote::raw::{RawTable, Shape, UntypedTable as _};
 use tabularaft::schema::TableDef;
-use tabularaft::{TableName, Versioned};
 
 use crate::definitions::{check, lacks};
 use crate::error::{ShardError, refused};
@@ -139,13 +139,12 @@ impl AllParts {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn check_unmoved(&self) -> Result<(), ShardError> {
-        self.unmoved_catalog().await.map(drop)
+        self.check_unmoved_in(&self.shards.catalog().await?.record)
     }
 
-    pub(crate) async fn unmoved_catalog(&self) -> Result<Versioned<Catalog>, ShardError> {
-        let now = self.shards.catalog().await?;
-        match self.is_unmoved(&now.record) {
-            true => Ok(now),
+    pub(crate) fn check_unmoved_in(&self, now: &Catalog) -> Result<(), ShardError> {
+        match self.is_unmoved(now) {
+            true => Ok(()),
             false => Err(ShardError::Busy(format!(
                 "the shards or their slots were changed meanwhile, so a shard may have missed the change of table {}; \
                  end the moves with `store-admin shards wait` or `shards cancel`",

@@ -8,9 +8,11 @@ use std::sync::Arc;
 use tabularaft::remote::raw::{SLOTS, Slotted, UntypedTable as _};
 use tabularaft::schema::__private::LeanSort;
 
+use crate::catalog_change::{Edited, Needs};
 use crate::error::{ShardError, refused};
 use crate::inventory::Inventory;
 use crate::missing_parts::{create_missing_parts, differing_parts};
+use crate::records::Catalog;
 use crate::routing::{Known, Shard};
 use crate::shards::Shards;
 use crate::survey::Survey;
@@ -79,24 +81,9 @@ impl Shards {
     pub(crate) async fn begin_assignment(&self, slots: &[u16], to: &str) -> Result<Assignment, ShardError> {
         check_slots(slots)?;
         let slots = Vec::from_iter(BTreeSet::from_iter(slots.iter().copied()));
-        let mut catalog = self.idle_catalog().await?;
-        catalog.record.shard(to)?.is_draining = false;
-        let survey = self.survey().await.all()?;
-
-        let mut epoch = catalog.record.epoch;
-        for (name, route) in &survey.answered {
-            check_unheld(name, &route.known, &slots)?;
-            epoch = epoch.max(route.known.holding.decided);
-            if catalog.record.possible_slots(name).is_none() {
-                catalog.record.note_slots(name, route.known.holding.held());
-            }
-        }
-
-        epoch += 1;
-        catalog.record.raise_epoch(epoch);
-        catalog.record.allow_slots(to, &slots);
-        catalog.record.may_lack_shards = false;
-        self.save(&catalog).await?;
+        let (Catalog { epoch, tables, .. }, survey) = self
+            .change_catalog(Needs::Idle, &|catalog| Box::pin(self.with_assignment(catalog, &slots, to)))
+            .await?;
 
         // Each shard is checked again behind the new epoch, when no earlier assignment can give it the slots any more.
         let mut target = None;
@@ -112,7 +99,6 @@ impl Shards {
         }
 
         let (shard, known) = target.ok_or_else(|| overtaken(to))?;
-        let tables = catalog.record.tables;
         // If all slots were lost, only a shard without slots knows the tables.
         let mut models: Vec<_> = survey.answered.values().collect();
         models.lean_sort_by_key(|route| route.known.holding.held().next().is_none());
@@ -122,6 +108,27 @@ impl Shards {
         check_disks(&shard, &survey, &tables).await?;
         let differences = differing_parts(&shard, &models, &tables).await?;
         Ok(Assignment { shard, known, slots, tables, differences })
+    }
+
+    /// Takes an epoch above that of each shard, in which `to` may get the slots.
+    async fn with_assignment(&self, mut catalog: Catalog, slots: &[u16], to: &str) -> Edited<Survey> {
+        catalog.shard(to)?.is_draining = false;
+        let survey = self.survey().await.all()?;
+
+        let mut epoch = catalog.epoch;
+        for (name, route) in &survey.answered {
+            check_unheld(name, &route.known, slots)?;
+            epoch = epoch.max(route.known.holding.decided);
+            if catalog.possible_slots(name).is_none() {
+                catalog.note_slots(name, route.known.holding.held());
+            }
+        }
+
+        epoch += 1;
+        catalog.raise_epoch(epoch);
+        catalog.allow_slots(to, slots);
+        catalog.may_lack_shards = false;
+        Ok((catalog, survey))
     }
 }
 

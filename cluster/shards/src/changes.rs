@@ -1,16 +1,18 @@
 //! Creating the shards, adding and removing one, and giving one other seeds.
 
+use std::future::ready;
 use std::path::PathBuf;
 
 use tabularaft::remote::Client;
 use tabularaft::remote::raw::SLOTS;
 use tabularaft::{Rejection, WriteError};
 
-use crate::error::{ShardError, refused};
+use crate::catalog_change::{Edited, Needs};
+use crate::error::{ShardError, Steps, refused};
 use crate::home::{create_tables, listing_of};
 use crate::reconcile::{ReconcileOptions, ReconcileReport};
 use crate::records::{Catalog, Holding, Import, Listed, ONLY, no_shard, only_record};
-use crate::routing::Shard;
+use crate::routing::{Route, Shard};
 use crate::shards::Shards;
 
 const SHARDS_MAX: usize = 64;
@@ -40,31 +42,42 @@ impl Shards {
         create_tables(home).await?;
         let created = Self::of(home).await?;
         // The catalog comes first, so that two creations cannot hand out the slots in different ways.
-        let mut catalog = match created.router.catalogs.insert_new(&wanted).await {
-            Ok(_) => created.router.catalog().await.map_err(ShardError::after_earlier_steps)?,
-            Err(WriteError::Rejected(Rejection::KeyExists { .. })) => created.router.catalog().await?,
+        let steps = Steps::default();
+        match created.router.catalogs.insert_new(&wanted).await {
+            Ok(_) => steps.note_one(),
+            Err(WriteError::Rejected(Rejection::KeyExists { .. })) => {}
             Err(error) => return Err(error.into()),
-        };
-        if catalog.record.clusters() != wanted.clusters() {
+        }
+
+        let completed = created
+            .change_catalog(Needs::Begun, &|catalog| Box::pin(created.completed(catalog, &wanted, &steps)))
+            .await;
+        steps.check(completed)?;
+        created.publish().await;
+        Ok(created)
+    }
+
+    /// Hands the slots out to the first shards, unless an earlier call has completed the catalog.
+    async fn completed(&self, mut catalog: Catalog, wanted: &Catalog, steps: &Steps) -> Edited {
+        if catalog.clusters() != wanted.clusters() {
             return refused(
                 "this cluster is the home of other shards already; `store-admin shards add` adds one",
             );
         }
-        if !catalog.record.is_complete {
-            for (number, shard) in created.router.shards().iter().enumerate() {
-                let slots: Vec<_> = (0..SLOTS)
-                    .filter(|slot| usize::from(*slot) * wanted.shards.len() / usize::from(SLOTS) == number)
-                    .collect();
-                claim(shard, &wanted, &slots)
-                    .await
-                    .map_err(|error| error.after_earlier_steps().at(&shard.name))?;
-                catalog.record.note_slots(&shard.name, slots);
-            }
-            catalog.record.is_complete = true;
-            created.save(&catalog).await.map_err(ShardError::after_earlier_steps)?;
-            created.publish().await;
+        if catalog.is_complete {
+            return Ok((catalog, ()));
         }
-        Ok(created)
+
+        steps.note_one();
+        for (number, shard) in self.router.shards().iter().enumerate() {
+            let slots: Vec<_> = (0..SLOTS)
+                .filter(|slot| usize::from(*slot) * wanted.shards.len() / usize::from(SLOTS) == number)
+                .collect();
+            claim(shard, wanted, &slots).await.map_err(|error| error.at(&shard.name))?;
+            catalog.note_slots(&shard.name, slots);
+        }
+        catalog.is_complete = true;
+        Ok((catalog, ()))
     }
 
     /// Adds a cluster as a shard without slots. [`rebalance`](Self::rebalance) gives it some.
@@ -102,19 +115,30 @@ impl Shards {
         }
 
         // Unreconciled shards do not stand in the way: the last of them can be given up only beside another shard.
-        let mut catalog = self.catalog().await?;
-        catalog.record.check_idle()?;
-        let shard = list(&self.router.home, &mut catalog.record, name, seeds).await?;
-        for table in catalog.record.tables.keys() {
-            shard.check_unused(table).await?;
-        }
-        claim(&shard, &catalog.record, &[]).await.map_err(|error| error.at(name))?;
-
-        catalog.record.note_slots(name, []);
-        catalog.record.retired.retain(|retired| retired.listed.cluster != shard.listed.cluster);
-        self.save(&catalog).await.map_err(ShardError::after_earlier_steps)?;
+        let steps = Steps::default();
+        let added = self
+            .change_catalog(Needs::Current, &|catalog| {
+                Box::pin(self.with_shard(catalog, name, &seeds, &steps))
+            })
+            .await;
+        steps.check(added)?;
         self.publish().await;
         Ok(None)
+    }
+
+    /// Claims a cluster, and lists the cluster as a shard without slots.
+    async fn with_shard(&self, mut catalog: Catalog, name: &str, seeds: &[String], steps: &Steps) -> Edited {
+        catalog.check_idle()?;
+        let shard = list(&self.router.home, &mut catalog, name, seeds.to_vec()).await?;
+        for table in catalog.tables.keys() {
+            shard.check_unused(table).await?;
+        }
+        claim(&shard, &catalog, &[]).await.map_err(|error| error.at(name))?;
+        steps.note_one();
+
+        catalog.note_slots(name, []);
+        catalog.retired.retain(|retired| retired.listed.cluster != shard.listed.cluster);
+        Ok((catalog, ()))
     }
 
     /// Gives a shard other addresses, as when its nodes have been replaced.
@@ -141,14 +165,12 @@ impl Shards {
     ) -> Result<Option<ReconcileReport>, ShardError> {
         let present = listing_of(&self.router.home.beside(&seeds, None)?).await;
         let present = present.map_err(|error| ShardError::from(error).at(name))?;
-        let (mut catalog, is_current) = self.stored_catalog().await?;
+        let (_, is_current) = self.stored_catalog().await?;
         if is_current {
-            let is_reconciled = !catalog.record.unreconciled.iter().any(|other| other == name);
-            let listed = catalog.record.shard(name)?;
-            if is_reconciled && listed.cluster == present.cluster {
-                listed.seeds = seeds;
-                listed.add_seeds(present.seeds);
-                self.save(&catalog).await?;
+            let edit = |catalog| with_seeds(catalog, name, &seeds, &present);
+            let (_, is_set) =
+                self.change_catalog(Needs::Current, &|catalog| Box::pin(ready(edit(catalog)))).await?;
+            if is_set {
                 self.publish().await;
                 return Ok(None);
             }
@@ -173,30 +195,10 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn remove(&self, name: &str) -> Result<(), ShardError> {
-        let mut catalog = self.idle_catalog().await?;
-        catalog.record.shards.remove(name).ok_or_else(|| no_shard(name))?;
-        let survey = self.survey().await;
-        let own = survey.answered.get(name);
-        let held = own.map_or(0, |route| route.known.holding.held().count());
-        if held > 0 {
-            return refused(format!(
-                "shard {name} holds {held} slots; `store-admin shards drain {name}` moves them away"
-            ));
-        }
-        if let Some(why) = survey.silent.get(name) {
-            let is_in_doubt =
-                |slot: &u16| survey.holders(*slot).is_empty() && catalog.record.can_hold(name, *slot);
-            let doubtful = (0..SLOTS).filter(is_in_doubt).count();
-            if doubtful > 0 {
-                return refused(format!(
-                    "shard {name} may hold {doubtful} slots, and does not answer ({why}); if it is lost for good, \
-                     `store-admin shards remove {name} --force` gives its records up"
-                ));
-            }
-        }
-
-        self.save(&catalog).await?;
+        let (_, own) =
+            self.change_catalog(Needs::Idle, &|catalog| Box::pin(self.without_shard(catalog, name))).await?;
         self.publish().await;
+
         if let Some(route) = own {
             let release = async { Ok::<_, ShardError>(route.shard.holdings().await?.delete(ONLY).await?) };
             if let Err(error) = release.await {
@@ -205,6 +207,41 @@ impl Shards {
         }
         Ok(())
     }
+
+    /// Unlists a shard that holds no slot. The route is there if the shard has answered.
+    async fn without_shard(&self, mut catalog: Catalog, name: &str) -> Edited<Option<Route>> {
+        catalog.shards.remove(name).ok_or_else(|| no_shard(name))?;
+        let mut survey = self.survey().await;
+        let held = survey.answered.get(name).map_or(0, |route| route.known.holding.held().count());
+        if held > 0 {
+            return refused(format!(
+                "shard {name} holds {held} slots; `store-admin shards drain {name}` moves them away"
+            ));
+        }
+        if let Some(why) = survey.silent.get(name) {
+            let is_in_doubt = |slot: &u16| survey.holders(*slot).is_empty() && catalog.can_hold(name, *slot);
+            let doubtful = (0..SLOTS).filter(is_in_doubt).count();
+            if doubtful > 0 {
+                return refused(format!(
+                    "shard {name} may hold {doubtful} slots, and does not answer ({why}); if it is lost for good, \
+                     `store-admin shards remove {name} --force` gives its records up"
+                ));
+            }
+        }
+        Ok((catalog, survey.answered.remove(name)))
+    }
+}
+
+/// False, with the catalog unchanged, if the cluster at the seeds needs a reconciliation instead.
+fn with_seeds(mut catalog: Catalog, name: &str, seeds: &[String], present: &Listed) -> Edited<bool> {
+    let is_reconciled = !catalog.unreconciled.iter().any(|other| other == name);
+    let listed = catalog.shard(name)?;
+    let is_same_cluster = is_reconciled && listed.cluster == present.cluster;
+    if is_same_cluster {
+        listed.seeds = seeds.to_vec();
+        listed.add_seeds(present.seeds.clone());
+    }
+    Ok((catalog, is_same_cluster))
 }
 
 fn log_report(report: Option<ReconcileReport>) {

@@ -1,6 +1,7 @@
 //! Why the shards or their tables were not changed.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tabularaft::admin::AdminError;
 use tabularaft::remote::raw::{Applied, Classified, Fate, Retry};
@@ -104,16 +105,20 @@ impl std::error::Error for ShardError {
 /// Remembers whether a change of several steps has begun, so that its error says so.
 #[derive(Default)]
 pub(crate) struct Steps {
-    has_begun: bool,
+    has_begun: AtomicBool,
 }
 
 impl Steps {
-    pub(crate) fn note_one(&mut self) {
-        self.has_begun = true;
+    pub(crate) fn note_one(&self) {
+        self.has_begun.store(true, Ordering::Relaxed);
     }
 
     pub(crate) fn check<T>(&self, outcome: Result<T, ShardError>) -> Result<T, ShardError> {
-        if self.has_begun { outcome.map_err(ShardError::after_earlier_steps) } else { outcome }
+        if self.has_begun.load(Ordering::Relaxed) {
+            outcome.map_err(ShardError::after_earlier_steps)
+        } else {
+            outcome
+        }
     }
 }
 

@@ -26,6 +26,7 @@ mod assignment;
 mod backup;
 mod batches;
 mod bulk;
+mod catalog_change;
 mod changes;
 mod checkup;
 mod definitions;

@@ -91,7 +91,7 @@ impl Shards {
 
         // Again, since the trial reads the whole table.
         all.check_idle().await?;
-        let mut steps = Steps::default();
+        let steps = Steps::default();
         for migration in migrations {
             let outcome = migration.run().await;
             steps.check(outcome)?;

@@ -1,22 +1,15 @@
 //! Asking for moves, and ending them.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
-use tabularaft::Versioned;
-
 use crate::assignment::check_slots;
+use crate::catalog_change::{Edited, Needs};
 use crate::error::{ShardError, refused};
 use crate::plan::balanced;
-use crate::records::{Catalog, Move, ONLY, UNHELD_ADVICE};
+use crate::records::{Catalog, Move, UNHELD_ADVICE};
 use crate::shards::Shards;
-
-/// How often moves are planned if the catalog changes each time.
-const PLANS_MAX: u32 = 3;
-
-/// Reads the catalog, and adds moves to the catalog.
-type Planning<'a> = BoxFuture<'a, Result<Versioned<Catalog>, ShardError>>;
 
 /// # Moves
 impl Shards {
@@ -25,7 +18,8 @@ impl Shards {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn plan(&self, drain: Option<&str>) -> Result<Vec<Move>, ShardError> {
-        Ok(self.planned(drain).await?.record.moves)
+        let (planned, ()) = self.planned(self.idle_catalog().await?.record, drain).await?;
+        Ok(planned.moves)
     }
 
     /// Asks the [mover](crate::run_mover) for the moves of [`plan`](Self::plan), and returns them.
@@ -33,7 +27,9 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn rebalance(&self) -> Result<Vec<Move>, ShardError> {
-        self.begin(&|| Box::pin(self.planned(None))).await
+        let (saved, ()) =
+            self.change_catalog(Needs::Idle, &|catalog| Box::pin(self.planned(catalog, None))).await?;
+        Ok(saved.moves)
     }
 
     /// As [`rebalance`](Self::rebalance), but this shard gives up all its slots, and gets none later.
@@ -41,7 +37,9 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn drain(&self, name: &str) -> Result<Vec<Move>, ShardError> {
-        self.begin(&|| Box::pin(self.planned(Some(name)))).await
+        let (saved, ()) =
+            self.change_catalog(Needs::Idle, &|catalog| Box::pin(self.planned(catalog, Some(name)))).await?;
+        Ok(saved.moves)
     }
 
     /// Asks the mover to bring these slots to a shard.
@@ -50,13 +48,15 @@ impl Shards {
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn move_slots(&self, slots: &[u16], to: &str) -> Result<Vec<Move>, ShardError> {
         check_slots(slots)?;
-        self.begin(&|| Box::pin(self.planned_for(slots, to))).await
+        let (saved, ()) = self
+            .change_catalog(Needs::Idle, &|catalog| Box::pin(self.planned_for(catalog, slots, to)))
+            .await?;
+        Ok(saved.moves)
     }
 
-    async fn planned_for(&self, slots: &[u16], to: &str) -> Result<Versioned<Catalog>, ShardError> {
-        let mut catalog = self.idle_catalog().await?;
-        catalog.record.shard(to)?.is_draining = false;
-        let held = self.held(&catalog.record).await?;
+    async fn planned_for(&self, mut catalog: Catalog, slots: &[u16], to: &str) -> Edited {
+        catalog.shard(to)?.is_draining = false;
+        let held = self.held(&catalog).await?;
         if let Some(slot) = slots.iter().find(|slot| held.values().all(|held| !held.contains(slot))) {
             return refused(format!("no shard holds slot {slot}; {UNHELD_ADVICE}"));
         }
@@ -64,11 +64,11 @@ impl Shards {
         for (from, mut held) in held {
             held.retain(|slot| slots.contains(slot));
             if from != to && !held.is_empty() {
-                catalog.record.moves.push(Move { from, to: to.to_owned(), slots: held });
+                catalog.moves.push(Move { from, to: to.to_owned(), slots: held });
             }
         }
-        self.check_moves(&catalog.record).await?;
-        Ok(catalog)
+        self.check_moves(&catalog).await?;
+        Ok((catalog, ()))
     }
 
     /// Drops the moves that have not ended, and ends each drain. The mover undoes the one that runs, unless its slots have arrived.
@@ -76,11 +76,12 @@ impl Shards {
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn cancel(&self) -> Result<(), ShardError> {
-        let cancel = |catalog: &mut Catalog| {
+        let cancel = |mut catalog: Catalog| {
             catalog.moves.clear();
             catalog.shards.values_mut().for_each(|listed| listed.is_draining = false);
+            Ok((catalog, ()))
         };
-        self.router.catalogs.modify(ONLY, cancel).await?;
+        self.change_catalog(Needs::Nothing, &|catalog| Box::pin(ready(cancel(catalog)))).await?;
         Ok(())
     }
 
@@ -114,33 +115,18 @@ impl Shards {
         }
     }
 
-    async fn planned(&self, drain: Option<&str>) -> Result<Versioned<Catalog>, ShardError> {
-        let mut catalog = self.idle_catalog().await?;
+    async fn planned(&self, mut catalog: Catalog, drain: Option<&str>) -> Edited {
         if let Some(name) = drain {
-            catalog.record.shard(name)?.is_draining = true;
+            catalog.shard(name)?.is_draining = true;
         }
-        let shards = &catalog.record.shards;
+        let shards = &catalog.shards;
         if shards.values().all(|listed| listed.is_draining) {
             return refused("no other shard could take the slots; `store-admin shards add` adds one");
         }
-        catalog.record.moves = balanced(self.held(&catalog.record).await?, |name| {
+        catalog.moves = balanced(self.held(&catalog).await?, |name| {
             shards.get(name).is_some_and(|listed| listed.is_draining)
         });
-        self.check_moves(&catalog.record).await?;
-        Ok(catalog)
-    }
-
-    /// The home's upkeep may write the catalog at any time, for example new seeds. The moves are then planned again.
-    async fn begin<'a>(&self, plan: &(dyn Fn() -> Planning<'a> + Sync)) -> Result<Vec<Move>, ShardError> {
-        let mut plans = 0;
-        loop {
-            let catalog = plan().await?;
-            plans += 1;
-
-            match self.save(&catalog).await {
-                Err(ShardError::Busy(_)) if plans < PLANS_MAX => {}
-                saved => return saved.map(|()| catalog.record.moves),
-            }
-        }
+        self.check_moves(&catalog).await?;
+        Ok((catalog, ()))
     }
 }

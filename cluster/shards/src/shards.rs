@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use tabularaft::Versioned;
 use tabularaft::admin::AdminClient;
 use tabularaft::remote::Client;
-use tabularaft::{Rejection, Versioned, WriteError};
 
 use crate::error::{ShardError, refused};
 use crate::home::not_a_home;
@@ -74,17 +74,6 @@ impl Shards {
     pub async fn admin_of(&self, shard: &str) -> Result<AdminClient, ShardError> {
         self.router.catalog().await?;
         self.router.shard(shard)?.admin().await
-    }
-
-    /// Writes the catalog, unless it has changed since it was read.
-    pub(crate) async fn save(&self, catalog: &Versioned<Catalog>) -> Result<(), ShardError> {
-        match self.router.catalogs.compare_and_swap(catalog.version, &catalog.record).await {
-            Ok(_) => Ok(()),
-            Err(WriteError::Rejected(Rejection::VersionDiffers { .. })) => {
-                Err(ShardError::Busy("the shards were changed meanwhile; try again".to_owned()))
-            }
-            Err(error) => Err(error.into()),
-        }
     }
 }
 

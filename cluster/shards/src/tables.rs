@@ -1,5 +1,6 @@
 //! Creating and opening sharded tables.
 
+use std::future::ready;
 use std::sync::Arc;
 
 use futures::FutureExt as _;
@@ -10,10 +11,11 @@ use tabularaft::schema::{TableDef, TableKind};
 use tabularaft::{Record, TableName, WriteError};
 
 use crate::all_parts::{AllParts, no_table};
+use crate::catalog_change::{Edited, Needs};
 use crate::definitions::{check, lacks, open_or_create};
 use crate::error::{ShardError, Steps, refused};
 use crate::parts::Parts;
-use crate::records::stored_name;
+use crate::records::{Catalog, stored_name};
 use crate::routing::{Route, Shard};
 use crate::shards::Shards;
 use crate::table::ShardedTable;
@@ -48,67 +50,63 @@ impl Shards {
             def: Arc::new(TableDef { name: stored_name(name.as_str())?, kind, ..(*shape.def).clone() }),
             ..shape
         };
-        let mut steps = Steps::default();
-        let defined = self.define_parts(name, &shape, fields, is_stored, &mut steps).await;
-        steps.check(defined)
+        let steps = Steps::default();
+        let defined = self
+            .change_catalog(Needs::Current, &|catalog| {
+                Box::pin(self.define_parts(catalog, name, &shape, fields, is_stored, &steps))
+            })
+            .await;
+        steps.check(defined)?;
+        // Also for a listed table: the call that has listed the table may have ended before this step.
+        self.publish().await;
+        Ok(())
     }
 
+    /// Gives each shard its part, and lists the table.
     async fn define_parts(
         &self,
+        mut catalog: Catalog,
         name: &TableName,
         shape: &Shape,
         fields: u32,
         is_stored: bool,
-        steps: &mut Steps,
-    ) -> Result<(), ShardError> {
-        loop {
-            let mut catalog = self.catalog().await?;
-            let before = catalog.record.tables.insert(name.to_string(), fields);
-            if let Some(former) =
-                before.or(catalog.record.dropped.remove(name.as_str())).filter(|former| *former != fields)
-            {
-                return refused(format!(
-                    "the partition key of table {name} is the first {former} of its key fields, also after a drop; use another name"
-                ));
-            }
-            if before.is_none() {
-                // A mover copies the tables that it has found at its beginning.
-                catalog.record.check_idle()?;
-                self.check_unused(name.as_str()).await?;
-            }
-            let shards = self.survey().await.all()?.answered.into_values();
-            let (holders, others): (Vec<_>, Vec<_>) =
-                shards.partition(|route| route.known.holding.held().next().is_some());
-            if before.is_some() {
-                check_expandable(&holders, name, shape, is_stored).await?;
-            }
-
-            // A shard without slots gets the table from the mover, with the settings and the fields of all versions. It comes
-            // last, in case the mover has just given it the table.
-            let may_lack = before.is_some() && !(is_stored && holders.is_empty());
-            for Route { shard, .. } in holders.iter().chain(&others) {
-                if may_lack && shard.part(name.as_str()).await?.is_none() {
-                    continue;
-                }
-                let defined = match is_stored {
-                    true => create_like(shard, shape).await,
-                    false => {
-                        shard.client.declare(&shape.def.name, shape.clone()).await.map_err(ShardError::from)
-                    }
-                };
-                defined.map_err(|error| error.at(&shard.name))?;
-                steps.note_one();
-            }
-            if before.is_none() {
-                match self.save(&catalog).await {
-                    Err(ShardError::Busy(_)) => continue,
-                    saved => saved?,
-                }
-            }
-            // Also for a listed table: the call that has listed the table may have ended before this step.
-            self.publish().await;
-            return Ok(());
+        steps: &Steps,
+    ) -> Edited {
+        let before = catalog.tables.insert(name.to_string(), fields);
+        if let Some(former) =
+            before.or(catalog.dropped.remove(name.as_str())).filter(|former| *former != fields)
+        {
+            return refused(format!(
+                "the partition key of table {name} is the first {former} of its key fields, also after a drop; use another name"
+            ));
         }
+        if before.is_none() {
+            // A mover copies the tables that it has found at its beginning.
+            catalog.check_idle()?;
+            self.check_unused(name.as_str()).await?;
+        }
+        let shards = self.survey().await.all()?.answered.into_values();
+        let (holders, others): (Vec<_>, Vec<_>) =
+            shards.partition(|route| route.known.holding.held().next().is_some());
+        if before.is_some() {
+            check_expandable(&holders, name, shape, is_stored).await?;
+        }
+
+        // A shard without slots gets the table from the mover, with the settings and the fields of all versions. It comes
+        // last, in case the mover has just given it the table.
+        let may_lack = before.is_some() && !(is_stored && holders.is_empty());
+        for Route { shard, .. } in holders.iter().chain(&others) {
+            if may_lack && shard.part(name.as_str()).await?.is_none() {
+                continue;
+            }
+            let defined = match is_stored {
+                true => create_like(shard, shape).await,
+                false => shard.client.declare(&shape.def.name, shape.clone()).await.map_err(ShardError::from),
+            };
+            defined.map_err(|error| error.at(&shard.name))?;
+            steps.note_one();
+        }
+        Ok((catalog, ()))
     }
 
     async fn check_unused(&self, table: &str) -> Result<(), ShardError> {
@@ -152,15 +150,14 @@ impl Shards {
 
     /// Takes a table whose parts are dropped out of the catalog.
     async fn unlist(&self, all: &AllParts, name: &str) -> Result<(), ShardError> {
-        loop {
-            let mut catalog = all.unmoved_catalog().await?;
-            let Some(fields) = catalog.record.tables.remove(name) else { return Ok(()) };
-            catalog.record.dropped.insert(name.to_owned(), fields);
-            match self.save(&catalog).await {
-                Err(ShardError::Busy(_)) => {}
-                saved => return saved,
+        let unlist = |mut catalog: Catalog| {
+            all.check_unmoved_in(&catalog)?;
+            if let Some(fields) = catalog.tables.remove(name) {
+                catalog.dropped.insert(name.to_owned(), fields);
             }
-        }
+            Ok((catalog, ()))
+        };
+        self.change_catalog(Needs::Current, &|catalog| Box::pin(ready(unlist(catalog)))).await.map(drop)
     }
 
     /// The sharded table of a record type.
@@ -252,7 +249,7 @@ async fn change_each_part<F: Future<Output = Result<(), WriteError>>>(
     change: impl Fn(RawTable) -> F,
 ) -> Result<(), ShardError> {
     all.check_idle().await?;
-    let mut steps = Steps::default();
+    let steps = Steps::default();
     for part in &all.parts {
         let changed = change(part.table.clone()).await;
         steps.check(changed.map_err(|error| part.failure(error)))?;

@@ -1,17 +1,18 @@
 //! What the home does beside the moves: its seeds follow the voters, the shards get the catalog, and a retired cluster that
 //! returns is sealed.
 
+use std::future::ready;
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tabularaft::Versioned;
 use tabularaft::remote::{Client, raw};
 use tokio::time::{sleep, timeout};
 
+use crate::catalog_change::{Edited, Needs};
 use crate::error::ShardError;
 use crate::home::listing_of;
-use crate::records::{Catalog, Listed, ONLY, Retired};
+use crate::records::{Catalog, Listed, Retired};
 use crate::routing::Shard;
 use crate::shards::Shards;
 
@@ -34,26 +35,31 @@ impl Shards {
         let mut version_before = None;
         loop {
             if let Ok(catalog) = self.catalog().await {
-                // A write between the commands of a script would make one of them fail, so the catalog must have rested.
+                // A write between the commands of a script would fail a command of a release up to 0.1.5, so the catalog must have rested.
                 let has_rested = version_before.replace(catalog.version) == Some(catalog.version);
                 if has_rested {
-                    self.refresh(catalog).await;
+                    self.refresh(&catalog.record).await;
                 }
             }
             sleep(ROUND_EVERY).await;
         }
     }
 
-    async fn refresh(&self, before: Versioned<Catalog>) {
-        let mut catalog = before.clone();
-        self.follow_voters(&mut catalog.record).await;
-        self.note_unknown_slots(&mut catalog.record).await;
-
-        if catalog.record == before.record {
-            self.publish_catalog(&catalog.record).await;
-        } else if self.save(&catalog).await.is_ok() {
+    async fn refresh(&self, rested: &Catalog) {
+        let changed =
+            self.change_catalog(Needs::Current, &|catalog| Box::pin(self.refreshed(catalog, rested))).await;
+        if changed.is_ok() {
             self.publish().await;
         }
+    }
+
+    /// After another change the catalog has to rest again.
+    async fn refreshed(&self, mut catalog: Catalog, rested: &Catalog) -> Edited {
+        if catalog == *rested {
+            self.follow_voters(&mut catalog).await;
+            self.note_unknown_slots(&mut catalog).await;
+        }
+        Ok((catalog, ()))
     }
 
     /// A catalog of release 0.1.2 also gets its home here, and the present ids of the shards that it has followed through
@@ -124,8 +130,11 @@ impl Shards {
             "a cluster that was given up or replaced has returned, and is sealed"
         );
 
-        let forget = |catalog: &mut Catalog| catalog.retired.retain(|other| other != retired);
-        self.router.catalogs.modify(ONLY, forget).await?;
+        let forget = |mut catalog: Catalog| {
+            catalog.retired.retain(|other| other != retired);
+            Ok((catalog, ()))
+        };
+        self.change_catalog(Needs::Nothing, &|catalog| Box::pin(ready(forget(catalog)))).await?;
         Ok(())
     }
 }

@@ -122,8 +122,8 @@ impl Shards {
             let tables = restore.plan().await?;
             let mut report = restore.planned_report(&tables);
             if !options.dry_run {
-                let mut steps = Steps::default();
-                let written = restore.carry_out(&tables, &mut steps, progress).await;
+                let steps = Steps::default();
+                let written = restore.carry_out(&tables, &steps, progress).await;
                 let written = steps.check(written)?;
                 report.records = written.values().map(|of_table| of_table.written).sum();
                 report
@@ -297,7 +297,7 @@ impl<'a> Restore<'a> {
     async fn carry_out(
         &self,
         tables: &[PlannedTable<'_>],
-        steps: &mut Steps,
+        steps: &Steps,
         progress: &mut (dyn FnMut(Progress) + Send),
     ) -> Result<BTreeMap<String, Insertions>, ShardError> {
         let mut opened = BTreeMap::<&str, Parts>::new();

@@ -1,6 +1,7 @@
 //! Runs one mover in the home cluster.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -10,10 +11,11 @@ use tabularaft::singletons::SingletonContext;
 
 use super::attempt::Attempt;
 use super::checks::{MoveEnd, MoveEnds};
+use crate::catalog_change::{Edited, Needs};
 use crate::error::ShardError;
 use crate::inventory::Inventory;
 use crate::plan::{StepSizes, in_steps};
-use crate::records::{Catalog, Move, ONLY, Report};
+use crate::records::{Catalog, Move, Report};
 use crate::shards::Shards;
 
 /// Persistent: the movers of all releases share this singleton.
@@ -101,12 +103,9 @@ impl Shards {
 
     /// Ends the attempt that an earlier mover has left, or makes a new one.
     async fn attempt(&self, report: &Mutex<Report>) -> Result<(), ShardError> {
-        let mut catalog = self.catalog().await?;
-        let is_new = catalog.record.attempt.is_none();
-        if is_new && self.begin_step(&mut catalog.record).await? {
-            self.save(&catalog).await?;
-        }
-        let Catalog { attempt: Some(step), epoch, tables, .. } = &catalog.record else { return Ok(()) };
+        let (catalog, is_new) =
+            self.change_catalog(Needs::Current, &|catalog| Box::pin(self.with_attempt(catalog))).await?;
+        let Catalog { attempt: Some(step), epoch, tables, .. } = &catalog else { return Ok(()) };
 
         let epoch = *epoch;
         let source = self.router.shard(&step.from)?;
@@ -120,11 +119,14 @@ impl Shards {
         }
     }
 
-    /// Divides the first move into steps, and enters the first step as the attempt. False if there is no move.
+    /// Divides the first move into steps, and enters the first step as the attempt. False if there is no move, or an
+    /// attempt already.
     ///
     /// Each step is a move of its own in the catalog, so a mover of release 0.1.2 can continue with the others.
-    async fn begin_step(&self, catalog: &mut Catalog) -> Result<bool, ShardError> {
-        let Some(wanted) = catalog.moves.first() else { return Ok(false) };
+    async fn with_attempt(&self, mut catalog: Catalog) -> Edited<bool> {
+        let Some(wanted) = catalog.moves.first().filter(|_| catalog.attempt.is_none()) else {
+            return Ok((catalog, false));
+        };
         let ends = MoveEnds::checked(&self.router, wanted, &catalog.tables).await?;
         let sizes = StepSizes {
             source_slots: ends.source.holding.held().count(),
@@ -138,7 +140,7 @@ impl Shards {
 
         catalog.moves.splice(..1, steps);
         catalog.begin_attempt(first, ends.source.holding.decided.max(ends.target.holding.decided))?;
-        Ok(true)
+        Ok((catalog, true))
     }
 
     async fn carry_out(&self, attempt: &Attempt<'_>, step: &Move, is_new: bool) -> Result<(), ShardError> {
@@ -150,12 +152,13 @@ impl Shards {
         };
         let has_moved = self.conclude(attempt).await?;
 
-        let end = |catalog: &mut Catalog| {
+        let end = |mut catalog: Catalog| {
             if catalog.epoch == attempt.epoch && catalog.end_attempt(has_moved).is_some() && has_moved {
                 catalog.moves.retain(|other| other != step);
             }
+            Ok((catalog, ()))
         };
-        self.router.catalogs.modify(ONLY, end).await?;
+        self.change_catalog(Needs::Nothing, &|catalog| Box::pin(ready(end(catalog)))).await?;
         if has_moved {
             *attempt.report.lock() = Report::default();
             return Ok(());

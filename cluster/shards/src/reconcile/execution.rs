@@ -1,6 +1,7 @@
 //! Carries a reconciliation out. It may be interrupted after any write.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 
 use tabularaft::remote::Client;
@@ -12,12 +13,13 @@ use super::export::{Leftovers, export, unused_file};
 use super::inquiry::Inquiry;
 use super::options::{ReconcileOptions, ReconcileReport};
 use super::probe::Found;
+use crate::catalog_change::Needs;
 use crate::directory::write_directory;
 use crate::error::ShardError;
 use crate::faults::ranges;
 use crate::missing_parts::{complete_parts, create_missing_parts, differing_parts, lacks_a_part};
 use crate::purge::purge_table;
-use crate::records::{Catalog, Holding, Import, Listed, ONLY, Retired, epoch_of_takeover, takeovers};
+use crate::records::{Catalog, Holding, Import, Listed, Retired, epoch_of_takeover, takeovers};
 use crate::routing::{CATALOG_AGE_MAX, Known, Shard};
 use crate::shards::Shards;
 
@@ -25,8 +27,6 @@ use crate::shards::Shards;
 const RETIRED_MAX: usize = 16;
 /// A sealed claim with this epoch loses to every shard that serves the slot.
 const LOWEST_EPOCH: u64 = 1;
-/// How often the catalog is read again because a mover has written it.
-const SAVE_TRIES: u32 = 32;
 
 pub(super) struct Execution<'a> {
     shards: &'a Shards,
@@ -116,26 +116,22 @@ impl<'a> Execution<'a> {
     }
 
     async fn save_catalog(&mut self, basis: &Catalog) -> Result<(), ShardError> {
-        for _ in 0..SAVE_TRIES {
-            let (mut stored, _) = self.shards.stored_catalog().await?;
-            if !lists_the_same(basis, &stored.record) {
-                break;
+        let edit = |stored: Catalog| {
+            if !lists_the_same(basis, &stored) {
+                return Err(overtaken());
             }
+            let had_moves = stored.check_idle().is_err();
+            Ok((self.catalog_after(stored), had_moves))
+        };
+        let (saved, had_moves) =
+            self.shards.change_catalog(Needs::Nothing, &|stored| Box::pin(ready(edit(stored)))).await?;
 
-            let had_moves = stored.record.check_idle().is_err();
-            stored.record = self.catalog_after(stored.record);
-            match self.shards.save(&stored).await {
-                Err(ShardError::Busy(_)) => continue,
-                saved => saved?,
-            }
-            if had_moves {
-                let note = "the moves were dropped; `store-admin shards rebalance` plans them again";
-                self.report.notes.push(note.to_owned());
-            }
-            self.catalog = stored.record;
-            return Ok(());
+        if had_moves {
+            let note = "the moves were dropped; `store-admin shards rebalance` plans them again";
+            self.report.notes.push(note.to_owned());
         }
-        Err(overtaken())
+        self.catalog = saved;
+        Ok(())
     }
 
     /// The stored catalog in the epoch of this reconciliation.
@@ -405,15 +401,15 @@ impl<'a> Execution<'a> {
         unfinished.dedup();
 
         let epoch = self.catalog.epoch;
-        let conclude = |catalog: &mut Catalog| {
-            if catalog.epoch == epoch {
-                catalog.unreconciled.clone_from(&unfinished);
-                possible.iter().for_each(|(name, slots)| catalog.note_slots(name, slots.iter().copied()));
+        let conclude = |mut catalog: Catalog| {
+            if catalog.epoch != epoch {
+                return Err(overtaken());
             }
+            catalog.unreconciled.clone_from(&unfinished);
+            possible.iter().for_each(|(name, slots)| catalog.note_slots(name, slots.iter().copied()));
+            Ok((catalog, ()))
         };
-        if self.shards.router.catalogs.modify(ONLY, conclude).await?.is_none_or(|now| now.epoch != epoch) {
-            return Err(overtaken());
-        }
+        self.shards.change_catalog(Needs::Nothing, &|catalog| Box::pin(ready(conclude(catalog)))).await?;
 
         self.report.unheld =
             (0..SLOTS).filter(|slot| possible.values().all(|it| !it.contains(slot))).collect();

@@ -3,6 +3,7 @@
 mod alarms;
 mod backups;
 mod basics;
+mod concurrent_changes;
 mod fleet;
 mod lost_home;
 mod lost_shards;
