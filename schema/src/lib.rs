@@ -120,4 +120,5 @@ pub mod __private {
     };
     pub use crate::record::describe::{Lacks, Probe, tagged};
     pub use crate::record::stored::{Stored, StoredKey};
+    pub use crate::table::shard_tables;
 }

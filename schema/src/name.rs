@@ -85,6 +85,10 @@ impl TableName {
     /// Names with this prefix are reserved for the store's own tables.
     pub const RESERVED_PREFIX: &'static str = "tabularaft_";
 
+    /// The prefix of tables that a restore is filling. Persistent: never change.
+    #[doc(hidden)]
+    pub const RESTORING_PREFIX: &'static str = "tabularaft_restoring.";
+
     /// Makes a table name of `text`.
     ///
     /// # Errors
@@ -92,6 +96,13 @@ impl TableName {
     pub fn new(text: &str) -> Result<Self, InvalidName> {
         check_identifier("table name", text)?;
         Ok(Self(text.into()))
+    }
+
+    /// Whether a restore fills a table under this name, before the table takes its final name.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_being_restored(&self) -> bool {
+        self.0.starts_with(Self::RESTORING_PREFIX)
     }
 }
 

@@ -8,14 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use tabularaft::remote::raw::SLOTS;
 use tabularaft::remote::{Client, RemoteTable};
+pub(crate) use tabularaft::schema::__private::shard_tables::PART_SUFFIX;
 use tabularaft::{FieldShape, ReadError, Record, TableName};
 
 use crate::error::{ShardError, refused};
 
 /// The key of each of these records.
 pub(crate) const ONLY: u8 = 0;
-/// What the name of a table has at its end in a shard.
-pub(crate) const PART_SUFFIX: &str = ".part";
 /// The ways out for slots without a holder.
 pub(crate) const UNHELD_ADVICE: &str = "`store-admin shards refill BACKUP --to NAME` fills such slots from a backup, and \
                                         `store-admin shards assign --to NAME` lets them begin empty";
@@ -395,6 +394,12 @@ mod tests {
         let bytes = record.encode().unwrap();
         assert_eq!(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>(), hex);
         assert_eq!(R::decode(&bytes).unwrap(), record);
+    }
+
+    #[test]
+    fn the_tables_have_the_names_by_which_the_nodes_know_them() {
+        let declared = [Catalog::TABLE, Directory::TABLE, Holding::TABLE, Import::TABLE, Report::TABLE];
+        assert_eq!(declared, tabularaft::schema::__private::shard_tables::ALL);
     }
 
     #[test]

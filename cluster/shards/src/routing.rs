@@ -17,7 +17,7 @@ use tabularaft::admin::AdminClient;
 use tabularaft::remote::raw::{self, Fence, RawTable, Selection, Slotted, UntypedTable as _};
 use tabularaft::remote::{Client, RemoteTable};
 use tabularaft::sharded_rules::{TableFacts, table_facts};
-use tabularaft::store::{IndexBounds, RESTORING_PREFIX};
+use tabularaft::store::IndexBounds;
 use tabularaft::{Backoff, ReadError, Rejection, RemoteError, Versioned, WriteError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
@@ -93,9 +93,9 @@ impl Shard {
     pub(crate) async fn part_names(&self) -> Result<Vec<String>, ShardError> {
         let tables = self.admin().await?.tables().await;
         let tables = tables.map_err(|error| ShardError::from(error).at(&self.name))?;
-        let names = tables.iter().map(|table| table.name.as_str());
-        let parts = names.filter(|name| !name.starts_with(RESTORING_PREFIX));
-        Ok(parts.filter_map(|name| name.strip_suffix(PART_SUFFIX)).map(str::to_owned).collect())
+        let names = tables.iter().map(|table| &table.name);
+        let parts = names.filter(|name| !name.is_being_restored());
+        Ok(parts.filter_map(|name| name.as_str().strip_suffix(PART_SUFFIX)).map(str::to_owned).collect())
     }
 
     fn explain(&self, error: ReadError) -> ShardError {

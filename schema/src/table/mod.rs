@@ -8,4 +8,5 @@ pub(crate) mod definition_format;
 pub(crate) mod difference;
 pub(crate) mod options;
 pub(crate) mod setting;
+pub mod shard_tables;
 pub(crate) mod table_kind;

@@ -11,7 +11,7 @@ use crate::error::StoreError;
 use crate::view::View;
 
 /// The prefix of tables that a restore is filling. Backups of all tables leave them out.
-pub const RESTORING_PREFIX: &str = "tabularaft_restoring.";
+pub const RESTORING_PREFIX: &str = TableName::RESTORING_PREFIX;
 
 /// A backup of a view. It does not block writers; records that they overwrite stay in memory until this is dropped.
 pub struct BackupSource {
@@ -116,7 +116,7 @@ fn chosen(view: &View, only: &[TableName]) -> Result<Vec<BackupTable>, BackupErr
     let wanted = schema.tables().filter(|table| {
         let name = &table.def.name;
         if only.is_empty() {
-            !name.as_str().starts_with(RESTORING_PREFIX) && !table.def.is_system()
+            !name.is_being_restored() && !table.def.is_system()
         } else {
             only.contains(name)
         }

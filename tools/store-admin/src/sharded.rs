@@ -8,6 +8,7 @@ use tabularaft::TableName;
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, TableInfo, TableSummary};
 use tabularaft::remote::Client;
 use tabularaft::remote::raw::{Rows, Selection, Shape, UntypedTable, Writes};
+use tabularaft::schema::__private::shard_tables::CATALOG;
 use tabularaft::schema::{TableDef, TableId};
 use tabularaft_shards::{Parts, ShardError, ShardListing, Shards};
 
@@ -18,8 +19,6 @@ use crate::session::{connect, is_url, read_secret};
 
 /// Tells a sharded table from an ordinary table of the same name.
 pub(crate) const SUFFIX: &str = ".sharded";
-/// Only the home of shards has this table.
-const CATALOG: &str = "shards.catalog";
 /// How long a command about ordinary tables waits for the shards.
 const PATIENCE: Duration = Duration::from_secs(5);
 

@@ -12,7 +12,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use tabularaft_schema::__private::{EXPIRY_INDEX, time_value, unix_ms_of};
 use tabularaft_schema::{IndexValues, TableId, Value};
-use tabularaft_store::{IndexBounds, IndexScan, IndexView, RESTORING_PREFIX, StoreError, TableView, View};
+use tabularaft_store::{IndexBounds, IndexScan, IndexView, StoreError, TableView, View};
 
 use super::reconcile::{Next, Reconcile};
 use super::task_writes::BulkWriter;
@@ -86,7 +86,7 @@ fn tables(view: &View) -> impl Iterator<Item = &Arc<TableView>> {
     let expires = |copy: &&Arc<TableView>| {
         copy.def().index(EXPIRY_INDEX).is_some()
             && copy.layout().expires().is_some()
-            && !copy.def().name.starts_with(RESTORING_PREFIX)
+            && !copy.def().name.is_being_restored()
     };
     view.tables().filter(expires)
 }

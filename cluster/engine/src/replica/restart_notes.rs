@@ -1,5 +1,6 @@
 //! Notes the tables that restart empty, so that the scheduled backups can tell a loss from a drained queue.
 
+use tabularaft_schema::__private::shard_tables;
 use tabularaft_schema::{Record as _, SchemaChange, Table};
 
 use super::Replica;
@@ -10,7 +11,7 @@ use crate::system::table_facts::RestartedTable;
 use crate::write::{Op, Request};
 
 /// A cluster with one of these tables takes scheduled backups, or is a shard, which its home may back up.
-const SIGNS_OF_BACKUPS: [&str; 2] = [BackupRecord::TABLE, "shards.holding"];
+const SIGNS_OF_BACKUPS: [&str; 2] = [BackupRecord::TABLE, shard_tables::HOLDING];
 
 pub(super) async fn note_restarts(replica: &Replica, tables: &[&Table]) -> Result<(), WriteError> {
     let view = replica.store.view();

@@ -20,7 +20,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use litemap::LiteMap;
 use tabularaft_schema::TableId;
-use tabularaft_store::{RESTORING_PREFIX, StoreError, TableView, View};
+use tabularaft_store::{StoreError, TableView, View};
 
 use super::Replica;
 use super::cluster_time::ClusterTime;
@@ -40,7 +40,7 @@ const STEP_MS_MAX: u64 = 60_000;
 
 /// Tables with a time to live in milliseconds. A table that is being restored keeps its records until it is swapped in.
 fn tables(view: &View) -> Vec<(TableId, u64)> {
-    let live = view.schema().tables().filter(|table| !table.def.name.starts_with(RESTORING_PREFIX));
+    let live = view.schema().tables().filter(|table| !table.def.name.is_being_restored());
     live.filter_map(|table| Some((table.id, table.def.options.ttl_ms?))).collect()
 }
 

@@ -1,6 +1,7 @@
 //! Accepts only such changes of tables on disk as the next checkpoint has room for.
 
 use parking_lot::Mutex;
+use tabularaft_schema::__private::shard_tables::{CATALOG, DIRECTORY, HOLDING};
 use tabularaft_schema::TableDef;
 use tabularaft_store::{Effect, Store, View, Volume};
 
@@ -102,7 +103,7 @@ impl DiskSpace {
 /// Locks, names and jobs are few, and services need them. The shards' own tables have one record each, and a full shard has to
 /// change those records to give slots away.
 fn is_exempt(def: &TableDef) -> bool {
-    def.is_system() || ["shards.holding", "shards.catalog", "shards.directory"].contains(&def.name.as_str())
+    def.is_system() || [HOLDING, CATALOG, DIRECTORY].contains(&def.name.as_str())
 }
 
 const TOO_MANY_ENTRIES: &str = "the change needs more than 256 MiB of entries in its stored indexes, and each entry \

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, NodeId, NodeName, Schema, SchemaChange, Table, TableName};
-use tabularaft_store::{Effect, MemberChange, RESTORING_PREFIX, SystemState, View};
+use tabularaft_store::{Effect, MemberChange, SystemState, View};
 
 use super::pending_effects::PendingEffects;
 use super::rejection::{Rejection, name};
@@ -40,7 +40,7 @@ pub(crate) fn is_listed(list: &BTreeSet<TableName>, table: &Table) -> bool {
     if table.def.options.local_content {
         return true;
     }
-    match name.starts_with(RESTORING_PREFIX) {
+    match name.is_being_restored() {
         true => list.iter().any(|listed| is_hidden_name(name, listed)),
         false => list.contains(name) || name.check_not_reserved().is_err(),
     }
@@ -205,7 +205,7 @@ impl<'a> Transition<'a> {
     fn replaced_by(&self, table: &Table) -> Option<&Arc<Table>> {
         let name = &table.def.name;
         let before = self.before.schema();
-        match name.starts_with(RESTORING_PREFIX) {
+        match name.is_being_restored() {
             true => before.tables().find(|live| is_hidden_name(name, &live.def.name)),
             false => before.table(name.as_str()).filter(|live| live.id != table.id),
         }

@@ -5,7 +5,7 @@
 //! decisions.
 
 use tabularaft_schema::{IndexKeys, IndexValues, RecordError};
-use tabularaft_store::{IndexView, RESTORING_PREFIX, TableView};
+use tabularaft_store::{IndexView, TableView};
 
 use super::rejection::{Rejection, TableLimit, name, not_applicable};
 
@@ -73,7 +73,7 @@ pub fn check_writable(copy: &TableView) -> Result<(), Rejection> {
 pub(super) fn check_values(copy: &TableView, record: &[u8]) -> Result<(), Rejection> {
     let shape = &copy.def().shape;
     let refused = |error: RecordError| not_applicable(copy.def(), error);
-    let is_restored = || copy.def().name.starts_with(RESTORING_PREFIX);
+    let is_restored = || copy.def().name.is_being_restored();
     if let Err(error) = copy.layout().check_limits(record) {
         // A backup may have records from before the ranges of their table were known.
         match is_restored() {

@@ -7,10 +7,6 @@ use tabularaft_schema::TableName;
 
 use crate::admin::AdminError;
 
-/// The tables in which sharding records who owns each slot.
-pub(crate) const SHARD_TABLES: [&str; 5] =
-    ["shards.catalog", "shards.directory", "shards.holding", "shards.import", "shards.report"];
-
 /// Adds the reason and the ways out to what a restore would do to a group.
 pub(crate) fn group_refusal(problem: &str, group: &BTreeSet<TableName>) -> AdminError {
     AdminError::refused(format!(

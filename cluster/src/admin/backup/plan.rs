@@ -6,12 +6,13 @@ use std::sync::Arc;
 use litemap::LiteMap;
 use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::Fit;
+use tabularaft_schema::__private::shard_tables;
 use tabularaft_schema::{Layout, Record, TableDef, TableId, TableName};
 use tabularaft_store::{BackupRecord, BackupTable};
 
 use super::counters::Counters;
 use super::error::BackupFailure;
-use super::guarded_tables::{SHARD_TABLES, group_refusal};
+use super::guarded_tables::group_refusal;
 use super::options::{OnExisting, RestoreOptions};
 use crate::admin::AdminError;
 use crate::data::ddl::sequence::Counter;
@@ -187,8 +188,8 @@ fn control_table(
     }
 
     let is_in_use =
-        SHARD_TABLES.iter().filter_map(|name| existing.get(*name)).any(|live| live.records != Some(0));
-    let is_kept = is_in_use && live.is_some() && SHARD_TABLES.contains(&def.name.as_str());
+        shard_tables::ALL.iter().filter_map(|name| existing.get(*name)).any(|live| live.records != Some(0));
+    let is_kept = is_in_use && live.is_some() && shard_tables::ALL.contains(&def.name.as_str());
     Ok(is_kept.then_some(How::KeepOwnership))
 }
 

@@ -4,6 +4,7 @@ use std::io::Read;
 
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::text::joined;
+use tabularaft_schema::__private::shard_tables::{HOLDING, PART_SUFFIX};
 use tabularaft_schema::{Record, TableName};
 use tabularaft_store::BackupReader;
 
@@ -13,7 +14,6 @@ use super::plan::{How, Planned};
 use super::take::take;
 use crate::admin::protocol::ReadMode;
 use crate::admin::{AdminClient, AdminError, TableSummary};
-use crate::data::ddl::sharded::{HOLDING, PART_SUFFIX};
 
 /// The slots of a shard, as the crate `tabularaft-shards` stores them.
 // Persistent: the order of the fields is the format.

@@ -13,8 +13,7 @@ use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::log::{LogError, LogOptions, RaftLog};
 use tabularaft_store::os::files::Opening;
 use tabularaft_store::{
-    BackupFile, BackupSource, DataDir, DataDirError, Identity, Position, RESTORING_PREFIX, Store, StoreError,
-    StoreOptions,
+    BackupFile, BackupSource, DataDir, DataDirError, Identity, Position, Store, StoreError, StoreOptions,
 };
 
 use super::take::Writing;
@@ -129,7 +128,7 @@ impl StoppedNode {
     fn partition(&self, named: &[TableName]) -> (Vec<TableName>, Vec<TableName>) {
         let view = self.store.view();
         let wanted = view.schema().tables().map(|table| &table.def).filter(|def| match named {
-            [] => !def.is_system() && !def.name.starts_with(RESTORING_PREFIX),
+            [] => !def.is_system() && !def.name.is_being_restored(),
             _ => named.contains(&def.name),
         });
         wanted

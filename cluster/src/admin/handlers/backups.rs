@@ -15,9 +15,7 @@ use tabularaft_engine::transfer::stride::Stride;
 use tabularaft_engine::write::{Guard, Op, Request};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
-use tabularaft_store::{
-    BackupError, BackupHeader, BackupPart, BackupSource, RESTORING_PREFIX, StoreError, View,
-};
+use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError, View};
 
 use super::records;
 use super::response::{replica, same_table};
@@ -159,7 +157,7 @@ fn refused(error: BackupError) -> AdminError {
 /// is the digest of the leader's copy.
 pub(super) async fn content_digest(node: &Arc<NodeShared>, table: &TableRef) -> AdminResult {
     let replica = replica(node)?;
-    if table.name.starts_with(RESTORING_PREFIX) {
+    if table.name.is_being_restored() {
         // A node that has just become the leader may not have applied the last records.
         let _ = catch_up(node).await;
         if replica.store.view().table(table.id).is_none() && !replica.is_leading() {

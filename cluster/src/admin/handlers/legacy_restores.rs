@@ -9,15 +9,16 @@ use bytes::Bytes;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::write::Op;
+use tabularaft_schema::__private::shard_tables;
 use tabularaft_schema::{Record, Schema, SchemaChange, Table, TableId, TableName, TableOption};
-use tabularaft_store::{RESTORING_PREFIX, View};
+use tabularaft_store::View;
 
 use super::backups::swap_request;
 use super::records;
 use super::response::{replica, same_table};
 use super::restores::{set_expiry, survey};
 use crate::admin::AdminError;
-use crate::admin::backup::guarded_tables::{SHARD_TABLES, group_refusal};
+use crate::admin::backup::guarded_tables::group_refusal;
 use crate::admin::protocol::{AdminReply, AdminResult, BATCH_RECORDS_MAX, TableRef, TableSwap};
 use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::sequence::{Counter, raise_counters};
@@ -46,7 +47,7 @@ pub(super) async fn put_many(node: &Arc<NodeShared>, table: &TableRef, records: 
 /// Only this node's groups count: asking the other members for each batch would hold up writes while a member is silent.
 fn check_merge(node: &NodeShared, table: &TableName) -> Result<(), AdminError> {
     let problem = || format!("a merge into table {table} is not possible");
-    if SHARD_TABLES.contains(&table.as_str()) {
+    if shard_tables::ALL.contains(&table.as_str()) {
         return Err(AdminError::refused(format!(
             "{}: the table says who owns each slot; choose other tables with --table, or use the newest store-admin",
             problem()
@@ -123,12 +124,12 @@ async fn check_groups(node: &NodeShared, schema: &Schema, swaps: &[TableSwap]) -
 
 /// Also true if this node cannot tell, for lack of a loaded copy.
 fn has_shard_records(view: &View) -> bool {
-    let mut tables = SHARD_TABLES.iter().filter_map(|name| view.schema().table(name));
+    let mut tables = shard_tables::ALL.iter().filter_map(|name| view.schema().table(name));
     tables.any(|table| view.table(table.id).is_none_or(|copy| !copy.is_ready() || !copy.is_empty()))
 }
 
 fn replaces_shard_table(schema: &Schema, swap: &TableSwap) -> bool {
-    SHARD_TABLES.contains(&swap.takes.as_str()) && replaced(schema, swap).is_some()
+    shard_tables::ALL.contains(&swap.takes.as_str()) && replaced(schema, swap).is_some()
 }
 
 fn replaced<'s>(schema: &'s Schema, swap: &TableSwap) -> Option<&'s Arc<Table>> {
@@ -145,8 +146,7 @@ async fn withhold_lost_rules(
     schema: &Schema,
     swap: &mut TableSwap,
 ) -> Result<(), AdminError> {
-    let hidden =
-        schema.table_by_id(swap.table.id).filter(|table| table.def.name.starts_with(RESTORING_PREFIX));
+    let hidden = schema.table_by_id(swap.table.id).filter(|table| table.def.name.is_being_restored());
     let Some((hidden, live)) = hidden.zip(replaced(schema, swap)) else { return Ok(()) };
     let table = &live.def.name;
 

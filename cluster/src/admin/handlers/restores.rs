@@ -314,7 +314,7 @@ fn may_pass(error: &TableError) -> bool {
 /// Fails unless the table is still the hidden table of the restore that names it.
 fn check_hidden(replica: &Replica, hidden: &TableRef) -> Result<(), AdminError> {
     let found = same_table(replica, hidden)?;
-    match found.def.name == hidden.name && hidden.name.starts_with(tabularaft_store::RESTORING_PREFIX) {
+    match found.def.name == hidden.name && hidden.name.is_being_restored() {
         true => Ok(()),
         false => Err(AdminError::invalid(format!("table {} is not being restored", found.def.name))),
     }

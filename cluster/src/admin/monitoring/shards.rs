@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::runtime;
+use tabularaft_schema::__private::shard_tables;
 use tabularaft_store::View;
 
-const CATALOG_TABLE: &str = "shards.catalog";
 /// Several checks in which every request runs into its time limit.
 const FRESH_FOR: Duration = Duration::from_secs(30);
 
@@ -49,7 +49,7 @@ impl NotedShards {
 
 /// A learner may lack its copy of the catalog.
 pub(super) fn is_home(view: &View) -> bool {
-    let catalog = view.schema().table(CATALOG_TABLE);
+    let catalog = view.schema().table(shard_tables::CATALOG);
     catalog.is_some_and(|table| view.table(table.id).is_none_or(|copy| !copy.is_empty()))
 }
 

@@ -1,17 +1,12 @@
-//! What a node knows of sharded tables, which the crate `tabularaft-shards` keeps in ordinary tables. The names are persistent.
+//! What a node knows of sharded tables, which the crate `tabularaft-shards` keeps in ordinary tables.
 
 use std::borrow::Cow;
 
 use serde_json::Value as Json;
+use tabularaft_schema::__private::shard_tables::{CATALOG, HOLDING, PART_SUFFIX};
 use tabularaft_schema::{TableDef, TableKind, TableName};
 use tabularaft_store::View;
 
-/// In the home cluster: the shards, their tables and the planned moves.
-pub(crate) const CATALOG: &str = "shards.catalog";
-/// In each shard: its slots.
-pub(crate) const HOLDING: &str = "shards.holding";
-/// Ends the name of a shard's part of a sharded table.
-pub(crate) const PART_SUFFIX: &str = ".part";
 /// Tells a sharded table from an ordinary table of the same name, on the command line.
 const SHARDED_SUFFIX: &str = ".sharded";
 

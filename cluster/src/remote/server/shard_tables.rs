@@ -1,25 +1,19 @@
-//! What a node knows of the tables of `tabularaft-shards`: their names, which are persistent.
+//! Guards and audits the writes to the tables of `tabularaft-shards`.
 //!
 //! Adding a shard, moving slots or dropping a sharded table reaches a node as a write of one record. So that write has the
 //! audit event.
 
 use serde_json::Value as Json;
 use tabularaft_engine::write::Op;
+use tabularaft_schema::__private::shard_tables::{self, CATALOG, HOLDING, PART_SUFFIX};
 use tabularaft_schema::{Schema, TableName};
 use tabularaft_store::View;
-
-use crate::data::ddl::sharded::{CATALOG, HOLDING, PART_SUFFIX};
-
-/// In each shard: its copy of the catalog.
-const DIRECTORY: &str = "shards.directory";
-/// The mover's notes of its progress.
-const PROGRESS: [&str; 2] = ["shards.report", "shards.import"];
 
 /// Whether the table belongs to the shards. A write past their fence could be lost in a move.
 pub(super) fn is_of_shards(schema: &Schema, table: &TableName) -> bool {
     let name = table.as_str();
     let is_part = name.ends_with(PART_SUFFIX) && schema.table(HOLDING).is_some();
-    is_part || [CATALOG, HOLDING, DIRECTORY].contains(&name) || PROGRESS.contains(&name)
+    is_part || shard_tables::ALL.contains(&name)
 }
 
 /// The text of the audit event, if the operation changes the shards. It has the start of each field that changes.

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use tabularaft::admin::gateway::StoppedNode;
 use tabularaft::recover::RecoverError;
+use tabularaft::schema::__private::shard_tables;
 use tabularaft::store::DataDirError;
 use tabularaft::{BackupFailure, BackupLocation, BackupOptions, BackupReader, BackupReport, TableName};
 
@@ -115,7 +116,7 @@ pub(super) fn warn_of_other_shards(report: &BackupReport, named: &[TableName]) {
             .iter()
             .any(|table| table.table.as_str() == name && table.records.is_some_and(|it| it > 0))
     };
-    let role = match (has_record_of("shards.catalog"), has_record_of("shards.holding")) {
+    let role = match (has_record_of(shard_tables::CATALOG), has_record_of(shard_tables::HOLDING)) {
         _ if !named.is_empty() => return,
         (true, _) => "the home of shards",
         (false, true) => "a shard",

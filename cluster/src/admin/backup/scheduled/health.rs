@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tabularaft_engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
+use tabularaft_schema::__private::shard_tables;
 use tabularaft_store::View;
 
 use crate::node::shared::NodeShared;
@@ -49,7 +50,7 @@ fn scheduled_jobs(node: &NodeShared, view: &View) -> Vec<&'static str> {
 
 /// Only the home of shards backs them up.
 pub(super) fn has_work(job: &str, view: &View) -> bool {
-    job != SHARDS_BACKUP_JOB || view.schema().table("shards.catalog").is_some()
+    job != SHARDS_BACKUP_JOB || view.schema().table(shard_tables::CATALOG).is_some()
 }
 
 /// Before the first good backup, the time counts for which this node has been a member with a schedule.
