@@ -89,7 +89,8 @@ impl Carrier<'_> {
 
         let reply = match postcard::from_bytes(&answer) {
             Ok(Answer::Remote(reply)) => postcard::from_bytes(&reply).ok(),
-            Ok(Answer::Failed(_)) => return Err(older_release(address)),
+            Ok(Answer::NotUnderstood(_)) => return Err(older_release(address)),
+            Ok(Answer::Failed(why)) => return Err(Failure::unavailable(format!("{address}: {why}"))),
             _ => None,
         };
         reply.ok_or_else(|| {

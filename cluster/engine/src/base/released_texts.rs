@@ -1,7 +1,8 @@
 //! The texts and the disguised values on which released programs depend. Persistent: never change.
 //!
 //! Some causes cross a socket only as words in a message. The node takes these words from [`Cause`], and whoever decodes
-//! such a message turns the words into the cause again. No other code knows the words.
+//! such a message turns the words into the cause again. No other code knows the words, and `cargo xtask tidy` lists the
+//! functions that may read a message.
 //! `tests/fixtures/texts-v1/` has a message of a release for each cause. A new cause gets a variant on the wire, not a text.
 //!
 //! These values travel in fields that were made for something else. Add no further disguise: use a feature level.
@@ -46,6 +47,14 @@ pub enum Cause {
     OldFiles,
     /// The same for the second of two nodes on copies of one data directory.
     RefusedCopy,
+    /// A node cannot decode a call.
+    UnreadableCall,
+    /// A node cannot decode a request of the typed client.
+    UnknownRemoteRequest,
+    /// The leader of the term to which a write was bound has been replaced. The words stand after that term.
+    LeaderReplaced,
+    /// A later write of the same client has overtaken a write.
+    LateWrite,
 }
 
 impl Cause {
@@ -64,6 +73,10 @@ impl Cause {
             Self::WrongTokens => "wrong tokens",
             Self::OldFiles => "stopped for its old files",
             Self::RefusedCopy => "refused, because",
+            Self::UnreadableCall => "the peer's message cannot be read: ",
+            Self::UnknownRemoteRequest => "this node does not understand the request",
+            Self::LeaderReplaced => " has been replaced",
+            Self::LateWrite => "the client may have given this write up",
         }
     }
 
@@ -71,11 +84,22 @@ impl Cause {
     #[must_use]
     pub fn told_by(message: &str, possible: &[Self]) -> Option<Self> {
         possible.iter().copied().find(|cause| match cause {
-            Self::Redefined | Self::BusySource => message == cause.words(),
-            Self::DiskFull | Self::OldFiles | Self::RefusedCopy => message.starts_with(cause.words()),
-            Self::Reshaped => message.ends_with(cause.words()),
+            Self::Redefined | Self::BusySource | Self::UnknownRemoteRequest | Self::LateWrite => {
+                message == cause.words()
+            }
+            Self::DiskFull | Self::UnreadableCall | Self::OldFiles | Self::RefusedCopy => {
+                message.starts_with(cause.words())
+            }
+            Self::Reshaped | Self::LeaderReplaced => message.ends_with(cause.words()),
             _ => message.contains(cause.words()),
         })
+    }
+
+    /// What stands before and after the words in a message that tells this cause.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn split(self, message: &str) -> Option<(&str, &str)> {
+        message.split_once(self.words())
     }
 }
 
@@ -91,7 +115,7 @@ mod tests {
 
     use super::Cause::{self, *};
 
-    const ALL: [Cause; 10] = [
+    const ALL: [Cause; 14] = [
         UnknownRequest,
         Reshaped,
         Redefined,
@@ -102,16 +126,29 @@ mod tests {
         TooManyClients,
         BeforeRecovery,
         WrongTokens,
+        UnreadableCall,
+        UnknownRemoteRequest,
+        LeaderReplaced,
+        LateWrite,
     ];
 
     #[test]
     fn the_words_are_those_of_the_releases_and_tell_their_messages_apart() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/texts-v1/causes.json");
-        let released: serde_json::Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/texts-v1");
+        let mut released = serde_json::Map::new();
+        for file in std::fs::read_dir(folder).unwrap() {
+            let bytes = std::fs::read(file.unwrap().path()).unwrap();
+            released.append(&mut serde_json::from_slice(&bytes).unwrap());
+        }
+
         for cause in ALL {
-            let sample = &released[format!("{cause:?}")];
+            let sample = &released[&format!("{cause:?}")];
             assert_eq!(sample["words"], cause.words());
-            assert_eq!(Cause::told_by(sample["message"].as_str().unwrap(), &ALL), Some(cause));
+            let message = sample["message"].as_str().unwrap();
+            // No kind of message has both causes, whose words overlap.
+            let possible =
+                ALL.into_iter().filter(|other| (cause, *other) != (UnreadableCall, UnknownRequest));
+            assert_eq!(Cause::told_by(message, &Vec::from_iter(possible)), Some(cause));
         }
     }
 

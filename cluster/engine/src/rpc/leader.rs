@@ -113,7 +113,9 @@ impl LeaderClient {
                             last = format!("{address} knows no leader");
                             in_vain = Some(address);
                         }
-                        Ok(Answer::Failed(why)) => return Err(LeaderError::Refused(why)),
+                        Ok(Answer::Failed(why) | Answer::NotUnderstood(why)) => {
+                            return Err(LeaderError::Refused(why));
+                        }
                         Ok(Answer::Unknown(why)) => return Err(LeaderError::Unknown(why)),
                         Ok(answer) => return Ok(answer),
                         Err(error) if error.removed_at().is_some() => return Err(LeaderError::Removed),

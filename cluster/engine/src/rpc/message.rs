@@ -83,15 +83,15 @@ pub enum Call {
     TransferLeader { term: u64, to: Option<NodeId> },
     /// Whether the node of this name answers at this address.
     Reach { name: NodeName, address: String },
-    /// What this node reports beyond [`Call::Describe`]. Release 0.1.0 answers [`Answer::Failed`].
+    /// What this node reports beyond [`Call::Describe`]. Release 0.1.0 answers [`Answer::NotUnderstood`].
     Details,
-    /// The layouts of the record types with which this node uses a table. Release 0.1.0 answers [`Answer::Failed`].
+    /// The layouts of the record types with which this node uses a table. Release 0.1.0 answers [`Answer::NotUnderstood`].
     RecordTypes { table: TableName },
-    /// This node's audit events, as [`Answer::Json`]. Release 0.1.0 answers [`Answer::Failed`], also to the next one.
+    /// This node's audit events, as [`Answer::Json`]. Release 0.1.0 answers [`Answer::NotUnderstood`], also to the next one.
     AuditEvents,
     /// This node's metrics, health, settings and events, as [`Answer::Json`].
     Report,
-    /// This node's time of day. Releases up to 0.1.1 answer [`Answer::Failed`], also to the next one.
+    /// This node's time of day. Releases up to 0.1.1 answer [`Answer::NotUnderstood`], also to the next one.
     Time,
     /// Whether this node's record type can read every record after this change.
     TryChange(LayoutChange),
@@ -112,7 +112,7 @@ pub enum Call {
     CompareIndexes,
     /// This node's copy of a table and its room for it, as [`Answer::Json`]. Since release 0.1.4, as is the next one.
     CopyReport { table: TableId },
-    /// As [`Call::Digests`], for these tables. It fails with [`Answer::Obstacle`], since [`Answer::Failed`] means an older release.
+    /// As [`Call::Digests`], for these tables. It fails with [`Answer::Obstacle`], since release 0.1.4 takes any [`Answer::Failed`] for an older release.
     TableDigests { token: u64, tables: Vec<TableId> },
     /// A summary of this node's history, as [`Answer::Json`]. Nodes that understand feature level 5 answer it.
     History,
@@ -145,8 +145,9 @@ impl Call {
     }
 }
 
-/// The answer to a [`Call`].
+/// The answer to a [`Call`]. `answer_format.rs` has its bytes.
 #[derive(Debug, Serialize, Deserialize)]
+#[serde(remote = "Self")]
 pub enum Answer {
     /// One outcome per request, in the batch's order. Requests whose outcomes are missing at the end did not fit,
     /// were not decided, or are not known to be: they are sent to the leader again, under the same ids.
@@ -169,7 +170,7 @@ pub enum Answer {
     NotLeader {
         leader: Option<(NodeId, String)>,
     },
-    /// The request did not happen, with the reason.
+    /// The node has understood the request, which did not happen for this reason.
     Failed(String),
     /// Of [`Call::Indexes`]; nothing while the table is being loaded, or is not held.
     Indexes(Vec<IndexReport>),
@@ -204,6 +205,9 @@ pub enum Answer {
     /// A change of the members was proposed, and may still happen. Releases up to 0.1.2 cannot read this answer, so they
     /// repeat their request as if the answer were lost.
     Unknown(String),
+    /// The node cannot decode the call, so the node runs an older release. This variant has no tag, and MUST stay the last.
+    #[serde(skip)]
+    NotUnderstood(String),
 }
 
 /// Requests of one incarnation, in order.

@@ -6,6 +6,7 @@
 //! and the address of the newest incarnation counts (`learned_addresses.rs`,
 //! `membership/changes/address_exchange.rs`).
 
+mod answer_format;
 pub mod client;
 pub mod error;
 #[cfg(any(test, feature = "test-hooks"))]

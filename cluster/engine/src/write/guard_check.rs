@@ -59,7 +59,7 @@ pub(super) fn check(
         // A leader decides only after it has applied an entry of its own term.
         Guard::Term(term) => match pending.state.view.applied().is_some_and(|at| at.term == *term) {
             true => Ok(()),
-            false => Err(Rejection::Member(format!("the leader of term {term} has been replaced"))),
+            false => Err(Rejection::leader_replaced(*term)),
         },
         // The sequencer has checked it against the floors, which outlast a session.
         Guard::InOrder { .. } => Ok(()),

@@ -89,7 +89,8 @@ pub enum Rejection {
     /// A change of the schema does not apply.
     #[error("{0}")]
     Schema(String),
-    /// A change of the members does not apply.
+    /// A change of the members does not apply. The variant also carries the rejection of a write that a failover or a later
+    /// write of its client has overtaken.
     #[error("{0}")]
     Member(String),
     /// What a transaction has read has changed since, so it is to be run again.
@@ -330,6 +331,28 @@ impl Rejection {
         Self::NotExpanded { table }
     }
 
+    /// A change of the members that does not apply.
+    #[doc(hidden)]
+    pub fn bad_member_change(why: impl ToString) -> Self {
+        Self::Member(why.to_string())
+    }
+
+    /// The write was bound to the term of an earlier leader.
+    pub(super) fn leader_replaced(term: u64) -> Self {
+        Self::Member(format!("the leader of term {term}{}", Cause::LeaderReplaced))
+    }
+
+    /// A later write of the same client has come first.
+    pub(super) fn late_write() -> Self {
+        Self::Member(Cause::LateWrite.to_string())
+    }
+
+    /// Whether a failover or a later write of the same client has overtaken the write.
+    #[doc(hidden)]
+    pub fn is_overtaken(&self) -> bool {
+        matches!(self.told_cause(), Some(Cause::LeaderReplaced | Cause::LateWrite))
+    }
+
     /// Whether the same request may succeed a little later.
     pub fn is_retryable(&self) -> bool {
         self.is_leader_preparing()
@@ -357,7 +380,20 @@ impl Rejection {
         match self {
             Rejection::NotApplicable { why, .. } => Cause::told_by(why, &[Cause::DiskFull]),
             Rejection::Schema(why) => Cause::told_by(why, &[Cause::Redefined, Cause::NoMigration]),
+            Rejection::Member(why) => Cause::told_by(why, &[Cause::LeaderReplaced, Cause::LateWrite]),
             _ => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_overtaken_write_is_told_from_a_bad_change_of_the_members() {
+        assert_eq!(Rejection::leader_replaced(7).to_string(), "the leader of term 7 has been replaced");
+        assert!(Rejection::leader_replaced(7).is_overtaken() && Rejection::late_write().is_overtaken());
+        assert!(!Rejection::bad_member_change("node id 3 is not a member").is_overtaken());
     }
 }

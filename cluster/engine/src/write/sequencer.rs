@@ -297,8 +297,7 @@ impl Sequencer {
         // After the look for duplicates: the client repeats a refused write, which must not have been applied.
         let order = request.client_order();
         if order.is_some_and(|(seen, stamp)| !session.term.floors.admit(seen, stamp)) {
-            let late = Rejection::Member("the client may have given this write up".to_owned());
-            return PendingOutcome::Final(RequestOutcome::Rejected(late));
+            return PendingOutcome::Final(RequestOutcome::Rejected(Rejection::late_write()));
         }
 
         let decider = &mut session.decider;

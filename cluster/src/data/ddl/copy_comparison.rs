@@ -103,7 +103,7 @@ impl CopyTarget<'_> {
         let id = self.table.id;
         let mut answer =
             self.long_call(holder, &Call::TableDigests { token, tables: vec![id] }, within_ms).await?;
-        if matches!(answer, Answer::Failed(_)) {
+        if matches!(answer, Answer::NotUnderstood(_)) {
             // Releases up to 0.1.3 can only read all their tables.
             answer =
                 self.long_call(holder, &Call::Digests { token, of: DigestOf::Copies }, within_ms).await?;

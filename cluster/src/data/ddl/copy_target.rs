@@ -219,7 +219,7 @@ impl<'a> CopyTarget<'a> {
     async fn checkpoint(&self, bytes: u64) -> Result<(), StepFailure> {
         let within_ms = CHECKPOINT_MS + bytes / CHECKPOINT_BYTES_PER_MS;
         match self.long_call(&self.member, &Call::Checkpoint, within_ms).await {
-            Ok(Answer::Failed(why)) | Err(why) => Err(self.passing(&why)),
+            Ok(Answer::Failed(why) | Answer::NotUnderstood(why)) | Err(why) => Err(self.passing(&why)),
             Ok(_) => Ok(()),
         }
     }

@@ -225,7 +225,7 @@ async fn probe(
     let mut answer = decode(&connection.start(call, Order::Any).await.ok()?.await.ok()?);
     let round_trip = runtime::now() - began;
     // Releases up to 0.1.1 know no short probes.
-    if matches!(answer, Ok(Answer::Failed(_))) {
+    if matches!(answer, Ok(Answer::NotUnderstood(_))) {
         let whole = Call::Probe(matrix.borrow().clone()).encode().ok()?;
         answer = decode(&connection.start(whole, Order::Any).await.ok()?.await.ok()?);
     }

@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use postcard::de_flavors::Slice;
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_engine::base::encoding::encode_message;
+use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
 use tabularaft_engine::replica::Replica;
@@ -78,7 +79,7 @@ pub(in crate::remote) fn answer_sender<'a>(
 
 /// The encoded [`Answer`] to a request of a newer release.
 pub(in crate::remote) fn not_understood() -> Vec<u8> {
-    let answer = Answer::Failed("this node does not understand the request".to_owned());
+    let answer = Answer::NotUnderstood(Cause::UnknownRemoteRequest.to_string());
     encode_message(&answer).expect("text can be encoded")
 }
 
