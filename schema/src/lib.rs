@@ -91,7 +91,7 @@ pub mod __private {
     pub use tabularaft_derive::book_page;
 
     pub use crate::catalog::layout_change::LayoutChange;
-    pub use crate::catalog::losses::{Definition, Loss, LossKind, losses};
+    pub use crate::catalog::losses::{Definition, Loss, LossKind, losses, losses_of_settings};
     pub use crate::catalog::planned::PlannedTable;
     pub use crate::handles::field::{Names, Nested};
     pub use crate::handles::index::Handles;
@@ -120,5 +120,6 @@ pub mod __private {
     };
     pub use crate::record::describe::{Lacks, Probe, tagged};
     pub use crate::record::stored::{Stored, StoredKey};
+    pub use crate::table::property::Property;
     pub use crate::table::shard_tables;
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft::remote::raw::{self, RawTable, Shape, UntypedTable as _};
+use tabularaft::schema::__private::Property;
 use tabularaft::schema::{Difference, TableDef};
 use tabularaft::{ReadError, TableName};
 
@@ -104,12 +105,12 @@ pub(crate) fn disagreement(table: &str, ours: (&str, &Shape), theirs: (&str, &Sh
 }
 
 fn topic(difference: &Difference) -> &'static str {
-    match difference.field.as_str() {
-        "copy" => "copy modes",
-        "option ttl_ms" => "times to live",
-        "kind" | "key" => "keys",
-        _ if difference.is_of_index() => "indexes",
-        other if other.starts_with("option ") => "options",
+    match difference.property() {
+        Some(Property::Copy) => "copy modes",
+        Some(Property::Option("ttl_ms")) => "times to live",
+        Some(Property::Kind | Property::Key) => "keys",
+        Some(Property::Index(_)) => "indexes",
+        Some(Property::Option(_)) => "options",
         _ => "fields",
     }
 }
@@ -149,9 +150,9 @@ fn layout_properties(Shape { layout, .. }: &Shape) -> BTreeMap<String, String> {
         layout.expires().unwrap_or("none").to_owned(),
     )]);
     // Slots that move to a shard without the option could fill its memory.
-    properties.insert("option stored_indexes".to_owned(), layout.stores_indexes().to_string());
+    properties.insert(Property::Option("stored_indexes").to_string(), layout.stores_indexes().to_string());
     for field in layout.without_details().fields() {
-        properties.insert(format!("field {}", field.name), field.of.to_string());
+        properties.insert(Property::Field(&field.name).to_string(), field.of.to_string());
     }
     properties
 }

@@ -6,13 +6,14 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tabularaft_engine::base::host::Host;
+use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
 use tabularaft_engine::transport::{ConnectError, Lane, Pool};
 
-use super::failure::{Failure, TAKES_NO_CLIENTS};
+use super::failure::Failure;
 use super::message::{Ask, Head, Reply, encode_request};
 use super::seen::Seen;
 use super::tunnel;
@@ -256,19 +257,16 @@ pub(super) fn most_telling(failures: Vec<Failure>) -> Failure {
 
 /// Nodes that are full for the same cause share one sentence.
 fn join_reasons(reasons: &[String]) -> String {
-    let mut sentences: Vec<(&str, Vec<&str>)> = Vec::new();
+    let mut sentences: Vec<(&str, Option<&str>, Vec<&str>)> = Vec::new();
     for reason in reasons {
-        let same = reason.split_once(TAKES_NO_CLIENTS).and_then(|(node, cause)| {
-            let (_, others) = sentences.iter_mut().find(|(first, _)| first.ends_with(cause))?;
-            Some((node, others))
-        });
-        match same {
-            Some((node, others)) => others.push(node),
-            None => sentences.push((reason, Vec::new())),
+        let (node, limit) = Cause::TooManyClients.split(reason).unzip();
+        match sentences.iter_mut().find(|(_, reached, _)| limit.is_some() && *reached == limit) {
+            Some((.., others)) => others.extend(node),
+            None => sentences.push((reason, limit, Vec::new())),
         }
     }
 
-    let sentences = sentences.into_iter().map(|(first, others)| match others.as_slice() {
+    let sentences = sentences.into_iter().map(|(first, _, others)| match others.as_slice() {
         [] => first.to_owned(),
         _ => format!("{first}; the same holds for {}", others.join(", ")),
     });
@@ -278,6 +276,7 @@ fn join_reasons(reasons: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::remote::failure::TAKES_NO_CLIENTS;
 
     #[test]
     fn full_nodes_share_one_sentence() {

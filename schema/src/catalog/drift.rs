@@ -23,16 +23,16 @@ impl Schema {
             Ordering::Greater => Vec::new(),
             Ordering::Less => superseded(def, &layout, own),
             Ordering::Equal => {
-                [settings(def, &layout, own), indexes(def, &layout, own), fields(def, &layout, &own.layout)]
-                    .concat()
+                let others = [indexes(def, &layout, own), fields(def, &layout, &own.layout)].concat();
+                settings(def, &layout, own).into_iter().chain(others.into_iter().map(Gap::other)).collect()
             }
         };
-        if own.layout.version <= layout.version && all.iter().all(|what| !what.starts_with("copy ")) {
-            all.extend(missing_disk(table, own));
+        if own.layout.version <= layout.version && !all.iter().any(|gap| gap.is_of_copy) {
+            all.extend(missing_disk(table, own).map(Gap::other));
         }
 
         let of_table = format!("table {}: record version {} declares", def.name, own.layout.version);
-        let warnings = all.into_iter().map(|what| format!("{of_table} {what}"));
+        let warnings = all.into_iter().map(|gap| format!("{of_table} {}", gap.what));
         warnings.chain(self.unknown_expiry(table, own)).collect()
     }
 
@@ -66,6 +66,23 @@ impl Schema {
     }
 }
 
+/// A part of a declaration that has not taken effect.
+struct Gap {
+    what: String,
+    /// Whether the table has another copy mode than the declaration.
+    is_of_copy: bool,
+}
+
+impl Gap {
+    fn of_setting(wanted: Setting, what: String) -> Self {
+        Self { what, is_of_copy: matches!(wanted, Setting::Copy(_)) }
+    }
+
+    fn other(what: String) -> Self {
+        Self { what, is_of_copy: false }
+    }
+}
+
 /// A table that the program believes to be on disk loses its records at a restart, also if an operator has chosen that.
 fn missing_disk(table: &Table, own: &Declaration) -> Option<String> {
     let mut modes = table.copies.values().flatten().chain([&table.def.copy]);
@@ -84,7 +101,7 @@ fn at_contraction(def: &TableDef) -> String {
 }
 
 /// What a newer version has changed. Going back tightens nothing, so each part needs a command of its own.
-fn superseded(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
+fn superseded(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<Gap> {
     let follows = format!("and the table follows version {}; if that is abandoned, run", layout.version);
     let newest = layout.history.declared.last().map(Declared::settings).unwrap_or_default();
     let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
@@ -96,7 +113,10 @@ fn superseded(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String>
     let settings =
         changed.chain(is_changed.then_some(Setting::stored_indexes(stores_indexes))).map(|wanted| {
             let setting = format!("{} {}", wanted.name(), wanted.value());
-            format!("{setting}, {follows} `store-admin table set {} --{setting}`", def.name)
+            Gap::of_setting(
+                wanted,
+                format!("{setting}, {follows} `store-admin table set {} --{setting}`", def.name),
+            )
         });
 
     let expires = layout.new_expiry_in(&own.layout).map(|field| {
@@ -106,10 +126,10 @@ fn superseded(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String>
             def.name, own.layout.version
         )
     });
-    settings.chain(expires).collect()
+    settings.chain(expires.map(Gap::other)).collect()
 }
 
-fn settings(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
+fn settings(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<Gap> {
     let history = &layout.history;
     let warning = |(wanted, now): (Setting, Setting)| {
         let name = wanted.name();
@@ -121,11 +141,11 @@ fn settings(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
             true if !history.unexplained.contains(name) => return None,
             _ => by_command(def, wanted),
         };
-        Some(differing(wanted, now, &way_out))
+        Some(Gap::of_setting(wanted, differing(wanted, now, &way_out)))
     };
     let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
     let warnings = pairs.filter(|(wanted, now)| wanted != now).filter_map(warning);
-    warnings.chain(stored_indexes(def, layout, own)).collect()
+    warnings.chain(stored_indexes(def, layout, own).map(Gap::other)).collect()
 }
 
 fn stored_indexes(def: &TableDef, layout: &Layout, own: &Declaration) -> Option<String> {

@@ -81,7 +81,7 @@ pub fn losses(live: Definition<'_>, next: Definition<'_>, running: &[(NodeName, 
     all.extend(of_identity(live, next));
     all.extend(indexes(live).filter_map(|index| of_lost_index(index, live, next)));
     all.extend(indexes(next).filter_map(|index| of_new_index(index, live, next)));
-    all.extend(of_settings(live, next));
+    all.extend(losses_of_settings(live, next));
     all.extend(of_expiry(live.layout, next.layout));
 
     let broken = running.iter().filter(|(_, program)| !next.layout.serves(program));
@@ -175,7 +175,9 @@ fn flags_of(index: &IndexDef) -> String {
     if index.unique { format!("{on} --unique") } else { on }
 }
 
-fn of_settings(live: Definition<'_>, next: Definition<'_>) -> Vec<Loss> {
+/// The part of the [`losses`] that `store-admin table set` undoes.
+#[must_use]
+pub fn losses_of_settings(live: Definition<'_>, next: Definition<'_>) -> Vec<Loss> {
     let pairs = settings(live).into_iter().zip(settings(next));
     pairs.filter(|(now, new)| now != new).map(|(now, new)| of_setting(live.def, now, new)).collect()
 }

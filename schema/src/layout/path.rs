@@ -115,8 +115,16 @@ impl Layout {
     /// There is none; the text names the fields that there are.
     #[doc(hidden)]
     pub fn path(&self, text: &str) -> Result<FieldPath, String> {
-        let missing =
-            |detail: String| format!("there is no field `{}`; {detail}", crate::error::shortened(text));
+        self.find_path(text).map_err(|missing| format!("there is {missing}"))
+    }
+
+    /// As [`path`](Self::path).
+    ///
+    /// # Errors
+    /// The text is no sentence, and begins with "no field".
+    #[doc(hidden)]
+    pub fn find_path(&self, text: &str) -> Result<FieldPath, String> {
+        let missing = |detail: String| format!("no field `{}`; {detail}", crate::error::shortened(text));
         let (place, field, mut rest) = first_of(self.fields(), text)
             .ok_or_else(|| missing(format!("the fields are {}", Named::names(self.fields()))))?;
         let mut path = FieldPath {

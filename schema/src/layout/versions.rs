@@ -9,6 +9,7 @@ use crate::record::declaration::Fit;
 use crate::record::migration::Migration;
 use crate::table::definition::TableDef;
 use crate::table::difference::Difference;
+use crate::table::property::Property;
 
 impl Layout {
     /// The fields and variants that the program does not have, in words.
@@ -146,12 +147,12 @@ impl Layout {
         let mut all =
             declared.record_differences(&TableDef { shape: self.shape(self.version), ..def.clone() });
         for Difference { field, ours, theirs } in &mut all {
-            let Some(name) = field.strip_prefix("field ") else { continue };
+            let Some(Property::Field(name)) = Property::named(field) else { continue };
             with_logical_type(ours, program.field(name));
             with_logical_type(theirs, self.field(name));
         }
         for ours in program.fields() {
-            let field = format!("field {}", ours.name);
+            let field = Property::Field(&ours.name).to_string();
             let theirs = self.fields().iter().find(|theirs| theirs.name == ours.name);
             let theirs =
                 theirs.filter(|theirs| theirs.of.widest().to_string() != ours.of.widest().to_string());

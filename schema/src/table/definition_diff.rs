@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::table::definition::TableDef;
 use crate::table::difference::{Difference, between};
+use crate::table::property::Property;
 
 impl TableDef {
     /// All differences between this definition and another, sorted by property. Empty if they are equal.
@@ -20,7 +21,7 @@ impl TableDef {
     #[must_use]
     pub fn record_differences(&self, other: &Self) -> Vec<Difference> {
         let mut all = self.differences(other);
-        all.retain(|difference| !is_changeable(&difference.field) && !difference.is_of_index());
+        all.retain(|difference| !is_changeable(difference) && !difference.is_of_index());
         all
     }
 
@@ -31,7 +32,7 @@ impl TableDef {
     pub fn missing_in(&self, existing: &Self) -> Vec<Difference> {
         let mut all = self.differences(existing);
         let was_added = |difference: &Difference| difference.is_of_index() && difference.ours == "none";
-        all.retain(|difference| !is_changeable(&difference.field) && !was_added(difference));
+        all.retain(|difference| !is_changeable(difference) && !was_added(difference));
         all
     }
 
@@ -40,29 +41,33 @@ impl TableDef {
     pub(crate) fn properties(&self) -> BTreeMap<String, String> {
         let Self { name: _, kind, copy, shape, key, indexes, options } = self;
         let mut properties = BTreeMap::from([
-            ("kind".to_owned(), kind.to_string()),
-            ("copy".to_owned(), copy.to_string()),
-            ("key".to_owned(), key.join(", ")),
-            ("record version".to_owned(), shape.version.to_string()),
+            (Property::Kind.to_string(), kind.to_string()),
+            (Property::Copy.to_string(), copy.to_string()),
+            (Property::Key.to_string(), key.join(", ")),
+            (Property::RecordVersion.to_string(), shape.version.to_string()),
         ]);
         let options = options.properties().into_iter();
-        properties.extend(options.map(|(option, value)| (format!("option {option}"), value)));
+        properties.extend(options.map(|(option, value)| (Property::Option(&option).to_string(), value)));
         for (place, field) in (1..).zip(&shape.fields) {
-            properties
-                .insert(format!("field {}", field.name), format!("{} (field {place})", field.field_type));
+            properties.insert(
+                Property::Field(&field.name).to_string(),
+                format!("{} (field {place})", field.field_type),
+            );
         }
         for index in indexes {
             let unique = if index.unique { "unique " } else { "" };
-            properties.insert(format!("index {}", index.name), format!("{unique}on {}", index.on));
+            properties.insert(Property::Index(&index.name).to_string(), format!("{unique}on {}", index.on));
         }
         properties
     }
 }
 
 /// Whether the property may be changed while the table is in use without touching its records.
-fn is_changeable(property: &str) -> bool {
-    let option = property.strip_prefix("option ");
-    property == "copy" || option.is_some_and(|option| !matches!(option, "owned" | "local_content"))
+fn is_changeable(difference: &Difference) -> bool {
+    match difference.property() {
+        Some(Property::Option(option)) => !matches!(option, "owned" | "local_content"),
+        other => other == Some(Property::Copy),
+    }
 }
 
 #[cfg(test)]

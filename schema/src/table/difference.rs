@@ -6,6 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::lean::sort::LeanSort;
+use crate::table::property::Property;
 
 /// One property in which two things differ, with both values as text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -22,7 +23,14 @@ impl Difference {
     /// Whether it is about a secondary index, so that records of both definitions are the same.
     #[must_use]
     pub fn is_of_index(&self) -> bool {
-        self.field.starts_with("index ")
+        matches!(self.property(), Some(Property::Index(_)))
+    }
+
+    /// `None` if the difference is not about a table's definition.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn property(&self) -> Option<Property<'_>> {
+        Property::named(&self.field)
     }
 
     /// All differences in words, where *ours* is what `asker` names, and *theirs* an existing table.

@@ -7,6 +7,7 @@ pub(crate) mod definition_diff;
 pub(crate) mod definition_format;
 pub(crate) mod difference;
 pub(crate) mod options;
+pub(crate) mod property;
 pub(crate) mod setting;
 pub mod shard_tables;
 pub(crate) mod table_kind;

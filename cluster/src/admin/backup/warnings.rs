@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tabularaft_engine::base::text::joined;
-use tabularaft_schema::__private::{Fit, LossKind, losses};
+use tabularaft_schema::__private::{Fit, LossKind, losses, losses_of_settings};
 use tabularaft_schema::{IndexDef, TableName};
 use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 
@@ -152,12 +152,13 @@ fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
             live.layout.version()
         ));
     }
+    let of_settings = losses_of_settings(live.borrowed(), table.result.borrowed());
     for loss in losses(live.borrowed(), table.result.borrowed(), &[]) {
         // Undoing a relaxed setting tightens it, for which `table set` wants a confirmation.
-        let undo = loss.undo.map(|command| {
-            let asks = loss.kind == LossKind::Harmless && command.starts_with("store-admin table set");
-            format!("; to undo that, run `{command}{}`", if asks { " --yes" } else { "" })
-        });
+        let asks = loss.kind == LossKind::Harmless && of_settings.contains(&loss);
+        let undo = loss
+            .undo
+            .map(|command| format!("; to undo that, run `{command}{}`", if asks { " --yes" } else { "" }));
         all.push(format!("the restore {}{}", loss.what, undo.unwrap_or_default()));
     }
 

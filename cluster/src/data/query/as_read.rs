@@ -29,9 +29,10 @@ impl QueriedField {
         name: &str,
         condition: Option<&Condition>,
     ) -> Result<Self, ReadError> {
-        let path = copy.layout().path(name).map_err(|why| {
-            ReadError::Query(format!("table {} has {}", copy.def().name, why.trim_start_matches("there is ")))
-        })?;
+        let path = copy
+            .layout()
+            .find_path(name)
+            .map_err(|missing| ReadError::Query(format!("table {} has {missing}", copy.def().name)))?;
         let may_differ = !path.of().is_plain();
         let ours = may_differ.then(|| own.layout.path(name).ok()).flatten();
         Ok(match ours.filter(|ours| differs(ours.of(), path.of(), condition)) {

@@ -58,18 +58,16 @@ impl CopyCommand<'_> {
         }
 
         // An order whose plan is refused is still sent, so that the node's audit log records the attempt.
-        let refusal = match &planned {
-            Ok(plan) => plan.as_ref().and_then(|plan| plan.refusal.clone()),
-            Err(error) => Some(error.to_string()),
-        };
+        let is_refused =
+            !planned.as_ref().is_ok_and(|plan| plan.as_ref().is_none_or(|plan| plan.refusal.is_none()));
         let plan = match planned {
             Err(error) if error.kind == AdminErrorKind::Unreachable => return Err(error.into()),
             planned => planned.ok().flatten(),
         };
 
-        let former_mode = plan.as_ref().map_or(mode_on(&self.table, self.order.target()), |plan| {
-            plan.former_mode.filter(|_| !plan.is_new)
-        });
+        let ordered_before =
+            plan.as_ref().map_or(mode_on(&self.table, self.order.target()), |plan| plan.former_mode);
+        let former_mode = ordered_before.filter(|_| plan.as_ref().is_none_or(|plan| !plan.is_new));
         let warnings = plan.map(|plan| plan.warnings).unwrap_or_default();
         warn_of(&warnings);
 
@@ -84,7 +82,9 @@ impl CopyCommand<'_> {
         });
         match made.await {
             Ok(result) => self.show_result(result, warnings).await,
-            Err(error) if refusal == Some(error.to_string()) => Err(error.into()),
+            Err(error) if is_refused && self.has_changed_nothing(&error, ordered_before).await => {
+                Err(error.into())
+            }
             Err(error) => {
                 let state = match self.named().current_name(&self.client).await {
                     Ok(None) => "the copy does not continue".to_owned(),
@@ -136,6 +136,11 @@ impl CopyCommand<'_> {
             ),
             None => format!("to cancel the copy, run `{command}`"),
         }
+    }
+
+    /// The cause of a refused plan may be gone when the order arrives, and the order may then fail at a later step.
+    async fn has_changed_nothing(&self, error: &AdminError, ordered_before: Option<CopyMode>) -> bool {
+        error.kind != AdminErrorKind::Unknown && self.ordered_mode().await == Ok(ordered_before)
     }
 
     /// Asks the node whether the copy is ordered, since an error can come before or after that.

@@ -22,8 +22,9 @@ pub(super) async fn put(global: &GlobalArgs, args: &PutArgs) -> Outcome {
 
 fn not_written(args: &PutArgs, why: &str) -> Failure {
     // {"a":"b"} without quotes in a shell arrives as {a:b}.
-    let lost_quotes =
-        why.starts_with("not JSON") && args.record.starts_with('{') && !args.record.contains('"');
+    let lost_quotes = args.record.starts_with('{')
+        && !args.record.contains('"')
+        && serde_json::from_str::<Value>(&args.record).is_err();
     let hint = if lost_quotes { "; in a shell, put the record in single quotes" } else { "" };
     Failure::new(format_args!("table {}: {why}{hint}; nothing was written", args.table))
 }

@@ -56,3 +56,12 @@ fn after_ctrl_c_and_after_an_error_the_command_says_how_to_cancel() {
     assert_says(&error, &["stays ordered", "`store-admin copy-table t --to n2@127.0.0.1 --copy disc-only`"]);
     assert!(!error.contains("del-copy"), "{error}");
 }
+
+#[test]
+fn an_order_that_is_refused_as_planned_says_nothing_about_a_running_copy() {
+    let voter = join_cluster(1).remove(0);
+    voter.done("table create t --copy disc --field id:u64 --key id");
+
+    let refusal = voter.refused("copy-table t --to n9@127.0.0.1");
+    assert!(refusal.contains("n9@127.0.0.1") && !refusal.contains("continue"), "{refusal}");
+}

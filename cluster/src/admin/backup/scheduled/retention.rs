@@ -12,7 +12,6 @@ use super::contents::{BackupContents, RetentionSettings};
 use super::emptied::{EmptiedTable, Fall};
 use super::stored::{StoredBackup, time_text};
 
-const KEEP: &str = "keep";
 const DAY_MS: u64 = 86_400_000;
 /// 1970 began on a Thursday, and weeks begin on Monday.
 const DAYS_SINCE_MONDAY_IN_1970: u64 = 3;
@@ -33,6 +32,8 @@ pub(super) struct HistoryEntry {
 pub(super) struct Retention<'h> {
     /// Each backup with the settings that keep it.
     pub(super) backups: LiteMap<usize, Vec<String>>,
+    /// The backups that the setting `keep` keeps.
+    regular: BTreeSet<usize>,
     /// Also the marker after each backup that is kept for an emptied table: only that marker shows the loss.
     pub(super) markers: BTreeSet<usize>,
     /// The known losses whose backups are kept and not too old for a warning, the largest first.
@@ -50,8 +51,9 @@ impl<'h> Retention<'h> {
         let recent_with_records: BTreeSet<_> =
             with_records.take(keep).map(|(place, _)| *place).lean_collect();
 
-        let mut kept = Self::default();
-        kept.add(&recent | &recent_with_records, KEEP);
+        let regular = &recent | &recent_with_records;
+        let mut kept = Self { regular: regular.clone(), ..Self::default() };
+        kept.add(regular, "keep");
         kept.add(last_of_periods(&newest_first, 1, settings.keep_daily), "keep_daily");
         kept.add(last_of_periods(&newest_first, 7, settings.keep_weekly), "keep_weekly");
 
@@ -94,7 +96,7 @@ impl<'h> Retention<'h> {
     /// The backups that stay beyond `keep`, each as its time and its first reason.
     pub(super) fn extra_backups(&self, history: &[HistoryEntry]) -> Vec<String> {
         let described = self.backups.iter().filter_map(|(place, reasons)| {
-            let reason = reasons.first().filter(|reason| *reason != KEEP)?;
+            let reason = reasons.first().filter(|_| !self.regular.contains(place))?;
             Some(format!("{} ({reason})", time_text(history.get(*place)?.backup.created_unix_ms)))
         });
         described.collect()

@@ -8,7 +8,7 @@ use super::column_names::field_of;
 use super::csv_cells::{from_cell, from_text, is_number, may_be_empty, unmarked};
 use super::csv_numbers::Numbers;
 use super::escaped_rows::unescaped;
-use super::export_advice::{self, with_way_out};
+use super::export_advice::{self, is_escaped_null, with_way_out};
 use super::remarks::{FileReport, Remark, Remarks};
 use super::source::{NO_COMMENTS, ReadOptions, RecordReader, Source};
 
@@ -60,14 +60,15 @@ impl<'i> CsvRecords<'i> {
         Ok(())
     }
 
-    fn record(&mut self, cells: &[Cell], reader: &RecordReader) -> Result<Vec<u8>, String> {
+    fn record(&mut self, cells: &[Cell], reader: &RecordReader) -> Result<Vec<u8>, BadRow> {
         let named =
             self.columns.iter().rposition(|column| *column != Column::Unnamed).map_or(0, |last| last + 1);
         if cells.len() < named {
             return Err(format!(
                 "the row has {} cells, and the first row names {named} columns",
                 cells.len()
-            ));
+            )
+            .into());
         }
 
         let mut object = Map::with_capacity(named);
@@ -76,8 +77,10 @@ impl<'i> CsvRecords<'i> {
                 Some(Column::Skipped) => {}
                 Some(Column::Field(field)) => {
                     let value = value_of(cell, field, &mut self.numbers);
-                    let value =
-                        value.map_err(|why| format!("column {} has {}: {why}", at + 1, cell.shown()))?;
+                    let value = value.map_err(|why| BadRow {
+                        why: format!("column {} has {}: {why}", at + 1, cell.shown()),
+                        names_escaped_tsv: cell.text().is_ok_and(|text| is_escaped_null(text.trim())),
+                    })?;
                     object.extend(value.map(|value| (field.name.clone(), value)));
                 }
                 _ if cell.is_blank() => {}
@@ -93,11 +96,12 @@ impl<'i> CsvRecords<'i> {
                         "column {} has no name in the first row, but has {}; {way_out}",
                         at + 1,
                         cell.shown()
-                    ));
+                    )
+                    .into());
                 }
             }
         }
-        reader.of_json(&object.into())
+        Ok(reader.of_json(&object.into())?)
     }
 
     /// Spreadsheets save rows of blank cells. A database exports such a row only for a record.
@@ -131,12 +135,25 @@ impl<'i> CsvRecords<'i> {
         (is_empty_text && is_optional_text).then_some(Remark::QuotedEmpty)
     }
 
-    fn with_flag_advice(&self, why: String, cells: &[Cell]) -> String {
+    fn with_flag_advice(&self, BadRow { why, names_escaped_tsv }: BadRow, cells: &[Cell]) -> String {
         let has_sign = cells.iter().any(|cell| cell.form == CellForm::Quoted || cell.has_any_of(b"\\"));
-        if self.may_be_escaped && has_sign && !why.contains(export_advice::ESCAPED_TSV) {
+        if self.may_be_escaped && has_sign && !names_escaped_tsv {
             return format!("{why}; {}", export_advice::ESCAPED_TSV);
         }
         why
+    }
+}
+
+/// Why a row is no record.
+struct BadRow {
+    why: String,
+    /// Whether `why` advises the flag `--escaped-tsv` already.
+    names_escaped_tsv: bool,
+}
+
+impl From<String> for BadRow {
+    fn from(why: String) -> Self {
+        Self { why, names_escaped_tsv: false }
     }
 }
 
@@ -242,7 +259,7 @@ impl Source for CsvRecords<'_> {
                 return self
                     .record(&cells, reader)
                     .map(Some)
-                    .map_err(|why| self.with_flag_advice(why, &cells));
+                    .map_err(|bad| self.with_flag_advice(bad, &cells));
             }
         }
         Ok(None)

@@ -33,6 +33,11 @@ pub(super) fn with_way_out(why: &str, of: &LogicalType, text: &str) -> String {
     way_out(of.required(), text).map_or_else(|| why.to_owned(), |way_out| format!("{why}; {way_out}"))
 }
 
+/// Whether the text is a missing value of an escaped file. The way out for such a text is [`ESCAPED_TSV`].
+pub(super) fn is_escaped_null(text: &str) -> bool {
+    text == "\\N"
+}
+
 /// The way out for a line that is no record in JSON.
 pub(super) fn for_json_line(line: &str) -> Option<&'static str> {
     let is_object = line.starts_with('{');
@@ -54,7 +59,7 @@ pub(super) fn for_json_line(line: &str) -> Option<&'static str> {
 fn way_out(of: &LogicalType, text: &str) -> Option<&'static str> {
     let number = text.parse::<f64>().ok();
     Some(match of {
-        _ if text == "\\N" => ESCAPED_TSV,
+        _ if is_escaped_null(text) => ESCAPED_TSV,
         // The advice on the whole row follows.
         _ if text.starts_with("\\\\x") => return None,
         _ if ["NULL", "NA", "<NA>", "NaT", "None"].contains(&text) => MISSING,
