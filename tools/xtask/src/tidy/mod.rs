@@ -23,9 +23,12 @@ mod layers;
 mod length;
 mod links;
 mod log_targets;
+mod message_texts;
+mod one_home;
 mod pins;
 mod raft_adapter;
 mod root_imports;
+mod tokens;
 mod tree;
 mod words;
 
@@ -77,6 +80,8 @@ const RULES: &[Rule] = &[
     root_imports::findings,
     links::findings,
     contents::findings,
+    message_texts::findings,
+    one_home::findings,
 ];
 
 /// Applies every rule to the repository.

@@ -1,0 +1,100 @@
+//! Some values have several meanings, or a name that several layers need. One file spells each such value, and gives the other
+//! files a function or a constant.
+
+use super::Finding;
+use super::tokens::{product_code, tokens_of, visit_all};
+use super::tree::Tree;
+
+struct Home {
+    spellings: &'static [&'static str],
+    /// The one file that may have these spellings.
+    path: &'static str,
+    advice: &'static str,
+}
+
+const HOMES: &[Home] = &[
+    Home {
+        spellings: &["Rejection::Member"],
+        path: "cluster/engine/src/write/rejection.rs",
+        advice: "has three meanings: use `Rejection::bad_member_change` or `is_overtaken`, and give a new meaning its own variant",
+    },
+    Home {
+        spellings: &["Answer::Failed(_)", "Answer::Failed(..)", "Answer::Failed { .. }"],
+        path: "cluster/engine/src/rpc/answer_format.rs",
+        advice: "drops the reason of a refusal: an older release is `Answer::NotUnderstood`, and a new meaning needs its own answer",
+    },
+    Home {
+        spellings: &["starts_with(RESTORING_PREFIX)", "starts_with(TableName::RESTORING_PREFIX)"],
+        path: "schema/src/name.rs",
+        advice: "is `TableName::is_being_restored`",
+    },
+    Home {
+        spellings: &[
+            r#""shards.catalog""#,
+            r#""shards.directory""#,
+            r#""shards.holding""#,
+            r#""shards.import""#,
+            r#""shards.report""#,
+        ],
+        path: "schema/src/table/shard_tables.rs",
+        advice: "is a constant of `shard_tables`",
+    },
+    Home {
+        spellings: &["catalogs.compare_and_swap", "catalogs.insert", "catalogs.modify"],
+        path: "cluster/shards/src/catalog_change.rs",
+        advice: "changes the shards' catalog: use `Shards::change_catalog`",
+    },
+];
+
+pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
+    let spellings =
+        HOMES.iter().flat_map(|home| home.spellings.iter().map(move |it| (home, it, tokens_of(it))));
+    let spellings: Vec<_> = spellings.collect();
+
+    let mut findings = Vec::new();
+    for file in tree.rust() {
+        visit_all(&product_code(file).unwrap_or_default(), &mut |from| {
+            for (home, spelling, tokens) in &spellings {
+                if from.starts_with(tokens) && file.path != home.path {
+                    let line = from.first().map(|token| token.line);
+                    findings.push(Finding::new(&file.path, line, format!("`{spelling}` {}", home.advice)));
+                }
+            }
+        });
+    }
+    findings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn count(path: &str, code: &str) -> usize {
+        findings(&Tree::of(&[(path, code)])).len()
+    }
+
+    #[test]
+    fn a_value_outside_its_home_is_found() {
+        for code in [
+            "Err(Rejection::Member(why))",
+            "matches!(answer, Ok(Answer::Failed(_)))",
+            "name\n.starts_with(RESTORING_PREFIX)",
+            r#"schema.table("shards.holding")"#,
+            "self.router.catalogs.modify(ONLY, edit)",
+        ] {
+            assert_eq!(count("cluster/src/a.rs", code), 1, "{code}");
+        }
+    }
+
+    #[test]
+    fn the_home_a_refusal_with_its_reason_and_a_declaration_are_fine() {
+        assert_eq!(count("cluster/engine/src/write/rejection.rs", "Rejection::Member(why)"), 0);
+        for code in [
+            "Answer::Failed(why)",
+            "BulkAnswer::Failed(_)",
+            r#"#[record(table = "shards.holding")] struct A;"#,
+        ] {
+            assert_eq!(count("cluster/src/a.rs", code), 0, "{code}");
+        }
+    }
+}
