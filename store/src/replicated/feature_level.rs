@@ -17,8 +17,6 @@ pub const DECLARATIONS: u8 = 3;
 /// The cluster has an epoch, and its versions begin at the time of its founding or recovery. A contraction or a
 /// transformation logs the resulting definition, and a table remembers the record versions that it has passed without a
 /// migration.
-///
-/// Release 0.1.3 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const EPOCHS: u8 = 4;
 
 /// The cluster stores the `hold_only` lists of its learners. This came with the same level as [`EPOCHS`].
@@ -28,6 +26,8 @@ pub const HOLD_ONLY: u8 = EPOCHS;
 pub const STORED_INDEXES: u8 = EPOCHS;
 
 /// The state keeps the former starts of each member, and members compare their histories.
+///
+/// Release 0.1.5 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const FORMER_STARTS: u8 = 5;
 
 /// The leader keeps the order of each client's writes. This came with the same level as [`FORMER_STARTS`].
