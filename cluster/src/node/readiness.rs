@@ -133,8 +133,7 @@ async fn why_missing(node: &NodeShared, replica: &Replica, tables: &[&str]) -> S
 /// Why a node is not ready, with more detail than its health may show.
 pub(crate) async fn reason(verdict: &Verdict, replica: &Replica) -> String {
     let Some(why) = verdict.why_not_current() else { return why_not_loaded(replica, &[]) };
-    let is_unled = verdict.quorum.as_deref() == Some(why);
-    let one_way = if is_unled { one_way_leader(replica).await } else { None };
+    let one_way = if verdict.lacks_quorum_first() { one_way_leader(replica).await } else { None };
     one_way.unwrap_or_else(|| why.to_owned())
 }
 

@@ -13,6 +13,7 @@ use crate::data::ddl::boot_tables;
 use crate::membership::changes::incarnation::{bootstrap, start_replica};
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::changes::{self, LocalData};
+use crate::membership::formation::DiscoveryPhase;
 use crate::membership::rules::starting::{JoinFlag, StartAction, StartFacts, StoredRole, start_action};
 use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::readiness;
@@ -129,9 +130,9 @@ impl NodeBuilder {
 /// For a new node without a discovery. A node that is restrained waits for an operator.
 async fn form_unless_restrained(node: &Arc<NodeShared>) -> Result<(), StartError> {
     let formation = &node.membership.formation;
-    let Err(why) = formation.restraint.check().await else { return bootstrap(node, None).await };
+    let Err(wait) = formation.restraint.check().await else { return bootstrap(node, None).await };
 
     formation.has_served.store(false, Ordering::Relaxed);
-    formation.status.send_modify(|status| status.waiting_for = Some(why));
+    formation.note_outcome(DiscoveryPhase::Off, Some(wait));
     Ok(())
 }

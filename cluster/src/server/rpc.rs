@@ -78,7 +78,7 @@ impl Session for CallsSession {
         }
         let call = match Call::decode(&payload) {
             Ok(call) => call,
-            Err(error) => return reply.send_encoded(&Answer::Failed(error.to_string())),
+            Err(error) => return reply.send_encoded(&Answer::NotUnderstood(error.to_string())),
         };
         match call {
             Call::Write { group: GROUP, batch } if self.peer.role == Role::Member => {

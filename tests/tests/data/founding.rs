@@ -189,7 +189,8 @@ async fn the_guard_lets_only_the_first_cluster_of_a_name_form_by_itself() {
     first.shutdown().await;
 
     let second = builder("n1@localhost", Some(dir.path())).backups(schedule.clone()).start().await.unwrap();
-    assert!(why_not_ready(&second).await.contains("has backups of the cluster"));
+    let why = why_not_ready(&second).await;
+    assert!(why.contains("has backups of the cluster") && !why.contains("if you are sure"), "{why}");
     second.form_cluster_from(FoundingOptions::new(folder.to_string_lossy())).await.unwrap();
     assert_eq!(second.table::<Order>().unwrap().count().unwrap(), ORDERS);
     second.shutdown().await;

@@ -100,7 +100,9 @@ impl CopyReport {
         runtime::boxed(async move {
             match call(replica, member, &Call::CopyReport { table }).await? {
                 Answer::Json(json) => serde_json::from_str(&json).map_err(|error| error.to_string()),
-                _ => Self::of_older_release(replica, member, table).await,
+                Answer::NotUnderstood(_) => Self::of_older_release(replica, member, table).await,
+                Answer::Failed(why) => Err(why),
+                other => Err(format!("it answered {other:?}")),
             }
         })
     }

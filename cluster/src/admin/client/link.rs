@@ -113,7 +113,7 @@ impl Direct {
     fn open_answer(&self, bytes: &[u8]) -> Result<AdminReply, AdminError> {
         match postcard::from_bytes(bytes) {
             Ok(Answer::Admin(reply)) => AdminReply::decode(&reply),
-            Ok(Answer::Failed(why)) => Err(AdminError::internal(why)),
+            Ok(Answer::Failed(why) | Answer::NotUnderstood(why)) => Err(AdminError::internal(why)),
             Ok(_) => Err(AdminError::internal(format!(
                 "the node at {} gave an answer that does not match the request",
                 self.address

@@ -24,7 +24,6 @@ use crate::admin::protocol::document::{
 };
 use crate::admin::protocol::{AdminReply, AdminResult};
 use crate::data::events::ClusterPosition;
-use crate::membership::formation::restraint::WAYS_TO_FORM;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::status_details::StatusDetails;
 use crate::membership::roster::{clocks, needed_functions, placement, settings_drift};
@@ -189,8 +188,7 @@ pub(crate) async fn detailed(node: &Arc<NodeShared>) -> AdminResult {
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
     let mut why = node.why_no_replica();
     let formation = &node.membership.formation;
-    let has_advice = formation.restraint.why_restoring().is_some() || why.ends_with(WAYS_TO_FORM);
-    if !formation.has_met_cluster() && !has_advice {
+    if !formation.has_met_cluster() && !formation.has_advice() {
         why += "; if you are sure that there is no cluster, `cluster form` makes one, with `--from` from a backup";
     }
     ClusterStatus {

@@ -8,7 +8,7 @@ use tabularaft_engine::raft::Hearing;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::join_check::{CheckAnswer, CheckReply, CheckRequest};
 use tabularaft_engine::rpc::message::Answer;
-use tabularaft_schema::__private::Declaration;
+use tabularaft_schema::__private::{Declaration, Property};
 use tabularaft_schema::{Fingerprint, Layout, TableDef};
 use tabularaft_store::View;
 
@@ -116,10 +116,11 @@ fn compare_record_types(view: &View, joiner: &[(String, String)], differences: &
                 differences.push(Mismatch { key: format!("{of_table}record type"), ours, theirs: Some(why) });
             }
             _ => differences.retain(|difference| {
-                let property = difference.key.strip_prefix(&of_table).unwrap_or_default();
-                !["field ", "index ", "key", "record version", "copy", "option "]
-                    .iter()
-                    .any(|name| property.starts_with(name))
+                difference
+                    .key
+                    .strip_prefix(&of_table)
+                    .and_then(Property::named)
+                    .is_none_or(|it| it == Property::Kind)
             }),
         }
     }

@@ -20,6 +20,7 @@ use tokio::sync::OwnedMutexGuard;
 
 use super::decision::Round;
 use super::probe;
+use super::restraint::Wait;
 use super::state::{Control, RELEASE_TIMEOUT};
 use super::status::DiscoveryPhase;
 use crate::membership::changes;
@@ -59,14 +60,13 @@ pub(crate) async fn run(weak: Weak<NodeShared>, local_data: LocalData, app_ready
         }
         let backoff_ms = backoff.pause().as_millis() as u64;
         let pause_ms = if outcome.is_ok() { config.refresh_ms } else { backoff_ms };
-        if let Some(why) = outcome.as_ref().err().filter(|_| runtime::now() >= log_at) {
+        if let Some(Wait { why, .. }) = outcome.as_ref().err().filter(|_| runtime::now() >= log_at) {
             tracing::warn!(why, "the discovery is tried again");
             log_at = runtime::now() + LOG_EVERY;
         }
-        node.membership.formation.status.send_modify(|status| {
-            status.phase = outcome.clone().unwrap_or(DiscoveryPhase::Waiting);
-            status.waiting_for = outcome.err();
-        });
+        node.membership
+            .formation
+            .note_outcome(outcome.clone().unwrap_or(DiscoveryPhase::Waiting), outcome.err());
         let least_ms =
             (node.membership.formation.status.borrow().probes - probes_before) * PAUSE_PER_PROBE_MS;
         // Each join that is rolled back costs the cluster a copy of its tables.
@@ -166,7 +166,7 @@ struct Attempt<'a> {
 
 impl Attempt<'_> {
     /// Returns the phase in which the discovery rests, or why it is tried again soon.
-    async fn run(&self) -> Result<DiscoveryPhase, String> {
+    async fn run(&self) -> Result<DiscoveryPhase, Wait> {
         let (node, formation) = (self.node, &self.node.membership.formation);
         let interrupted = formation.interrupt.notified();
         let (control, has_left) = (*formation.control.lock(), node.has_left());
@@ -180,7 +180,7 @@ impl Attempt<'_> {
         }
         formation.status.send_modify(|status| status.attempts += 1);
         if !has_left && node.storage.identity().is_some() {
-            return self.refresh().await;
+            return Ok(self.refresh().await?);
         }
         let busy = || "the membership of this node is being changed".to_owned();
         // A node that leaves or rejoins has no identity for a moment.
@@ -189,7 +189,7 @@ impl Attempt<'_> {
         let outcome = tokio::select! {
             // A join or a founding that has begun to change the node completes without this task.
             biased;
-            () = interrupted => Err("an operator has ended the attempt".to_owned()),
+            () = interrupted => Err("an operator has ended the attempt".to_owned().into()),
             outcome = self.enter_cluster() => outcome,
         };
         drop(attempt);
@@ -197,7 +197,7 @@ impl Attempt<'_> {
         outcome.map(|()| DiscoveryPhase::Member)
     }
 
-    async fn enter_cluster(&self) -> Result<(), String> {
+    async fn enter_cluster(&self) -> Result<(), Wait> {
         let formation = &self.node.membership.formation;
         formation.enter(DiscoveryPhase::Locking);
         call("lock", self.discovery.lock(&self.own)).await?;
@@ -206,10 +206,11 @@ impl Attempt<'_> {
         formation.enter(DiscoveryPhase::Probing);
         let entered = self.join_or_form(probe::round(self.node, listed).await).await;
         // A node that waits registers too: the others may wait for it.
-        call("register", self.discovery.register(&self.own)).await.and(entered)
+        call("register", self.discovery.register(&self.own)).await?;
+        entered
     }
 
-    async fn join_or_form(&self, round: Round) -> Result<(), String> {
+    async fn join_or_form(&self, round: Round) -> Result<(), Wait> {
         let (node, formation) = (self.node, &self.node.membership.formation);
         let mut failure = None;
         for (cluster_id, peer) in round.members_to_join() {
@@ -241,10 +242,10 @@ impl Attempt<'_> {
         // From here on this node does not answer "no cluster"; see `probe::answer`.
         may_form()?;
         if formation.is_paused() {
-            return Err("an operator has ended the attempt".to_owned());
+            return Err("an operator has ended the attempt".to_owned().into());
         }
         formation.enter(DiscoveryPhase::Forming);
-        form(node, cycle).await
+        Ok(form(node, cycle).await?)
     }
 
     /// An address that the discovery no longer lists removes nobody.

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 
-/// Fails with the reason if no cluster may be formed automatically.
+/// Fails with the reason and the [`WAYS_TO_FORM`] if no cluster may be formed automatically.
 pub(crate) type FormingGuard = Arc<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 /// The two commands with which an operator ends the wait.
@@ -18,6 +18,20 @@ pub(crate) enum FoundingRestore {
     Running,
     /// It has failed, or its process has ended. This node and its peers wait for an operator.
     Interrupted,
+}
+
+/// Why an attempt has left this node without a cluster.
+#[derive(Clone)]
+pub(crate) struct Wait {
+    pub(super) why: String,
+    /// Whether only an operator ends the wait. The reason then names the [`WAYS_TO_FORM`].
+    pub(super) is_for_operator: bool,
+}
+
+impl From<String> for Wait {
+    fn from(why: String) -> Self {
+        Self { why, is_for_operator: false }
+    }
 }
 
 #[derive(Default)]
@@ -40,11 +54,12 @@ impl Restraint {
     }
 
     /// Fails with the reason if only an operator may let this node form a cluster.
-    pub(crate) async fn check(&self) -> Result<(), String> {
-        self.why_restoring().map_or(Ok(()), Err)?;
-        match self.guard.get() {
-            Some(guard) => guard().await,
-            None => Ok(()),
-        }
+    pub(crate) async fn check(&self) -> Result<(), Wait> {
+        let allowed = match (self.why_restoring(), self.guard.get()) {
+            (Some(why), _) => Err(why),
+            (None, Some(guard)) => guard().await,
+            (None, None) => Ok(()),
+        };
+        allowed.map_err(|why| Wait { why, is_for_operator: true })
     }
 }

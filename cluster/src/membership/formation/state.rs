@@ -1,7 +1,7 @@
 //! What a node keeps for its discovery, over all its incarnations.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
@@ -14,7 +14,7 @@ use tokio::sync::{Notify, RwLock, RwLockReadGuard, watch};
 
 use super::DiscoveryStatus;
 use super::decision::{Known, ordinal};
-use super::restraint::Restraint;
+use super::restraint::{Restraint, Wait};
 use super::status::DiscoveryPhase;
 
 /// How many nodes are remembered: the largest `expect`.
@@ -29,6 +29,8 @@ pub(crate) struct Formation {
     /// How many joins in a row have failed after their admission.
     pub(super) rollbacks: AtomicU32,
     pub(crate) status: watch::Sender<DiscoveryStatus>,
+    /// Whether the status waits for an operator; see [`Wait`].
+    waits_for_operator: AtomicBool,
     pub(super) control: Mutex<Control>,
     /// Whether the node is past its formation: it has been a member, or becomes one as part of its start.
     pub(crate) has_served: AtomicBool,
@@ -86,6 +88,7 @@ impl Formation {
             form,
             instance: runtime::random_u64(),
             status: watch::Sender::new(status),
+            waits_for_operator: AtomicBool::new(false),
             control: Mutex::new(Control::Nothing),
             wake: Arc::default(),
             rollbacks: AtomicU32::new(0),
@@ -170,6 +173,21 @@ impl Formation {
             (_, None) => "its discovery has just begun",
         };
         format!("this node is in no cluster yet: {}", restoring.as_deref().unwrap_or(why))
+    }
+
+    /// Shows the outcome of an attempt in the status.
+    pub(crate) fn note_outcome(&self, phase: DiscoveryPhase, wait: Option<Wait>) {
+        self.waits_for_operator
+            .store(wait.as_ref().is_some_and(|wait| wait.is_for_operator), Ordering::Relaxed);
+        self.status.send_modify(|status| {
+            status.phase = phase;
+            status.waiting_for = wait.map(|wait| wait.why);
+        });
+    }
+
+    /// Whether [`why_no_cluster`](Self::why_no_cluster) says how the wait ends.
+    pub(crate) fn has_advice(&self) -> bool {
+        self.restraint.why_restoring().is_some() || self.waits_for_operator.load(Ordering::Relaxed)
     }
 
     /// A sentence for each node of another cluster with our name that was met lately.

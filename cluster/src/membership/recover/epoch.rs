@@ -49,7 +49,7 @@ pub(crate) fn raise(
         let replica = node.replica().ok_or(WriteError::Stopped)?;
         // Checked here too, since a leader of an older release could not decode the request.
         let allowed = replica.store.view().system().require_level(feature_level::EPOCHS, "raising the epoch");
-        allowed.map_err(|error| Rejection::Member(error.to_string()))?;
+        allowed.map_err(Rejection::bad_member_change)?;
 
         let at_unix_ms = clock_unix_ms().max(not_before_unix_ms);
         node.write_op(Op::Member(MemberChange::RaiseEpoch { at_least, at_unix_ms })).await?;

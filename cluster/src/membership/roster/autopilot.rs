@@ -90,7 +90,7 @@ impl Autopilot {
         {
             let mut since = before.get(&node).copied().unwrap_or_else(runtime::now);
             if runtime::now() - since >= after {
-                if let Answer::Failed(_) = changes::presence::answer_reach(replica, name, address).await {
+                if !matches!(changes::presence::answer_reach(replica, name, address).await, Answer::Done) {
                     autoclean(replica, node).await;
                 }
                 since = runtime::now();

@@ -334,7 +334,7 @@ pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -
                     })
                 }
             }
-            Ok(Answer::Failed(_)) => {
+            Ok(Answer::NotUnderstood(_)) => {
                 let (version, level) = (FIRST_RELEASE.to_owned(), feature_level::FIRST.into());
                 Reported::only(NodeDetails {
                     version: Some(version),

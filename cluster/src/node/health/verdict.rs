@@ -90,6 +90,11 @@ impl Verdict {
             .find_map(Option::as_deref)
     }
 
+    /// Whether the quorum is the first problem of [`why_not_current`](Self::why_not_current).
+    pub(crate) fn lacks_quorum_first(&self) -> bool {
+        self.process.is_none() && self.why_out_of_raft().is_none() && self.quorum.is_some()
+    }
+
     /// Why its store is not ready: the first problem of any check but `serving`.
     pub(crate) fn why_not_ready(&self) -> Option<&str> {
         self.why_not_current().or(self.tables.as_deref())
