@@ -188,7 +188,9 @@ impl<'a> RollCall<'a> {
             last,
             applied: self.standing(node).and_then(|standing| standing.applied).or(described_applied),
             fault: None,
+            // Both came with the release that reports a standing.
             gives_advice: self.standing(node).is_some(),
+            can_merge_restore: self.standing(node).is_some(),
             may_answer_leader: false,
             awaits_disk: self.standing(node).is_some_and(|standing| standing.awaits_disk),
             awaits_newer_log: self.standing(node).is_some_and(|standing| standing.awaits_newer_log),

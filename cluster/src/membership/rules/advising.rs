@@ -148,7 +148,7 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     }
     for (from, tables) in in_memory {
         // Only a node with a copy can tell which records are absent.
-        let at = if gives_advice(facts, from) { from } else { facts.asked };
+        let at = if can_merge_restore(facts, from) { from } else { facts.asked };
         steps.extend(restores_if_empty(facts, from, at, tables));
     }
 
@@ -361,12 +361,12 @@ fn backups_behind_cuts(facts: &ClusterFacts) -> Vec<Step> {
 fn restarts_empty(facts: &ClusterFacts, id: TableId, survivor: &MemberFacts, holder: NodeId) -> bool {
     facts.tables.get(&id).is_some_and(|table| !table.is_on_disk_of(survivor.node) && !table.is_read_only)
         && facts.running().any(|member| member.node == holder && member.applied <= survivor.last)
-        && survivor.gives_advice
+        && survivor.can_merge_restore
         && !simulation::has(Mutation::ReplacementAdvised)
 }
 
-fn gives_advice(facts: &ClusterFacts, node: NodeId) -> bool {
-    facts.running().any(|member| member.node == node && member.gives_advice)
+fn can_merge_restore(facts: &ClusterFacts, node: NodeId) -> bool {
+    facts.running().any(|member| member.node == node && member.can_merge_restore)
 }
 
 fn restore(from: NodeId, at: NodeId, tables: Vec<TableId>, live_records: LiveRecords) -> Option<Step> {
@@ -380,7 +380,7 @@ fn restores_if_empty(
     tables: Vec<TableId>,
 ) -> impl Iterator<Item = Step> {
     let (merged, others): (Vec<_>, _) = tables.into_iter().partition(|id| {
-        gives_advice(facts, from) && facts.tables.get(id).is_some_and(|table| !table.is_read_only)
+        can_merge_restore(facts, from) && facts.tables.get(id).is_some_and(|table| !table.is_read_only)
     });
     let groups = [(merged, LiveRecords::Kept), (others, LiveRecords::Refused)]
         .into_iter()

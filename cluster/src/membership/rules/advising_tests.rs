@@ -19,6 +19,7 @@ fn sound_cluster() -> ClusterFacts {
         applied: None,
         fault: None,
         gives_advice: true,
+        can_merge_restore: true,
         may_answer_leader: false,
         awaits_disk: false,
         lacks_room: false,

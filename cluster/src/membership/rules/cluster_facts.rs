@@ -69,6 +69,8 @@ pub(crate) struct MemberFacts {
     pub(crate) fault: Option<MemberFault>,
     /// Releases up to 0.1.3 name no next step.
     pub(crate) gives_advice: bool,
+    /// Whether a restore at the member can keep the live records. Releases up to 0.1.3 lack `--only-absent`.
+    pub(crate) can_merge_restore: bool,
     /// Whether the member may answer the leader, although it does not answer the asked node. Its removal would be refused.
     pub(crate) may_answer_leader: bool,
     /// Whether a copy or an index waits for room on the member's volume.

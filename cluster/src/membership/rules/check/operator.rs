@@ -180,6 +180,7 @@ fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
         applied: machine.runs().then(|| if machine.is_behind { Position::new(1, 3) } else { machine.last() }),
         fault: None,
         gives_advice: true,
+        can_merge_restore: true,
         may_answer_leader: false,
         awaits_disk: false,
         lacks_room: false,
