@@ -12,7 +12,7 @@ use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 
 use super::leader_answer::{leading, write, write_in_term};
 use super::presence::{is_alive, reach};
-use super::vote_changes::take_vote;
+use super::vote_changes::{VoteOutcome, take_vote};
 
 /// How long a node that is added may go without gaining on the end of the log.
 const CATCH_UP_MS: u64 = 120_000;
@@ -54,7 +54,11 @@ pub(crate) async fn admit(
             return Ok(Answer::Failed(format!("the name {name} is taken by the node at {former_address}")));
         }
         let taken = take_vote(replica, raft, *former).await;
-        taken.map_err(|error| error.context(format!("the dead member {name} cannot be replaced")))?;
+        let outcome =
+            taken.map_err(|error| error.context(format!("the dead member {name} cannot be replaced")))?;
+        if outcome == VoteOutcome::HandedOver {
+            return Ok(outcome.answer(replica));
+        }
         ops.push(Op::Member(MemberChange::Remove { node: *former, reason: RemovalReason::Replaced }));
     }
     let may_vote = may_vote && former.as_ref().is_none_or(|(_, member)| member.may_vote);

@@ -26,7 +26,9 @@ use tabularaft_store::{MemberChange, RemovalReason};
 
 use super::departure_check::DepartureCheck;
 use super::leader_answer::{leading, write_in_term};
-use super::vote_changes::{adjust, is_at_best, take_checked_vote, take_vote, transfer_leadership};
+use super::vote_changes::{
+    VoteOutcome, adjust, is_at_best, take_checked_vote, take_vote, transfer_leadership,
+};
 use crate::membership::rules::removal::Departure;
 
 /// How long the leader tries to notify a node of its removal.
@@ -57,7 +59,10 @@ pub(crate) fn remove(
         let name =
             member.as_ref().map_or_else(|| format!("node id {node}"), |member| member.name.to_string());
         let stays = |error: RaftError| error.context(format!("{name} stays a member"));
-        take_checked_vote(replica, raft, check).await.map_err(stays)?;
+        let outcome = take_checked_vote(replica, raft, check).await.map_err(stays)?;
+        if outcome == VoteOutcome::HandedOver {
+            return Ok(outcome.answer(replica));
+        }
         fence(replica, node, reason).await.map_err(stays)?;
 
         // The node is no member any more, whatever happens now. `MemberChanges` repeats the last step.
@@ -125,8 +130,8 @@ impl Reconcile for MemberChanges {
         let Ok(_one_at_a_time) = replica.membership.try_lock() else { return Next::Soon };
         let may_hand_over = runtime::now() - self.leads_since >= replica.config.patience(TENURE_MIN);
         match complete_now(replica, raft, may_hand_over).await {
-            Ok(()) if is_at_best(replica, raft) => Next::OnChange,
-            Ok(()) => Next::Soon,
+            Ok(VoteOutcome::Settled) if is_at_best(replica, raft) => Next::OnChange,
+            Ok(VoteOutcome::Settled | VoteOutcome::HandedOver) => Next::Soon,
             Err(error) => {
                 tracing::debug!(%error, "a change of the members is not completed yet");
                 Next::Soon
@@ -135,7 +140,11 @@ impl Reconcile for MemberChanges {
     }
 }
 
-async fn complete_now(replica: &Replica, raft: &RaftHandle, may_hand_over: bool) -> Result<(), RaftError> {
+async fn complete_now(
+    replica: &Replica,
+    raft: &RaftHandle,
+    may_hand_over: bool,
+) -> Result<VoteOutcome, RaftError> {
     let view = replica.store.view();
     let membership = raft.membership();
     let in_group = membership.voters.iter().chain(&membership.learners).copied();
@@ -143,7 +152,9 @@ async fn complete_now(replica: &Replica, raft: &RaftHandle, may_hand_over: bool)
     drop(view);
     for node in fenced.into_iter().filter(|node| *node != replica.node()) {
         tracing::info!(node, "completes a removal that a leader before this one has begun");
-        take_vote(replica, raft, node).await?;
+        if take_vote(replica, raft, node).await? == VoteOutcome::HandedOver {
+            return Ok(VoteOutcome::HandedOver);
+        }
         dismiss(replica, raft, node, None).await?;
         tabularaft_engine::base::simulation::mark!("removal completed by the next leader");
     }

@@ -12,7 +12,7 @@ use tabularaft_engine::write::Op;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, MemberChange, MemberStatus, View};
 
-use super::able::{Able, able, candidates, has_older_release, is_announced, is_eligible, is_spare};
+use super::able::{Able, able, candidates, is_announced, is_eligible, is_spare, may_hand_back};
 use super::departure_check::{DepartureCheck, VoteChange, names, refused, vote_facts};
 use super::leader_answer::{leading, not_leader, write};
 use crate::membership::roster::placement;
@@ -24,15 +24,34 @@ const ANNOUNCEMENT_MS: u64 = 1_000;
 /// How long a leader that has handed over waits to learn of the new leader.
 const HANDED_OVER_MS: u64 = 2_000;
 
+/// How a change of the voters has ended, unless it has failed.
+#[must_use]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum VoteOutcome {
+    /// This leader has nothing more to do.
+    Settled,
+    /// The change costs this leader its own vote, so this leader has handed over. The next leader makes the change.
+    HandedOver,
+}
+
+impl VoteOutcome {
+    pub(super) fn answer(self, replica: &Replica) -> Answer {
+        match self {
+            Self::Settled => Answer::Done,
+            Self::HandedOver => not_leader(replica),
+        }
+    }
+}
+
 /// Gives votes to the members that should have them, and takes them from the others. The caller holds
 /// [`Replica::membership`]. Without `may_hand_over`, a change that needs another leader is left for later.
 pub(super) async fn adjust(
     replica: &Replica,
     raft: &RaftHandle,
     may_hand_over: bool,
-) -> Result<(), RaftError> {
+) -> Result<VoteOutcome, RaftError> {
     if is_at_best(replica, raft) {
-        return Ok(());
+        return Ok(VoteOutcome::Settled);
     }
     let able = able(replica, raft).await;
     complete(replica, raft, &able.fit).await?;
@@ -47,17 +66,16 @@ async fn change_unasked(
     candidates: Vec<Candidate>,
     able: Able,
     may_hand_over: bool,
-) -> Result<(), RaftError> {
+) -> Result<VoteOutcome, RaftError> {
     let voters_max = voters_max(replica, raft).await;
     let wanted = wanted(&candidates, voters_max);
 
-    // An older release would keep both votes, and may hand the leadership back.
-    if !wanted.contains(&replica.node()) && (!may_hand_over || has_older_release(replica, &wanted).await) {
-        return Ok(());
+    if !wanted.contains(&replica.node()) && (!may_hand_over || may_hand_back(replica, &wanted).await) {
+        return Ok(VoteOutcome::Settled);
     }
     let votes = vote_facts(replica, raft, candidates, voters_max, &able, false);
     if let [Refusal::LastVotingDisk(_), ..] = vote_refusals(&votes, &wanted, false).as_slice() {
-        return Ok(());
+        return Ok(VoteOutcome::Settled);
     }
     change_or_hand_over(replica, raft, VoteChange { wanted, able, is_for_stop: false }).await
 }
@@ -75,7 +93,11 @@ pub(super) fn is_at_best(replica: &Replica, raft: &RaftHandle) -> bool {
 }
 
 /// Takes the vote of a node other than this leader. The caller holds [`Replica::membership`].
-pub(super) async fn take_vote(replica: &Replica, raft: &RaftHandle, node: NodeId) -> Result<(), RaftError> {
+pub(super) async fn take_vote(
+    replica: &Replica,
+    raft: &RaftHandle,
+    node: NodeId,
+) -> Result<VoteOutcome, RaftError> {
     take_checked_vote(replica, raft, DepartureCheck::new(replica, raft, node, Departure::Demotion)).await
 }
 
@@ -84,24 +106,24 @@ pub(super) async fn take_checked_vote(
     replica: &Replica,
     raft: &RaftHandle,
     check: DepartureCheck<'_>,
-) -> Result<(), RaftError> {
-    let Some(change) = check.finish().await? else { return Ok(()) };
+) -> Result<VoteOutcome, RaftError> {
+    let Some(change) = check.finish().await? else { return Ok(VoteOutcome::Settled) };
     change_or_hand_over(replica, raft, change).await
 }
 
-/// Makes the wanted nodes the voters. If this leader is not among them, it hands over instead, and returns
-/// [`RaftError::NotLeader`], so that the caller asks the next leader.
+/// Makes the wanted nodes the voters. If this leader is not among them, it hands over instead.
 async fn change_or_hand_over(
     replica: &Replica,
     raft: &RaftHandle,
     change: VoteChange,
-) -> Result<(), RaftError> {
+) -> Result<VoteOutcome, RaftError> {
     if change.wanted.contains(&replica.node()) {
-        return propose(replica, raft, change.wanted, &change.able.agreeing(change.is_for_stop)).await;
+        propose(replica, raft, change.wanted, &change.able.agreeing(change.is_for_stop)).await?;
+        return Ok(VoteOutcome::Settled);
     }
     promote_and_hand_over(replica, raft, &change).await?;
     await_next_leader(replica).await;
-    Err(RaftError::NotLeader)
+    Ok(VoteOutcome::HandedOver)
 }
 
 /// A leader does not take its own vote: it makes sure that another node can lead, and hands over. The caller then
@@ -118,7 +140,7 @@ pub(super) async fn transfer_leadership(
     drop(one_at_a_time);
 
     await_next_leader(replica).await;
-    Ok(not_leader(replica))
+    Ok(VoteOutcome::HandedOver.answer(replica))
 }
 
 /// Hands the leadership to one of the `wanted` voters. If none of them votes yet, they get their votes first.
@@ -164,8 +186,7 @@ pub(crate) async fn take_vote_of_stopping(replica: &Replica, node: NodeId) -> Re
         return transfer_leadership(replica, raft, check).await;
     }
     let _one_at_a_time = replica.membership.lock().await;
-    take_vote(replica, raft, node).await?;
-    Ok(Answer::Done)
+    Ok(take_vote(replica, raft, node).await?.answer(replica))
 }
 
 /// Takes the vote of a node that leaves, and marks it as leaving, so that it gets no new one. `stops`: this leader is
@@ -182,7 +203,11 @@ pub(crate) async fn begin_leave(
     }
     let _one_at_a_time = replica.membership.lock().await;
     let stays = || format!("{} stays a member", names(replica, &BTreeSet::from([of.node])));
-    take_checked_vote(replica, raft, check).await.map_err(|error| error.context(stays()))?;
+    let outcome = take_checked_vote(replica, raft, check).await.map_err(|error| error.context(stays()))?;
+    if outcome == VoteOutcome::HandedOver {
+        return Ok(outcome.answer(replica));
+    }
+
     // An incarnation that is down, or not announced yet, leaves without this status.
     if let Err(error) =
         replica.change_members(vec![MemberChange::Status { of, status: MemberStatus::Leaving }]).await
@@ -226,7 +251,7 @@ pub(crate) async fn exchange_voters(
         candidate.is_able = able.fit.contains(&candidate.node);
         candidate.has_disk = replica.member_disks.has_disk(candidate.node);
     }
-    change_unasked(replica, raft, candidates, able, true).await
+    change_unasked(replica, raft, candidates, able, true).await.map(drop)
 }
 
 /// Sets whether a member may vote, for an operator.
@@ -248,15 +273,15 @@ pub(crate) async fn set_may_vote(
         check_tables(replica, node)?;
     }
     // The vote is taken before the setting is written, so that an impossible change is refused and not recorded.
-    if !may_vote {
-        take_vote(replica, raft, node).await?;
+    if !may_vote && take_vote(replica, raft, node).await? == VoteOutcome::HandedOver {
+        return Ok(not_leader(replica));
     }
     write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await?;
     let adjusted = adjust(replica, raft, true).await;
-    adjusted.map_err(|error| {
+    let outcome = adjusted.map_err(|error| {
         error.context("the member is now allowed to vote, but has not become a voter yet".to_owned())
     })?;
-    Ok(Answer::Done)
+    Ok(outcome.answer(replica))
 }
 
 /// Gives a vote, if one is due, to a node that has become a member for good.
@@ -266,10 +291,10 @@ pub(crate) async fn consider(replica: &Replica, node: NodeId) -> Result<Answer, 
     let is_known = |view: &View| view.system().members.get(&node).is_none_or(is_announced);
     replica.wait_until(runtime::ms(replica.config.patience_ms(ANNOUNCEMENT_MS)), is_known).await;
     let _one_at_a_time = replica.membership.lock().await;
-    adjust(replica, raft, true)
+    let outcome = adjust(replica, raft, true)
         .await
         .map_err(|error| error.context(format!("node id {node} is not a voter yet")))?;
-    Ok(Answer::Done)
+    Ok(outcome.answer(replica))
 }
 
 /// A change of voters takes two entries if a majority of the old voters and one of the new voters need not overlap.
