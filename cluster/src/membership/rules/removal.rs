@@ -265,10 +265,7 @@ fn voters_without(facts: &RemovalFacts, votes: &VoteFacts) -> BTreeSet<NodeId> {
     others.iter_mut().for_each(|other| other.may_vote &= other.node != facts.going);
 
     let new = wanted(&others, votes.voters_max);
-    if !facts.departure.is_forced()
-        || facts.hands_over
-        || disagreement(votes, &new, &votes.agreeing).is_none()
-    {
+    if !facts.departure.is_forced() || disagreement(votes, &new, &votes.agreeing).is_none() {
         return new;
     }
 
@@ -427,5 +424,8 @@ mod tests {
 
         assert_eq!(inquire(forced(), &[1, 2], &[3]).1, granted(&[1, 2], &[TABLE]));
         assert_eq!(inquire(forced(), &[1, 3], &[1, 2, 3]).1, granted(&[1], &[]));
+
+        let of_leader = RemovalFacts { going: 1, hands_over: true, ..forced() };
+        assert_eq!(inquire(of_leader, &[1, 2], &[1, 2, 3]).1, granted(&[2], &[]));
     }
 }
