@@ -14,7 +14,7 @@ use tabularaft_engine::voters::Voters;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeId, TableId};
 
-use super::able::{Able, able, candidates};
+use super::able::{Able, able, candidates, is_eligible};
 use super::presence::is_alive_after_retries;
 use super::vote_changes::{complete, voters_max};
 use crate::membership::rules::removal::{
@@ -261,15 +261,22 @@ fn table_name(replica: &Replica, id: TableId) -> String {
     view.schema().table_by_id(id).map_or_else(|| id.0.to_string(), |table| table.def.name.to_string())
 }
 
-/// Whether this node's vote could go to the other members without giving up the last disk.
+/// Whether the leader would take this node's vote, if all active members answer.
 pub(crate) fn may_give_up_vote(replica: &Replica) -> bool {
-    let view = replica.store.view();
-    let own = replica.node();
-    let mut successors =
-        view.system().members.iter().filter(|(id, it)| **id != own && it.may_vote && it.status.is_active());
-    let needs_disk = has_disk(replica, own) && disc_table(replica, own).is_some();
+    let Some(raft) = replica.raft() else { return false };
+    let (view, voters) = (replica.store.view(), raft.voters());
+    let active = view.system().members.iter().filter(|(_, member)| member.status.is_active());
+    let fit = active.map(|(node, _)| *node).filter(|node| voters.has(*node) || is_eligible(&view, *node));
+    let able = Able { fit: fit.lean_collect(), ..Able::default() };
 
-    successors.any(|(id, _)| !needs_disk || replica.member_disks.has_disk(*id) != Some(false))
+    // A follower does not know the disks of the learners. The leader would ask for them.
+    let mut candidates = candidates(replica, raft, |node| able.fit.contains(&node));
+    candidates.iter_mut().for_each(|candidate| candidate.has_disk = candidate.has_disk.or(Some(true)));
+
+    let votes = vote_facts(replica, raft, candidates, replica.config.voters_max as usize, &able, false);
+    let seat = Some(if voters.has(replica.node()) { Seat::Voter(votes) } else { Seat::Learner });
+    let facts = RemovalFacts { seat, ..RemovalFacts::new(replica.node(), Departure::Demotion) };
+    matches!(decide(&facts), Decision::Granted(_))
 }
 
 /// A voter's task: asks the other voters for their disks, since it may lead once they are down.

@@ -47,7 +47,8 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
     let index = replica.catch_up().await.ok_or("this node has no contact with a quorum")?;
     let system = Arc::clone(replica.store.view().system());
     let own_order = (drain_order(node, &replica).unwrap_or(u64::MAX), replica.node());
-    let gives_up_vote = node.storage.is_diskless() || node.config.membership.leave_on_shutdown;
+    let offers_vote = node.storage.is_diskless() || node.config.membership.leave_on_shutdown;
+    let gives_up_vote = offers_vote && departure_check::may_give_up_vote(&replica);
     for voters in replica.electorate().sets {
         let others: Vec<_> = system
             .members

@@ -1,6 +1,7 @@
 //! The advice on a table that waits overwrites no healthy table, and saves a node's memory before that node stops.
 
 use std::path::Path;
+use std::time::Duration;
 
 use tabularaft::admin::AdvisedAction;
 use tabularaft::admin::protocol::ReadMode;
@@ -201,6 +202,25 @@ fn the_advice_names_a_silent_member_that_has_the_newest_records_in_memory() {
     let step = next_step(&mut world, 0);
     assert_eq!(outline(&step.actions), ["back-up-if-running n4", "back-up n5"]);
     assert!(while_clients_stop(&step)[0].text.contains("higher log index"), "{step:#?}");
+}
+
+#[test]
+fn a_drain_suggests_only_a_demotion_that_the_leader_accepts() {
+    for lacks_table in [false, true] {
+        let mut world = cluster(4, short_log());
+        if lacks_table {
+            in_time(&mut world, 0, |node| async move { node.delete_copy(&table(), &name(3)).await }).unwrap();
+        }
+        for host in [1, 2] {
+            in_time(&mut world, 0, move |node| async move { node.demote(&name(host)).await }).unwrap();
+        }
+
+        let drained =
+            in_time(&mut world, 0, |node| async move { node.await_safe_to_stop(Duration::ZERO).await });
+        let refusal = drained.unwrap_err().to_string();
+        let demoted = in_time(&mut world, 0, |node| async move { node.demote(&name(0)).await });
+        assert_eq!([refusal.contains("cluster demote"), demoted.is_ok()], [!lacks_table; 2], "{refusal}");
+    }
 }
 
 /// The third voter misses writes to both tables, and alone keeps running. Only that voter has a table on disk.
