@@ -9,7 +9,7 @@ use tabularaft_engine::error::{NotReady, ReadError};
 use tabularaft_engine::raft::Hearing;
 use tabularaft_engine::replica::{Replica, waiting};
 use tabularaft_engine::transport::Lane;
-use tabularaft_engine::voters::majority_of;
+use tabularaft_engine::voters::{Tally, Voters};
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{TableView, View};
 
@@ -191,11 +191,11 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
     let name = |id: &u64| view.system().members.get(id).map(|member| member.name.clone());
     let missing =
         voters.iter().zip(&present).filter(|(_, present)| !**present).filter_map(|((id, _), _)| name(id));
-    VoterCount {
-        need: majority_of(voters.len()),
-        have: present.iter().filter(|present| **present).count(),
-        missing: missing.collect(),
-    }
+
+    let reached = voters.keys().zip(&present).filter(|(_, present)| **present);
+    let Tally { have, need } =
+        Voters::applied_in(&view).tally(|set| reached.clone().filter(|(id, _)| set.contains(id)).count());
+    VoterCount { need, have, missing: missing.collect() }
 }
 
 pub(crate) async fn is_reachable(replica: &Replica, address: &str) -> bool {

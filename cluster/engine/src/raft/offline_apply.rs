@@ -79,6 +79,13 @@ impl StoredVoters {
 }
 
 impl Voters {
+    /// The voters of the membership that a view has applied.
+    pub fn applied_in(view: &tabularaft_store::View) -> Self {
+        let state = applied_state(view)
+            .inspect_err(|error| logging::error!(%error, "the stored membership cannot be read"));
+        state.map(|(_, stored)| Self::of_membership(stored.membership())).unwrap_or_default()
+    }
+
     pub(super) fn of_membership(membership: &openraft::Membership<NodeId, Peer>) -> Self {
         Self::of_sets(membership.get_joint_config().clone())
     }
@@ -91,7 +98,8 @@ pub(super) fn voter_sets(membership: &openraft::Membership<NodeId, Peer>) -> Vec
     membership.get_joint_config().iter().map(set).collect()
 }
 
-/// The voters of the membership that a view has applied, with the addresses they were admitted with.
+/// The voters of the membership that a view has applied, with the addresses they were admitted with. Of a joint configuration
+/// this is the union, so count votes with [`Voters::applied_in`].
 pub fn voters_of(view: &tabularaft_store::View) -> BTreeMap<NodeId, String> {
     let state = applied_state(view)
         .inspect_err(|error| logging::error!(%error, "the stored membership cannot be read"));

@@ -92,7 +92,7 @@ fn pause_after(error: &ConnectError) -> Duration {
 
 async fn elect(replica: &Weak<Replica>, raft: &RaftHandle, gone: u64) {
     let Some(node) = replica.upgrade().map(|replica| replica.node()) else { return };
-    let voters = Voters::new(raft.membership().voters);
+    let voters = raft.voters();
     if !voters.has(node) {
         return;
     }

@@ -10,7 +10,6 @@ use tabularaft_schema::NodeId;
 
 use super::Replica;
 use crate::base::runtime::{self, Boxed};
-use crate::raft::voters_of;
 use crate::rpc::message::{Answer, Call};
 use crate::voters::Voters;
 
@@ -48,7 +47,7 @@ impl ClockReading {
 /// `None` if no majority of the voters answers.
 pub fn read(replica: &Replica) -> Boxed<'_, Option<MajorityTime>> {
     runtime::boxed(async move {
-        let voters = Voters::new(voters_of(&replica.store.view()).into_keys());
+        let voters = Voters::applied_in(&replica.store.view());
         let mut asking: FuturesUnordered<_> =
             voters.all().into_iter().map(|voter| read_clock(replica, voter)).collect();
 

@@ -172,8 +172,8 @@ async fn of_member(
 
 fn voters(replica: &Replica, view: &View) -> Voters {
     match replica.raft() {
-        Some(raft) => Voters::new(raft.membership().voters),
-        None => Voters::new(tabularaft_engine::raft::voters_of(view).into_keys()),
+        Some(raft) => raft.voters(),
+        None => Voters::applied_in(view),
     }
 }
 

@@ -16,6 +16,7 @@ use tabularaft_schema::NodeName;
 pub(super) struct Participant {
     pub(super) name: NodeName,
     pub(super) votes: bool,
+    pub(super) change: VoterChange,
     /// Whether its services may run. A member that is down counts only as a voter.
     pub(super) is_active: bool,
     /// Whether it has the role of the settings.
@@ -25,6 +26,14 @@ pub(super) struct Participant {
     pub(super) is_gone: bool,
     /// Whether it may have joined after the unreachable members were cut off.
     pub(super) is_new: bool,
+}
+
+/// What a joint configuration does to a voter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum VoterChange {
+    None,
+    Comes,
+    Goes,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,13 +47,29 @@ pub(super) enum Decision {
 pub(super) fn other_side(members: &[Participant]) -> Vec<NodeName> {
     let unreachable = members.iter().filter(|member| !member.is_reachable);
     // Voters that were stopped may have returned, and need no contact with this side to do so if they are a majority.
-    let may_be_back = is_majority_of_voters(members, |member| !member.is_reachable && !member.is_gone);
+    let may_be_back = may_be_majority_of_voters(members, |member| !member.is_reachable && !member.is_gone);
     unreachable.filter(|member| member.is_active || may_be_back).map(|member| member.name.clone()).collect()
 }
 
+/// Whether the members that count certainly have a quorum.
 pub(super) fn is_majority_of_voters(members: &[Participant], counts: impl Fn(&Participant) -> bool) -> bool {
-    let voters = members.iter().filter(|member| member.votes);
-    voters.clone().filter(|member| counts(member)).count() >= majority_of(voters.count())
+    majorities(members, counts) == [true, true]
+}
+
+/// Whether they may have a quorum. They may have completed or undone a change of the voters, unknown to this node.
+pub(super) fn may_be_majority_of_voters(
+    members: &[Participant],
+    counts: impl Fn(&Participant) -> bool,
+) -> bool {
+    majorities(members, counts).contains(&true)
+}
+
+/// Among the old voters, and among the new voters.
+fn majorities(members: &[Participant], counts: impl Fn(&Participant) -> bool) -> [bool; 2] {
+    [VoterChange::Comes, VoterChange::Goes].map(|outside| {
+        let voters = members.iter().filter(|member| member.votes && member.change != outside);
+        voters.clone().filter(|member| counts(member)).count() >= majority_of(voters.count())
+    })
 }
 
 /// Decides for the side of the reachable members. `members` are ordered by age, oldest first.
@@ -79,6 +104,7 @@ fn judge(strategy: &DowningStrategy, members: &[Participant]) -> Decision {
     };
     let with_role = those(|member| member.is_active && member.has_role);
     let counted = with_role.clone().or_else(|| those(|member| member.is_active)).unwrap_or_default();
+    // Both sides must count alike, whatever their releases, so this count takes the union of a joint configuration.
     let is_majority =
         is_larger(with_role.or_else(|| those(|member| member.votes)).as_ref().unwrap_or(&counted));
     let (here, there) = sides(&counted);
@@ -171,6 +197,7 @@ mod tests {
         let member = |(at, letter): (usize, char)| Participant {
             name: name(at),
             votes: "vVdDs".contains(letter),
+            change: VoterChange::None,
             is_active: !"dDs".contains(letter),
             has_role: "rRN".contains(letter),
             is_reachable: letter.is_uppercase(),
@@ -181,6 +208,30 @@ mod tests {
     }
 
     /// The side with the quorum has seen voters return and members join. The other one has the view from before.
+    #[test]
+    fn while_the_voters_change_a_quorum_needs_both_sets_and_either_set_may_have_one() {
+        let voters = |changes: &[VoterChange], reachable: &[usize]| {
+            let members = changes.iter().enumerate().map(|(index, change)| Participant {
+                name: format!("n{index}@host").parse().unwrap(),
+                votes: true,
+                change: *change,
+                is_active: true,
+                has_role: false,
+                is_reachable: reachable.contains(&index),
+                is_gone: false,
+                is_new: false,
+            });
+            let members: Vec<_> = members.collect();
+            let is_here = |member: &Participant| member.is_reachable;
+            (is_majority_of_voters(&members, is_here), may_be_majority_of_voters(&members, is_here))
+        };
+        use VoterChange::{Comes, Goes, None};
+
+        assert_eq!(voters(&[None, None, Goes, Comes], &[0, 1]), (true, true));
+        assert_eq!(voters(&[None, None, Goes, Comes], &[2, 3]), (false, false));
+        assert_eq!(voters(&[None, None, None, Comes, Comes], &[2, 3, 4]), (false, true));
+    }
+
     #[test]
     fn at_most_one_side_continues_whatever_the_side_with_the_quorum_has_changed() {
         let mut strategies = vec![KeepMajority, DownAll];

@@ -9,12 +9,14 @@ use tabularaft_discovery::Lease;
 use tabularaft_engine::base::{runtime, simulation};
 use tabularaft_engine::config::downing::OnDown;
 use tabularaft_engine::replica::{Replica, failover};
+use tabularaft_engine::voters::Voters;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, Member, MemberStatus};
 
 use super::decision::{
-    Decision, Participant, Partition, Stability, decide, is_majority_of_voters, other_side,
+    Decision, Participant, Partition, Stability, VoterChange, decide, is_majority_of_voters,
+    may_be_majority_of_voters, other_side,
 };
 use super::lease::SideLease;
 use crate::membership::changes::incarnation::run_again;
@@ -173,7 +175,7 @@ async fn note_gone_voters(replica: &Arc<Replica>, members: &mut [Participant]) -
 fn may_be_removed(replica: &Replica, members: &[Participant]) -> bool {
     let is_silent = |ms: u64| replica.raft().is_none_or(|raft| !raft.has_had_leader(ms / 2));
     replica.config.membership.autoclean_ms.is_some_and(is_silent)
-        && is_majority_of_voters(members, |member| !member.is_reachable)
+        && may_be_majority_of_voters(members, |member| !member.is_reachable)
 }
 
 /// Probes recover before the log does, and the log may say that this incarnation is down.
@@ -188,7 +190,7 @@ async fn may_resume(replica: &Weak<Replica>, verdict: &Verdict, members: &[Parti
 
 fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
     let (view, unreachable) = (replica.store.view(), node.membership.reachability.unreachable());
-    let voters = tabularaft_engine::raft::voters_of(&view);
+    let voters = Voters::applied_in(&view);
     let is_away = |id: &NodeId| {
         unreachable.contains(id)
             && view.system().members.get(id).is_some_and(|member| member.status.is_active())
@@ -205,7 +207,12 @@ fn participants(node: &NodeShared, replica: &Replica) -> Vec<Participant> {
     };
     let participant = |(id, member): (&NodeId, &Member)| Participant {
         name: member.name.clone(),
-        votes: voters.contains_key(id),
+        votes: voters.has(*id),
+        change: match voters.sets() {
+            [old, new] if new.contains(id) && !old.contains(id) => VoterChange::Comes,
+            [old, new] if old.contains(id) && !new.contains(id) => VoterChange::Goes,
+            _ => VoterChange::None,
+        },
         // One that was ready for a shutdown is expected to be gone.
         is_active: member.status.is_active()
             && !(member.status.is_shutting_down() && unreachable.contains(id)),

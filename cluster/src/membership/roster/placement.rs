@@ -48,7 +48,7 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
     if !has_silent_disk && reports.iter().all(|it| it.is_diskless || it.details.version.is_none()) {
         return BTreeMap::new();
     }
-    let voters = Voters::new(voters_of(view).into_keys());
+    let voters = Voters::applied_in(view);
     let answering: BTreeSet<NodeId> =
         reports.iter().filter_map(|report| Some(report.of?.node)).lean_collect();
     let has_quorum = voters.has_majority(|voter| answering.contains(&voter));
