@@ -25,7 +25,7 @@ use crate::membership::roster::status_details::NodeDetails;
 use crate::membership::rules::cluster_facts::{
     Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
 };
-use crate::membership::rules::voting;
+use crate::membership::rules::{advising, voting};
 use crate::node::shared::NodeShared;
 
 /// The answers of all members to one request for the status.
@@ -145,7 +145,7 @@ impl<'a> RollCall<'a> {
         self.add_stuck_members(&mut facts);
 
         // A sound cluster needs no advice, and may have many tables.
-        if facts.has_waiting_table || facts.members.iter().any(|it| !it.is_in_raft || it.fault.is_some()) {
+        if facts.has_waiting_table || advising::advice(&facts).is_some() {
             self.add_tables(&mut facts);
         }
         facts

@@ -72,9 +72,14 @@ impl RollCall<'_> {
         let tables = self.tables(step);
         let command = self.command(step, &tables);
 
-        // Without a table, the command would restore all tables.
-        let restores_nothing = matches!(step, Step::Restore { .. }) && tables.is_empty();
-        (!restores_nothing).then(|| AdvisedAction { code: code.to_owned(), node, tables, text, command })
+        // Without a table, the command would take all tables.
+        let is_void = tables.is_empty()
+            && match step {
+                Step::Restore { .. } => true,
+                Step::BackUp(node) => !self.has_all_tables(*node),
+                _ => false,
+            };
+        (!is_void).then(|| AdvisedAction { code: code.to_owned(), node, tables, text, command })
     }
 
     /// Persistent: the codes.

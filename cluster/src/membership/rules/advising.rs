@@ -16,7 +16,8 @@ use tabularaft_store::RemovalReason;
 use super::advice_steps::{Advice, LiveRecords, Situation, Step};
 use super::cluster_facts::{Attendance, ClusterFacts, MemberFacts, MemberFault};
 use super::recovering::{self, BackupSources};
-use super::removal::{self, Decision, Departure, Refusal, RemovalFacts, Seat, TableCopies, VoteFacts};
+use super::removal::{Decision, Departure, Refusal};
+use super::removal_forecast::{predict, tables_given_up_with};
 
 /// `None`: the cluster is sound, or heals by itself.
 pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
@@ -84,7 +85,7 @@ fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {
     let fault = member.fault?;
     let is_spare = facts.is_majority(|other| other.node != node && other.takes_entries())
         && !facts.has_waiting_table
-        && !predict(facts, member, Departure::Demotion).refuses(Refusal::is_for_disk);
+        && !predict(facts, node, Departure::Demotion).refuses(Refusal::is_for_disk);
     let peer = facts.running().find(|other| other.node != node && other.is_in_raft).filter(|_| is_spare);
 
     let mut steps = match (fault, peer) {
@@ -104,7 +105,7 @@ fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {
 
 fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     // A learner is named too if it may have a table on disk, because its copy may be the newest that is left.
-    let needed = facts.members.iter().filter(|it| facts.votes(it.node) || may_have_disk_copy(facts, it.node));
+    let needed = facts.members.iter().filter(|it| facts.votes(it.node) || facts.may_have_disk_copy(it.node));
     let missing: Vec<_> =
         needed.filter(|it| it.is_missing() || facts.is_stuck(it.node)).map(|it| it.node).collect();
 
@@ -146,48 +147,70 @@ fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
     if missing.is_empty() && facts.stays_leaderless {
         steps.push(Step::RemoveCause(facts.asked));
     }
-    for (from, tables) in in_memory {
-        // Only a node with a copy can tell which records are absent.
-        let at = if can_merge_restore(facts, from) { from } else { facts.asked };
-        steps.extend(restores_if_empty(facts, from, at, tables));
-    }
+    steps.extend(refills(facts, &in_memory));
 
-    // A majority that is gone may have acknowledged writes to any table which no running member has received.
-    // A voter that awaits a newer log may have lost such writes too.
-    let may_lack_writes = facts.is_majority(|it| !it.is_in_raft || it.awaits_newer_log);
-    let at_risk = facts
-        .restorable_tables()
-        .filter(|(_, table)| may_lack_writes || recovering::newest_holder(facts, table).is_none());
     let mut advice = Advice::new(Situation::NoQuorum, missing, steps);
-    if facts.is_majority(|it| it.is_in_raft && it.awaits_newer_log) {
-        let waiting = facts.running().filter(|it| it.awaits_newer_log);
-        advice.last_resort = waiting.flat_map(|it| [Step::Stop(it.node), Step::Start(it.node)]).collect();
-        return advice;
-    }
-
-    // A voter that is still starting may be the best survivor, and so may a stuck member that runs.
-    if !facts.members.iter().any(|it| {
-        (facts.votes(it.node) && it.attendance == Attendance::Starting)
-            || (it.runs() && facts.is_stuck(it.node) && advice.members.contains(&it.node))
-    }) {
-        advice.last_resort = recovery(facts);
-        advice.tables_at_risk = at_risk.map(|(id, _)| id).collect();
-    }
+    add_last_resort_for_quorum(facts, &mut advice);
     advice
 }
 
-fn may_have_disk_copy(facts: &ClusterFacts, node: NodeId) -> bool {
-    let mut copies = facts.restorable_tables().flat_map(|(_, table)| &table.copies);
-    copies.any(|copy| copy.node == node && copy.may_be_on_disk())
+fn add_last_resort_for_quorum(facts: &ClusterFacts, advice: &mut Advice) {
+    // Voters that all answer and still elect nobody may have different histories.
+    let is_unexplained = advice.members.is_empty() && facts.stays_leaderless;
+    // A majority that is gone may have acknowledged writes to any table which no running member has received.
+    // A voter that awaits a newer log may have lost such writes too.
+    let may_lack_writes = is_unexplained || facts.is_majority(|it| !it.is_in_raft || it.awaits_newer_log);
+    let at_risk = facts
+        .restorable_tables()
+        .filter(|(_, table)| may_lack_writes || recovering::newest_holder(facts, table).is_none());
+
+    // A voter that is still starting may be the best survivor, and so may a stuck member that runs.
+    let awaits_survivor = facts.members.iter().any(|it| {
+        (facts.votes(it.node) && it.attendance == Attendance::Starting)
+            || (it.runs() && facts.is_stuck(it.node) && advice.members.contains(&it.node))
+    });
+    advice.last_resort = if facts.is_majority(|it| it.is_in_raft && it.awaits_newer_log) {
+        restart_of_waiting_voters(facts)
+    } else if awaits_survivor {
+        return;
+    } else {
+        recovery(facts, is_unexplained)
+    };
+    advice.tables_at_risk = at_risk.map(|(id, _)| id).collect();
 }
 
-fn recovery(facts: &ClusterFacts) -> Vec<Step> {
+/// A shorter log wins then, and a member that has applied more rejoins, which empties its memory.
+fn restart_of_waiting_voters(facts: &ClusterFacts) -> Vec<Step> {
+    let in_memory = newest_copies_in_memory(facts);
+    let waiting = facts.running().filter(|it| it.awaits_newer_log);
+
+    let mut steps: Vec<_> = in_memory.keys().copied().map(Step::BackUp).collect();
+    steps.extend(waiting.flat_map(|it| [Step::Stop(it.node), Step::Start(it.node)]));
+    steps.extend(refills(facts, &in_memory));
+    steps
+}
+
+/// Restores the saved tables that have restarted empty by then.
+fn refills(facts: &ClusterFacts, saved: &BackupSources) -> Vec<Step> {
+    let restores = saved.iter().flat_map(|(&from, tables)| {
+        // Only a node with a copy can tell which records are absent.
+        let at = if can_merge_restore(facts, from) { from } else { facts.asked };
+        restores_if_empty(facts, from, at, tables.clone())
+    });
+    restores.collect()
+}
+
+/// With `saves_other_voters`, each voter that is rebuilt is saved too, because it may have writes that the survivor lacks.
+fn recovery(facts: &ClusterFacts, saves_other_voters: bool) -> Vec<Step> {
     let survivor = recovering::best_survivor(facts);
     let first = survivor.map_or(facts.asked, |survivor| survivor.node);
     let sources = recovering::tables_to_restore(facts, survivor);
 
     // All backups come first, because a stop empties a member's memory.
-    let mut steps: Vec<_> = sources.keys().copied().map(Step::BackUp).collect();
+    let voters =
+        facts.running().map(|it| it.node).filter(|it| saves_other_voters && facts.votes(*it) && *it != first);
+    let saved: BTreeSet<_> = sources.keys().copied().chain(voters).lean_collect();
+    let mut steps: Vec<_> = saved.into_iter().map(Step::BackUp).collect();
     steps.extend(facts.running().map(|member| Step::Stop(member.node)));
     match survivor {
         Some(_) => steps.extend([Step::Recover(first), Step::Start(first)]),
@@ -239,33 +262,34 @@ fn for_waiting_tables(facts: &ClusterFacts, leader: NodeId) -> Option<Advice> {
     };
     let removal = Step::Remove { node, force: true };
 
-    let mut advice = Advice::new(Situation::TableWaits, vec![node], backups_behind_cuts(facts));
-    match awaited {
-        AwaitedHolder::Absent(_) => {
-            advice.steps.push(Step::Start(node));
-            advice.last_resort = vec![removal];
-        }
-        AwaitedHolder::HalfJoined(_) => {
-            advice.steps.push(Step::Start(node));
-            advice.last_resort = vec![Step::BackUpIfRunning(node), replacement, removal];
-        }
-        AwaitedHolder::Outdated(_) if tables.is_empty() => {
-            advice.steps.push(Step::BackUp(node));
-            advice.last_resort = vec![removal];
-        }
-        AwaitedHolder::Outdated(_) => {
-            // After the replacement the holder takes a snapshot, which empties its other tables in memory.
-            let in_memory = facts.restorable_tables().filter(|(id, table)| {
-                table.is_loaded_at(node) && !table.is_on_disk_of(node) && !tables.contains(id)
-            });
-            let others = restores_if_empty(facts, node, leader, in_memory.map(|(id, _)| id).collect());
+    // Afterwards the holder takes a snapshot or is no member, and either ends its other tables in memory.
+    let in_memory = facts
+        .restorable_tables()
+        .filter(|(id, table)| table.is_loaded_at(node) && !table.is_on_disk_of(node) && !tables.contains(id));
+    let others = restores_if_empty(facts, node, leader, in_memory.map(|(id, _)| id).collect());
 
-            advice.steps.push(Step::BackUp(node));
-            advice.last_resort = [replacement].into_iter().chain(others).collect();
+    let (first_step, mut last_resort) = match awaited {
+        AwaitedHolder::Absent(_) => (Step::Start(node), vec![removal.clone()]),
+        AwaitedHolder::HalfJoined(_) => {
+            (Step::Start(node), vec![Step::BackUpIfRunning(node), replacement, removal.clone()])
         }
+        AwaitedHolder::Outdated(_) if tables.is_empty() => (Step::BackUp(node), vec![removal.clone()]),
+        AwaitedHolder::Outdated(_) => (Step::BackUp(node), vec![replacement]),
+    };
+    if first_step == Step::BackUp(node) {
+        last_resort.extend(others);
     }
-    advice.last_resort = with_stopped_clients(advice.last_resort, leader);
+
+    let mut advice = Advice::new(Situation::TableWaits, vec![node], backups_behind_cuts(facts));
+    advice.steps.push(first_step);
     advice.tables_at_risk = tables;
+    if last_resort.contains(&removal) {
+        // The member may also have the newest copy of a table that first waits for another member.
+        let mut further = tables_given_up_with(facts, node);
+        further.retain(|id| !advice.tables_at_risk.contains(id));
+        advice.tables_at_risk.extend(further);
+    }
+    advice.last_resort = with_stopped_clients(last_resort, leader);
     Some(advice)
 }
 
@@ -278,7 +302,7 @@ fn for_missing(facts: &ClusterFacts, member: &MemberFacts, leader: NodeId) -> Ad
     let mut advice = Advice::new(Situation::MemberMissing, vec![node], vec![first_step]);
 
     let decision =
-        predict(facts, member, Departure::Removal(RemovalReason::Operator, RemoveOptions::default()));
+        predict(facts, node, Departure::Removal(RemovalReason::Operator, RemoveOptions::default()));
     if decision.refuses(|why| matches!(why, Refusal::LastCopy { .. })) {
         // The table is about to be reported as waiting.
     } else if decision.refuses(|why| *why == Refusal::Running) {
@@ -302,33 +326,6 @@ fn for_missing(facts: &ClusterFacts, member: &MemberFacts, leader: NodeId) -> Ad
 fn back_on_disk(facts: &ClusterFacts, table: TableId, node: NodeId) -> Option<Step> {
     let mode = facts.tables.get(&table)?.copies.iter().find(|copy| copy.may_be_on_disk())?.mode?;
     Some(Step::PutOnDisk { node, table, mode })
-}
-
-/// What the leader would decide, as far as the asked node can tell.
-fn predict(facts: &ClusterFacts, member: &MemberFacts, departure: Departure) -> Decision {
-    let ids = |counts: &dyn Fn(&MemberFacts) -> bool| {
-        facts.members.iter().filter(|it| counts(it)).map(|it| it.node).lean_collect()
-    };
-    let votes = || VoteFacts {
-        voters: facts.voters.clone(),
-        candidates: facts.candidates(),
-        voters_max: facts.voters_max,
-        agreeing: ids(&|it| it.takes_entries() || it.may_answer_leader),
-        running: ids(&MemberFacts::runs),
-        disc_holders: ids(&|it| facts.votes(it.node) && may_have_disk_copy(facts, it.node)),
-    };
-    let tables = facts.restorable_tables().map(|(table, its)| TableCopies {
-        table,
-        is_system: false,
-        copies: its.copies.clone(),
-    });
-
-    removal::decide(&RemovalFacts {
-        runs: Some(member.may_answer_leader),
-        tables: Some(tables.collect()),
-        seat: Some(if facts.votes(member.node) { Seat::Voter(votes()) } else { Seat::Learner }),
-        ..RemovalFacts::new(member.node, departure)
-    })
 }
 
 /// The tables whose newest records among the running members are on no disk.

@@ -136,6 +136,11 @@ impl ClusterFacts {
         self.tables.iter().filter(|(_, table)| table.is_restorable).map(|(id, table)| (*id, table))
     }
 
+    pub(crate) fn may_have_disk_copy(&self, node: NodeId) -> bool {
+        let mut copies = self.restorable_tables().flat_map(|(_, table)| &table.copies);
+        copies.any(|copy| copy.node == node && copy.may_be_on_disk())
+    }
+
     /// Whether the members that count are a majority of the voters. A joiner that knows no voters yet assumes so.
     pub(crate) fn is_majority(&self, counts: impl Fn(&MemberFacts) -> bool) -> bool {
         let counts = |voter| self.members.iter().any(|member| member.node == voter && counts(member));

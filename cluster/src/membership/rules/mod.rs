@@ -5,7 +5,7 @@
 //! | Does a start obey its `--join`? | `starting` | `server/bring_up.rs` |
 //! | Which members vote? | `voting` | `changes/vote_changes.rs` |
 //! | May a member give up a copy? | `engine/copy_safety.rs`, below the code that changes tables | `removal`, `data/ddl/copies.rs`, `admin/gateway/copy_review.rs` |
-//! | May a member go, or lose its vote? | `removal` | `changes/departure_check.rs` for the leader and the drain; `advising` |
+//! | May a member go, or lose its vote? | `removal` | `changes/departure_check.rs` for the leader and the drain; `removal_forecast` for the advice |
 //! | From which survivor is a cluster recovered? | `recovering` | `advising`, `recover/plan.rs` |
 //! | What should the operator do next? | `advising` | `admin/advice/` |
 //!
@@ -24,5 +24,6 @@ mod check;
 pub(crate) mod cluster_facts;
 pub(crate) mod recovering;
 pub(crate) mod removal;
+mod removal_forecast;
 pub(crate) mod starting;
 pub(crate) mod voting;

@@ -2,7 +2,7 @@
 
 use super::basics::fast;
 use super::dropped_calls::node;
-use super::last_copies::{cluster, next_step, outline, records, stop};
+use super::last_copies::{cluster, next_step, outline, records, stop, table};
 use crate::sim::world::World;
 use crate::tables::DiscWord;
 
@@ -58,6 +58,7 @@ fn a_restart_ends_the_wait_for_the_newest_log() {
     assert_eq!(step.code, "no-quorum");
     assert_eq!(outline(&step.actions), ["start n1"]);
     assert_eq!(outline(&step.last_resort), ["stop n2", "start n2", "stop n3", "start n3"]);
+    assert!(step.tables_at_risk.contains(&table()), "{step:#?}");
 
     for host in [1, 2] {
         stop(&mut world, host);

@@ -128,6 +128,34 @@ fn without_a_leader_the_status_advises_a_replacement_only_after_a_recovery() {
     );
 }
 
+#[test]
+fn the_last_resort_of_voters_that_answer_but_elect_nobody_saves_the_ram_table() {
+    let mut world = cluster(4, short_log());
+    fill_log(&mut world, 0, 1);
+    world.wait(2_000, |_| false);
+
+    // Only the learner reaches all members.
+    for (from, to) in [(0, 1), (1, 0), (0, 2), (2, 0), (1, 2), (2, 1)] {
+        world.network.wires().block(from, to);
+    }
+    world.wait(30_000, |_| false);
+    assert_warns(&mut world, "no quorum");
+
+    let step = in_time(&mut world, 3, details_of).next_step.unwrap();
+    assert!(step.members.is_empty(), "{step:#?}");
+    let ram_table = RamWord::TABLE.parse::<tabularaft::TableName>().unwrap();
+    assert!(step.tables_at_risk.contains(&ram_table), "{step:#?}");
+
+    let first = |code: &str, needs_table: bool| {
+        let is_meant =
+            |it: &AdvisedAction| it.code == code && (!needs_table || it.tables.contains_key(&ram_table));
+        step.last_resort.iter().position(is_meant).unwrap_or_else(|| panic!("no {code}: {step:#?}"))
+    };
+    assert!(
+        first("back-up", true) < first("stop", false) && first("recover", false) < first("restore", true)
+    );
+}
+
 /// Of two voters and a learner, only the first voter answers. That voter has restarted, so it lacks the ram table.
 fn voter_restarted_without_quorum() -> World {
     let mut world = cluster(3, short_log());

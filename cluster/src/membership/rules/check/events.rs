@@ -4,7 +4,7 @@ use tabularaft_engine::copy_safety::{CopyCommand, CopyRisk};
 use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 
 use super::model::{Cluster, Machine, Process, Records, mode};
-use super::{Outcomes, explore, operator};
+use super::{Outcomes, explore, last_resorts, operator};
 use crate::membership::rules::starting::{JoinFlag, StartAction, StartFacts, StoredRole, start_action};
 
 pub(super) fn check(nodes_max: usize) -> usize {
@@ -17,8 +17,11 @@ pub(super) fn check(nodes_max: usize) -> usize {
 }
 
 fn outcomes(cluster: &Cluster, nodes_max: usize) -> Outcomes<Cluster> {
-    let mut outcomes: Outcomes<Cluster> =
-        operator::follow_advice(cluster).err().map(Err).into_iter().collect();
+    let mut outcomes: Outcomes<Cluster> = [operator::follow_advice(cluster), last_resorts::check(cluster)]
+        .into_iter()
+        .filter_map(Result::err)
+        .map(Err)
+        .collect();
 
     for (index, machine) in cluster.0.iter().enumerate() {
         match machine.process {

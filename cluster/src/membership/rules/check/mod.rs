@@ -5,8 +5,10 @@
 //!    costs the quorum (`events`).
 //! 3. Votes come to rest in the documented number, with a majority of disks where possible (`votes`).
 //! 4. Following the advice meets no refusal or circle, ends in writes, and saves the newest copy (`operator`).
+//! 5. Each last resort saves and restores what its stops would empty, and names the tables at risk (`last_resorts`).
 
 mod events;
+mod last_resorts;
 mod model;
 mod operator;
 mod votes;

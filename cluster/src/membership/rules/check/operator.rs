@@ -169,7 +169,7 @@ impl Operator {
 }
 
 /// What the status at this member gathers.
-fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
+pub(super) fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
     let members = (0..).zip(&cluster.0).map(|(node, machine)| MemberFacts {
         node,
         attendance: if machine.runs() { Attendance::Running } else { Attendance::Stopped },
