@@ -17,6 +17,7 @@ use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
 use tabularaft_store::{Member, MemberStatus, Position, View};
 
 use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
+use super::other_history::OtherHistory;
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::placement;
@@ -105,7 +106,15 @@ impl<'a> RollCall<'a> {
         self.descriptions.get(&node)?.backup_source()
     }
 
-    /// Such a peer is as useless to this history as a node of another cluster, and needs the same join.
+    /// The side for which this node has stopped, if the node is stopped for its old files.
+    pub(super) fn other_history(&self) -> Option<OtherHistory> {
+        let own = self.report(self.replica.node()).filter(|it| {
+            it.details.last_error.as_ref().is_some_and(|it| it.starts_with(STOPPED_FOR_OLD_FILES))
+        })?;
+        OtherHistory::named_in(own.details.last_error.as_ref()?)
+    }
+
+    /// Whether this peer is stopped for its old files.
     pub(super) fn has_old_files(&self, node: NodeId) -> bool {
         node != self.replica.node() && self.report(node).is_some_and(|report| report.is_stopped_for_old_files)
     }
@@ -122,6 +131,7 @@ impl<'a> RollCall<'a> {
         let members = self.view.system().members.iter();
         let mut facts = ClusterFacts {
             asked: self.replica.node(),
+            is_on_old_files: self.other_history().is_some(),
             leader: None,
             voters: Voters::of_addresses(&electorate.sets),
             voters_max: self.replica.config.voters_max as usize,
@@ -154,7 +164,7 @@ impl<'a> RollCall<'a> {
     fn member_facts(&self, node: NodeId, member: &Member, without_data: &BTreeSet<NodeId>) -> MemberFacts {
         let report = self.report(node);
         let attendance = match self.descriptions.get(&node) {
-            _ if self.has_old_files(node) => Attendance::InOtherCluster,
+            _ if self.has_old_files(node) => Attendance::OnOldFiles,
             Some(MemberReport::Description(_)) => Attendance::Running,
             _ if matches!(self.further_answers.get(&node), Some(FurtherAnswer::Namesake)) => {
                 Attendance::InOtherCluster

@@ -17,12 +17,13 @@ use crate::membership::rules::cluster_facts::{ClusterFacts, MemberFault};
 impl RollCall<'_> {
     pub(in crate::admin) fn next_step(&self, facts: &ClusterFacts) -> Option<NextStep> {
         // A node that is no member can change nothing in its former cluster, and a cluster that shuts down misses nobody.
-        let advice =
-            advice(facts).filter(|_| self.replica.removal().is_none() && !self.replica.is_shutting_down())?;
+        let is_member = self.replica.removal().is_none() && !self.replica.is_shutting_down();
+        let advice = advice(facts).filter(|_| is_member || facts.is_on_old_files)?;
         let code = match advice.situation {
             Situation::MemberFault(MemberFault::MissingFiles) => WarningCode::MissingFiles,
             Situation::MemberFault(_) => WarningCode::MemberError,
             Situation::NoQuorum => WarningCode::NoQuorum,
+            Situation::OldFiles => WarningCode::OldFiles,
             Situation::TableWaits => WarningCode::TableWaits,
             Situation::LacksRoom => WarningCode::CopyLacksRoom,
             Situation::MemberMissing => WarningCode::MemberMissing,
@@ -138,6 +139,7 @@ impl RollCall<'_> {
                     "let {name} join this cluster again; if it has records by now, add --on-local-data export"
                 ),
             ),
+            Step::JoinFromOldFiles { .. } => ("join", old_files_text(name)),
             Step::Remove { force: false, .. } => ("remove", format!("remove {name}")),
             Step::Remove { force: true, .. } => {
                 ("force-remove", format!("if the tables still wait, give up the copies of {name}"))
@@ -249,6 +251,19 @@ impl RollCall<'_> {
                 command
             }
             Step::Join { peer, .. } => words(&["cluster", "join", &self.address(peer), "--node", address]),
+            Step::JoinFromOldFiles { peer, .. } => {
+                let peer =
+                    peer.map(|peer| self.address(peer)).or_else(|| Some(self.other_history()?.address));
+                words(&[
+                    "cluster",
+                    "join",
+                    &peer.unwrap_or_default(),
+                    "--on-local-data",
+                    "export",
+                    "--node",
+                    address,
+                ])
+            }
             Step::Remove { force, .. } => {
                 let mut command = words(&["cluster", "remove", name, "--node", &self.replica.advertise]);
                 command.extend(force.then(|| "--force".to_owned()));
@@ -337,6 +352,13 @@ impl RollCall<'_> {
             .or_else(|| Some(self.member(node)?.address.clone()))
             .unwrap_or_default()
     }
+}
+
+fn old_files_text(name: &str) -> String {
+    format!(
+        "let {name} join the cluster's history, which needs a quorum there; {name} keeps its old files, and exports their \
+         records; to keep the history of {name} instead, follow its error"
+    )
 }
 
 /// Persistent: the codes.

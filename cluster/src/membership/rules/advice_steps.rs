@@ -8,6 +8,7 @@ use super::cluster_facts::MemberFault;
 pub(crate) enum Situation {
     MemberFault(MemberFault),
     NoQuorum,
+    OldFiles,
     TableWaits,
     LacksRoom,
     MemberMissing,
@@ -70,6 +71,12 @@ pub(crate) enum Step {
         node: NodeId,
         peer: NodeId,
     },
+    /// A join that keeps the node's old files, and exports their records.
+    JoinFromOldFiles {
+        node: NodeId,
+        /// `None`: the peer that has proved the other history. The old files may not know that peer.
+        peer: Option<NodeId>,
+    },
     Remove {
         node: NodeId,
         force: bool,
@@ -110,6 +117,7 @@ impl Step {
         | Self::Rebuild { node, .. }
         | Self::StartJoining { node, .. }
         | Self::Join { node, .. }
+        | Self::JoinFromOldFiles { node, .. }
         | Self::Remove { node, .. }
         | Self::PutOnDisk { node, .. }
         | Self::AddDisk(node)) = self;

@@ -1,7 +1,8 @@
 //! Decides what the operator should do next. It names only commands that the other rules accept.
 //!
-//! The first situation that applies gives the advice: a member's fault, a lost quorum, a table that waits, a lack of room,
-//! a missing member. In each situation, a backup comes before every step that may empty the last copy in memory.
+//! The first situation that applies gives the advice: the asked node's old files, a member's fault, a lost quorum, a member's
+//! old files, a table that waits, a lack of room, a missing member. In each situation, a backup comes before every step that may
+//! empty the last copy in memory.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -21,6 +22,10 @@ use super::removal_forecast::{predict, tables_given_up_with};
 
 /// `None`: the cluster is sound, or heals by itself.
 pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
+    if facts.is_on_old_files {
+        return Some(for_old_files(facts.asked, None));
+    }
+
     // A node that runs without its data takes its former place by itself.
     let missing =
         facts.members.iter().filter(|it| it.is_missing() && it.attendance != Attendance::WithoutData);
@@ -45,6 +50,11 @@ pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
     }
 
     let leader = facts.leader?;
+    // The join also ends the wait for the member's ram tables, whose records belong to the other history.
+    let mut on_old_files = facts.members.iter().filter(|it| it.attendance == Attendance::OnOldFiles);
+    if let Some(member) = on_old_files.find(|it| !may_have_last_disk_copy(facts, it.node)) {
+        return Some(for_old_files(member.node, Some(leader)));
+    }
     if facts.has_waiting_table {
         return for_waiting_tables(facts, leader);
     }
@@ -78,6 +88,21 @@ pub(crate) fn lacks_quorum(facts: &ClusterFacts) -> bool {
     // After a crash of their machines, voters wait for every other voter.
     let can_elect = facts.is_majority(|it| it.is_in_raft || it.attendance == Attendance::Starting);
     !can_elect && voters.any(|it| it.is_missing() && it.attendance != Attendance::WithoutData)
+}
+
+/// The cluster's history stays. The other choice gives up that history, so only the node's error describes that choice.
+fn for_old_files(node: NodeId, peer: Option<NodeId>) -> Advice {
+    Advice::new(
+        Situation::OldFiles,
+        vec![node],
+        vec![Step::BackUp(node), Step::JoinFromOldFiles { node, peer }],
+    )
+}
+
+fn may_have_last_disk_copy(facts: &ClusterFacts, node: NodeId) -> bool {
+    let lacking =
+        facts.restorable_tables().filter(|(_, table)| recovering::newest_holder(facts, table).is_none());
+    lacking.flat_map(|(_, table)| &table.copies).any(|copy| copy.node == node && copy.may_be_on_disk())
 }
 
 fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {

@@ -27,6 +27,7 @@ fn sound_cluster() -> ClusterFacts {
     });
     ClusterFacts {
         asked: 0,
+        is_on_old_files: false,
         leader: Some(0),
         voters: Voters::new([0, 1, 2]),
         voters_max: 3,
@@ -47,6 +48,16 @@ fn a_missing_voter_comes_before_a_stuck_learner() {
     facts.members[2].is_in_raft = false;
     let advised = advice(&facts).unwrap();
     assert_eq!((advised.situation, advised.members), (Situation::MemberMissing, vec![2]));
+}
+
+#[test]
+fn a_member_on_old_files_joins_although_ram_tables_wait_for_it() {
+    let mut facts = ClusterFacts { has_waiting_table: true, ..sound_cluster() };
+    facts.members[2].attendance = Attendance::OnOldFiles;
+    facts.members[2].is_in_raft = false;
+
+    let join = Step::JoinFromOldFiles { node: 2, peer: Some(0) };
+    assert_eq!(advice(&facts).unwrap().steps, [Step::BackUp(2), join]);
 }
 
 fn without_quorum() -> ClusterFacts {

@@ -13,6 +13,8 @@ use super::voting::Candidate;
 pub(crate) struct ClusterFacts {
     /// The node that has gathered the facts.
     pub(crate) asked: NodeId,
+    /// Whether the asked node is stopped for its old files. Its members, voters and tables are outdated then.
+    pub(crate) is_on_old_files: bool,
     /// The leader that a majority follows, if any member that answers knows such a leader.
     pub(crate) leader: Option<NodeId>,
     pub(crate) voters: Voters,
@@ -37,8 +39,10 @@ pub(crate) enum Attendance {
     Unreachable,
     /// A process runs at the member's address without the member's data.
     WithoutData,
-    /// A node of the member's name runs at its address, in another cluster or on files of another history.
+    /// A node of the member's name runs at its address, in another cluster.
     InOtherCluster,
+    /// The member's node runs on files of another history, and has stopped for those files.
+    OnOldFiles,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

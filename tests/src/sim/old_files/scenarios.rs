@@ -8,6 +8,7 @@ use super::site::{FOUNDER, Site};
 use super::trial::{DRILL, MEETING_MS};
 use crate::sim::disk::DiskCopy;
 use crate::sim::network::Host;
+use crate::sim::scenarios::last_copies::{next_step, outline};
 
 fn founded(level: u8) -> Site {
     let mut site = Site::new(1, level);
@@ -98,6 +99,25 @@ fn the_status_advises_a_backup_before_the_stop_that_empties_ram_tables() {
     let why = site.why_not_ready(FOUNDER);
     let (before_the_stop, _) = why.split_once("stop all nodes").expect(&why);
     assert!(before_the_stop.contains("backup FILE --read local"), "{why}");
+}
+
+#[test]
+fn a_node_that_is_stopped_for_old_files_and_its_peers_advise_the_same_join() {
+    let mut site = restored_founder(NEWEST);
+    site.write(FOUNDER).expect("a sole voter acknowledges writes");
+    meet_peers(&mut site);
+    site.start(FOUNDER, None).unwrap();
+    site.pass(MEETING_MS);
+
+    let steps = [FOUNDER, 1].map(|host| next_step(&mut site.world, host));
+    let peers = [1, 2].map(|host| site.world.machine(host).address.to_string());
+    for step in &steps {
+        assert_eq!(step.code, "old-files");
+        assert_eq!(outline(&step.actions), ["back-up n1", "join n1"]);
+
+        let join = &step.actions[1].command;
+        assert!(peers.contains(&join[2]) && join[3..5] == ["--on-local-data", "export"], "{join:?}");
+    }
 }
 
 #[test]
