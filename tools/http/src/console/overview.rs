@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use tabularaft::TableName;
 use tabularaft::admin::gateway::{Session, status_json};
 use tabularaft::admin::{
-    ClusterStatus, CopyState, CopyStatus, NodeState, NodeStatus, StatusDetails, TokenRole,
+    ClusterStatus, CopyState, CopyStatus, NodeDetails, NodeState, NodeStatus, StatusDetails, TokenRole,
 };
 use tokio::sync::Mutex;
 
@@ -78,16 +78,10 @@ fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, St
     let (Some(may_fail), Some(_)) = (status.may_fail, &status.leader) else {
         return ("bad", without_leader(status));
     };
-    let is_copying = |node: &NodeStatus| {
-        node.tables.iter().any(|copy| copy.state != CopyState::Ready)
-            || details.node(&node.name).is_some_and(|node| !node.copying.is_empty())
-    };
-    let has_problem = |node: &NodeStatus| details.node(&node.name).is_some_and(|its| its.problem.is_some());
-    // A node that copies a table serves its others, and is named below.
-    let is_unready = |node: &NodeStatus| has_problem(node) && !is_copying(node);
+    let serves = |node: &NodeStatus| serves(node, details.node(&node.name));
+    let is_copying = |node: &NodeStatus| is_copying(details.node(&node.name));
     let all = status.nodes.len();
-    let running =
-        status.nodes.iter().filter(|node| node.state == NodeState::Running && !is_unready(node)).count();
+    let running = status.nodes.iter().filter(|node| serves(node)).count();
     let serve = match (running, all) {
         (1, 1) => "The only member serves".to_owned(),
         _ if running == all => format!("All {all} members serve"),
@@ -105,15 +99,27 @@ fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, St
         1 => "one voter may fail".to_owned(),
         more => format!("{more} voters may fail"),
     };
-    let is_absent = |node: &NodeStatus| !matches!(node.state, NodeState::Running | NodeState::Joining);
-    let level = match status.nodes.iter().any(|node| is_absent(node) || is_unready(node))
-        || !status.warnings.is_empty()
-    {
+    // A join and a copy end by themselves.
+    let needs_attention =
+        |node: &NodeStatus| !serves(node) && !is_copying(node) && node.state != NodeState::Joining;
+    let level = match status.nodes.iter().any(needs_attention) || !status.warnings.is_empty() {
         true => "warn",
         false if copying.is_empty() => "good",
         false => "busy",
     };
     (level, format!("{serve}{copies}, and {margin}."))
+}
+
+/// Whether the member is ready. Releases up to 0.1.1 report no problem, so their tables count too.
+fn serves(node: &NodeStatus, details: Option<&NodeDetails>) -> bool {
+    node.applied.is_some()
+        && node.tables.iter().all(|copy| copy.state == CopyState::Ready)
+        && details.is_none_or(|details| details.problem.is_none())
+}
+
+/// Whether a transfer runs. A table that only waits for its records may wait for an operator.
+fn is_copying(details: Option<&NodeDetails>) -> bool {
+    details.is_some_and(|details| !details.copying.is_empty())
 }
 
 fn without_leader(status: &ClusterStatus) -> String {
@@ -123,5 +129,46 @@ fn without_leader(status: &ClusterStatus) -> String {
             format!("No quorum: writes need {} voters, and this node reaches {}.", it.need, it.have)
         }
         _ => "This node has no leader with a quorum, so its writes wait.".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tabularaft::CopyMode;
+    use tabularaft::admin::NodeRole;
+
+    use super::*;
+
+    #[test]
+    fn a_member_whose_table_only_waits_neither_serves_nor_copies() {
+        let name: tabularaft::NodeName = "n1@host".parse().unwrap();
+        let copy = |state| CopyStatus {
+            table: "word".parse().unwrap(),
+            node: name.clone(),
+            mode: CopyMode::Ram,
+            state,
+            records: None,
+            bytes: None,
+        };
+        let member = |state| NodeStatus {
+            name: name.clone(),
+            id: 1,
+            address: String::new(),
+            role: NodeRole::Voter,
+            state: NodeState::Running,
+            incarnation: 1,
+            applied: Some(9),
+            lag: None,
+            tables: vec![copy(state)],
+            note: None,
+        };
+        let details = |problem: Option<&str>| -> NodeDetails {
+            serde_json::from_value(json!({ "name": name, "problem": problem })).unwrap()
+        };
+        let stopped = details(Some("this node was stopped for its old files"));
+
+        assert!(serves(&member(CopyState::Ready), Some(&details(None))));
+        assert!(!serves(&member(CopyState::Ready), Some(&stopped)));
+        assert!(!serves(&member(CopyState::Loading), Some(&stopped)) && !is_copying(Some(&stopped)));
     }
 }
