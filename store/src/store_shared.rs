@@ -34,6 +34,8 @@ pub(crate) struct Shared {
     pub(crate) checkpoints: parking_lot::Mutex<(u64, Duration)>,
     pub(crate) checkpointing: Arc<Activity>,
     pub(crate) volume: MeasuredVolume,
+    /// The size of the volume when the store was opened.
+    pub(crate) capacity_bytes: u64,
     pub(crate) room_rules: parking_lot::Mutex<RoomRules>,
     pub(crate) drop_thread: DropThread,
     pub(crate) options: StoreOptions,
@@ -69,6 +71,7 @@ impl Shared {
             checkpoints: parking_lot::Mutex::default(),
             checkpointing: Arc::default(),
             volume: MeasuredVolume::default(),
+            capacity_bytes: options.dir.as_ref().map_or(u64::MAX, |dir| options.files.capacity_bytes(dir)),
             room_rules: parking_lot::Mutex::default(),
             drop_thread,
             options,

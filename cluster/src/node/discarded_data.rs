@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::StartError;
-use tabularaft_engine::replica::disk_failure::working_space_bytes;
 use tabularaft_store::{DataDir, Retired};
 
 use super::shared::NodeShared;
@@ -47,7 +46,7 @@ impl NodeStorage {
 
     /// True somewhat before the tables on disk refuse writes.
     fn is_short_of_room(&self, dir: &DataDir) -> bool {
-        dir.files().free_bytes(dir.path()).is_ok_and(|free| free < 2 * working_space_bytes(&self.config))
+        dir.files().free_bytes(dir.path()).is_ok_and(|free| free < 2 * self.working_space().bytes)
     }
 }
 

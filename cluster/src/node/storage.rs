@@ -9,7 +9,6 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::StartError;
-use tabularaft_engine::replica::disk_failure::bulk_reserve_bytes;
 use tabularaft_engine::replica::{Opened, Replica};
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::log::{LogOptions, RaftLog};
@@ -250,8 +249,9 @@ impl NodeStorage {
         }
         let (changed, storage) = watch::channel(());
         let StorageSeams { disk, threads, .. } = self.seams.clone();
+        let space = self.working_space();
         let options = LogOptions {
-            segment_bytes: self.config.segment_bytes(),
+            segment_bytes: space.segment_bytes,
             machine_crashed,
             files: Arc::clone(&disk),
             threads: Arc::clone(&threads),
@@ -271,7 +271,7 @@ impl NodeStorage {
             dir: dir.as_ref().map(|dir| dir.path().to_owned()),
             files: disk,
             threads,
-            checkpoint_bytes: self.config.checkpoint_bytes as usize,
+            checkpoint_bytes: space.checkpoint_bytes as usize,
             history_bytes: usize::try_from(self.config.history_bytes).unwrap_or(usize::MAX),
             compacts,
             replayed_upto: log.bounds().last.map(|last| LogIndex(last.index)),
@@ -281,7 +281,7 @@ impl NodeStorage {
             on_change: Some(Arc::new(move || changed.send_replace(()))),
             ..simulation::store_defaults(self.name.clone())
         })?;
-        store.keep_free(bulk_reserve_bytes(&self.config));
+        store.keep_free(space.bulk_reserve_bytes());
         if let Some(dir) = dir.filter(|_| lost_nothing) {
             identity.clear_crash(&dir)?;
         }

@@ -65,6 +65,13 @@ impl DataDir {
         &self.files
     }
 
+    /// The size of the directory's whole volume; `u64::MAX` if the volume does not say.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn capacity_bytes(&self) -> u64 {
+        self.files.capacity_bytes(&self.path)
+    }
+
     /// Where the Raft log is. May not exist.
     #[must_use]
     pub fn log_dir(&self) -> PathBuf {

@@ -85,6 +85,11 @@ pub trait FileSystem: fmt::Debug + Send + Sync + 'static {
         Ok(u64::MAX)
     }
 
+    /// The size of the whole volume of a directory; `u64::MAX` if the volume does not say.
+    fn capacity_bytes(&self, _dir: &Path) -> u64 {
+        u64::MAX
+    }
+
     /// Creates what is missing of a directory and its parents, and makes each new name durable.
     ///
     /// # Errors
@@ -264,6 +269,11 @@ impl FileSystem for OsFiles {
 
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
         system::free_bytes(dir)
+    }
+
+    fn capacity_bytes(&self, dir: &Path) -> u64 {
+        // Some network file systems report no size.
+        system::capacity_bytes(dir).ok().filter(|bytes| *bytes > 0).unwrap_or(u64::MAX)
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {

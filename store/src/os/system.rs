@@ -84,6 +84,11 @@ mod unix {
         Ok(volume.f_bavail.saturating_mul(volume.f_frsize))
     }
 
+    pub(crate) fn capacity_bytes(dir: &Path) -> io::Result<u64> {
+        let volume = statvfs(dir)?;
+        Ok(volume.f_blocks.saturating_mul(volume.f_frsize))
+    }
+
     pub(crate) fn reserve(file: &File, bytes: u64) -> io::Result<()> {
         // On macOS `fallocate` sets the length, so it would cut a longer file.
         if cfg!(target_os = "macos") && file.metadata()?.len() >= bytes {
@@ -117,7 +122,7 @@ mod windows {
     use std::path::Path;
     use std::sync::Once;
 
-    pub(crate) use fs4::available_space as free_bytes;
+    pub(crate) use fs4::{available_space as free_bytes, total_space as capacity_bytes};
 
     /// Without this flag a directory cannot be opened.
     const FILE_FLAG_BACKUP_SEMANTICS: u32 = 0x0200_0000;

@@ -13,6 +13,17 @@ use crate::error::StoreError;
 use crate::maps::MemoryTable;
 use crate::table::row::RowRef;
 
+/// A transaction leaves this fraction of the unpromised space, because writes are accepted while the transaction runs.
+const LEFT_TO_WRITES_FRACTION: u64 = 4;
+/// Each attempt that is given up raises the need of the next attempt by this fraction. So the need grows geometrically,
+/// and a few attempts reach the size of any volume.
+const RETRY_RAISE_FRACTION: u64 = 8;
+/// A write that has failed although its estimate fits asks for this fraction of its tree: what a retry would add.
+const ASKED_FRACTION: u64 = RETRY_RAISE_FRACTION;
+/// A page is at least half full, and the rest is for branch pages. A table that fits this many times needs no closer
+/// estimate, which would have to read the table.
+const ROOMY_FACTOR: u64 = 3;
+
 #[cfg(feature = "test-hooks")]
 thread_local! {
     /// The bulk writes of this thread never look at the volume. That is a bug for the simulation to find.
@@ -69,7 +80,8 @@ impl BulkWrite {
         let spare_bytes = Room::outside_file(&*store).spare_bytes(written_bytes);
 
         // The changes that wait for a checkpoint were accepted when the volume had more room.
-        spare_bytes.min(store.unpromised_bytes() / 4 * 3)
+        let unpromised_bytes = store.unpromised_bytes();
+        spare_bytes.min(unpromised_bytes / LEFT_TO_WRITES_FRACTION * (LEFT_TO_WRITES_FRACTION - 1))
     }
 
     pub(crate) fn note_written(&mut self, key: &[u8], row: RowRef<'_>) {
@@ -85,12 +97,13 @@ impl BulkWrite {
 
         // Each further attempt needs more room, so the attempts end whatever has made this one fail.
         let before = store.rules().lock().given_up.get(&self.id).copied();
-        let raised_bytes =
-            before.map_or(0, |before| before.unusable_bytes + before.unusable_bytes.max(tree_bytes) / 8);
+        let raised_bytes = before.map_or(0, |before| {
+            before.unusable_bytes + before.unusable_bytes.max(tree_bytes) / RETRY_RAISE_FRACTION
+        });
         self.remember(&*store, tree_bytes, found_bytes.max(raised_bytes));
 
         let refusal = Room::of(&*store).take(self.id, &self.name, self.size, tree_bytes).err();
-        let missing_bytes = tree_bytes / 8;
+        let missing_bytes = tree_bytes / ASKED_FRACTION;
         StoreError::NoRoom(refusal.unwrap_or(NoRoom {
             table: self.name.clone(),
             needed_bytes: tree_bytes,
@@ -100,7 +113,7 @@ impl BulkWrite {
     }
 
     fn is_roomy(&self) -> bool {
-        self.size.packed_bytes() <= self.spare_bytes() / 3
+        self.size.packed_bytes() <= self.spare_bytes() / ROOMY_FACTOR
     }
 
     fn require(&self, tree_bytes: u64) -> Result<(), StoreError> {

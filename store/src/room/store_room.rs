@@ -14,6 +14,11 @@ impl Store {
         self.shared().room_rules.lock().reserve_bytes = reserve_bytes;
     }
 
+    /// The size of the volume when the store was opened; `u64::MAX` without a disk, or if the volume does not say.
+    pub fn capacity_bytes(&self) -> u64 {
+        self.shared().capacity_bytes
+    }
+
     /// The room for copies, with the free pages of the database file.
     pub fn room(&self) -> Room {
         Room::of(&**self.shared())

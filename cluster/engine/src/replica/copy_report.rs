@@ -5,7 +5,6 @@ use tabularaft_schema::{CopyMode, NodeName, TableId};
 use tabularaft_store::{IndexState, IndexView, LogIndex, Room, TableView};
 
 use super::Replica;
-use super::disk_failure::bulk_reserve_bytes;
 use super::progress::ObstacleCause;
 use crate::base::progress::Progress;
 use crate::base::runtime::Boxed;
@@ -77,7 +76,7 @@ impl CopyReport {
             copy: view.table(table).map(|copy| ReportedCopy::own(replica, copy)),
             is_diskless: replica.member_disks.has_disk(replica.node()) == Some(false),
             disk_free_bytes: replica.store.free_bytes(),
-            disk_reserve_bytes: bulk_reserve_bytes(&replica.config)
+            disk_reserve_bytes: replica.working_space().bulk_reserve_bytes()
                 + view
                     .tables()
                     .filter(|copy| copy.id() != table)

@@ -6,7 +6,6 @@ use std::time::Duration;
 use super::Replica;
 use crate::base::runtime::{self, Boxed};
 use crate::base::simulation::{self, Mutation};
-use crate::config::node::NodeConfig;
 use crate::error::WriteError;
 use crate::raft::Stage;
 
@@ -51,7 +50,7 @@ impl Replica {
 
     /// Whether the volume would be short of space even with an empty log.
     pub fn is_nearly_full(&self) -> bool {
-        let needed = working_space_bytes(&self.config);
+        let needed = self.working_space().bytes;
         self.store.free_bytes().is_some_and(|free| free.saturating_add(self.log.size_bytes()) < needed)
     }
 
@@ -75,16 +74,6 @@ impl Replica {
             (error, ..) => error,
         }
     }
-}
-
-/// Room for a log of three segments and a checkpoint of as much, and at least for what is written between two checks.
-pub fn working_space_bytes(config: &NodeConfig) -> u64 {
-    (6 * config.segment_bytes()).max(24 << 20)
-}
-
-/// What a copy, a restore or the build of an index leaves free, so that the volume does not count as nearly full afterwards.
-pub fn bulk_reserve_bytes(config: &NodeConfig) -> u64 {
-    if simulation::has(Mutation::VolumeUnwatched) { 0 } else { working_space_bytes(config) / 8 * 9 }
 }
 
 /// Waits until log or store have failed; `None`: the replica ends before.

@@ -131,7 +131,9 @@ impl Replica {
     /// Serves local reads from now on; nothing of Raft runs until [`Replica::start_raft`].
     pub fn open(name: NodeName, config: NodeConfig, opened: Opened, peers: Arc<Peers>) -> Arc<Self> {
         let Opened { store, log, storage, incarnation, .. } = opened;
-        store.guard_leases_below(4 * super::disk_failure::working_space_bytes(&config));
+        store.guard_leases_below(
+            4 * super::working_space::WorkingSpace::of(&config, store.capacity_bytes()).bytes,
+        );
         let at = store.view().applied().map_or(0, |position| position.index);
         let applied_tx = AppliedSignals::at(at);
         let applied = applied_tx.index.subscribe();

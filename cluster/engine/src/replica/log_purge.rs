@@ -38,7 +38,7 @@ impl Reconcile for LogPurge {
         if !is_short && replica.store.view().applied() <= self.started_with {
             return Next::OnChange;
         }
-        let keep_bytes = if is_short { 0 } else { replica.config.log_keep_bytes };
+        let keep_bytes = if is_short { 0 } else { replica.working_space().log_keep_bytes };
         let checkpointed = replica.store.checkpointed();
         let upto =
             checkpointed.and_then(|checkpointed| purgeable(&replica.log, checkpointed.index, keep_bytes));
@@ -56,7 +56,7 @@ impl Reconcile for LogPurge {
 
 /// Whether the volume could fill up before the next purge. The store itself sees to it that its checkpoints fit.
 fn is_short_of_space(replica: &Replica) -> bool {
-    let (bytes, margin) = (replica.log.size_bytes(), 2 * replica.config.segment_bytes());
+    let (bytes, margin) = (replica.log.size_bytes(), 2 * replica.working_space().segment_bytes);
     // Measured in any case: the store paces its checkpoints by the last measurement.
     replica.store.free_bytes().is_some_and(|free| bytes > margin && free < 2 * (bytes + margin))
 }

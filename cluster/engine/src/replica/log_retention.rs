@@ -131,8 +131,8 @@ fn log_bytes_max(replica: &Replica, loading_bytes: u64) -> u64 {
     let view = replica.store.view();
     let held_bytes: u64 = view.tables().map(|copy| travelling_bytes(copy.len(), copy.bytes())).sum();
 
-    let config = &replica.config;
+    let space = replica.working_space();
     let parts =
-        [held_bytes, loading_bytes, config.log_keep_bytes, config.checkpoint_bytes, config.segment_bytes()];
+        [held_bytes, loading_bytes, space.log_keep_bytes, space.checkpoint_bytes, space.segment_bytes];
     parts.into_iter().fold(0, u64::saturating_add).saturating_mul(2)
 }

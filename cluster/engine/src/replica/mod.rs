@@ -62,6 +62,7 @@ pub(crate) mod ttl;
 mod unsaved_copies;
 pub(crate) mod view_ages;
 pub mod waiting;
+pub mod working_space;
 mod writes;
 
 pub use handle::{Opened, Replica};

@@ -12,7 +12,8 @@ use crate::sim::driver::Simulation;
 use crate::sim::network::Host;
 
 const TABLE: &str = "page";
-/// Limit: a bulk write leaves 27 MiB with a small log (limits.md, "Room for bulk writes").
+/// Limit: a bulk write leaves 27 MiB with a small log, on a volume of 192 MiB or more (limits.md, "Room for bulk writes").
+/// A simulated volume is a large volume that other programs have filled.
 const RESERVE_BYTES: u64 = 27 << 20;
 const LEARNER: Host = 3;
 

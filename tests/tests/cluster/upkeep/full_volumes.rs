@@ -129,3 +129,45 @@ async fn a_node_whose_volume_was_filled_by_another_gets_out_with_its_ballast() {
     until_it_takes_records(&notes).await;
     node.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
+async fn with_default_settings_a_small_volume_takes_a_copy_of_a_third_of_its_size() {
+    let Some(disk) = SmallDisk::mount(64) else { return skipped_without(NO_MOUNT) };
+    let large = tempfile::tempdir().unwrap();
+    let (leader, notes) = start(large.path()).await;
+    notes.insert_many((0..21_000).map(note)).await.unwrap();
+
+    let learner = NodeConfig { voter: false, ..NodeConfig::default() };
+    let joining = builder("n2@localhost", disk.path(), false).config(learner);
+    let follower = joining.join(leader.listen_address().to_string()).start().await.unwrap();
+    let incarnation = follower.incarnation();
+
+    // More passes through the log than the volume holds.
+    for _ in 0..20 {
+        notes.insert_many((0..4_000).map(note)).await.unwrap();
+    }
+    notes.insert(&note(21_000)).await.unwrap();
+    let copy = follower.table::<Note>().unwrap();
+    eventually("the follower has caught up", PATIENCE, || copy.count().is_ok_and(|count| count == 21_001))
+        .await;
+    assert_eq!(follower.incarnation(), incarnation, "the disk has not failed");
+    follower.shutdown().await;
+    leader.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "`cargo xtask trials` runs it"]
+async fn with_default_settings_a_small_volume_refuses_records_late_but_before_it_is_full() {
+    let Some(disk) = SmallDisk::mount(64) else { return skipped_without(NO_MOUNT) };
+    let node =
+        builder("n1@localhost", disk.path(), true).config(NodeConfig::default()).start().await.unwrap();
+    node.create_table::<Note>().await.unwrap();
+    let (notes, incarnation) = (node.table::<Note>().unwrap().with_timeout(PATIENCE), node.incarnation());
+
+    fill(&notes).await;
+    assert!(notes.count().unwrap() > 15_000, "{:?}", notes.count());
+    notes.query().filter_fn(|note| note.id % 3 == 0).delete().await.unwrap();
+    assert_eq!(node.incarnation(), incarnation, "the disk has not failed");
+    node.shutdown().await;
+}
