@@ -93,8 +93,10 @@ impl FileSystem for OverlayFiles {
     /// The real file is locked too, so that no node runs on the folder meanwhile.
     fn lock(&self, path: &Path) -> Result<Arc<dyn DiskFile>, TryLockError> {
         let file = self.file(path, Opening::Kept).map_err(TryLockError::Error)?;
-        file.real.iter().try_for_each(File::try_lock_shared)?;
-        Ok(file)
+        // A handle of its own, so that the lock ends with the guard and not with the last user of the overlay.
+        let real = file.real.as_ref().map(|_| File::open(path)).transpose().map_err(TryLockError::Error)?;
+        real.iter().try_for_each(File::try_lock_shared)?;
+        Ok(Arc::new(OverlayFile { real, changes: Mutex::default() }))
     }
 
     fn names(&self, dir: &Path) -> io::Result<Vec<OsString>> {

@@ -59,6 +59,10 @@ impl Drop for LoadMarker<'_> {
     }
 }
 
+pub(crate) fn is_load_marker(name: &std::ffi::OsStr) -> bool {
+    name.to_string_lossy().starts_with(NAME_BEGINNING)
+}
+
 fn path_of(options: &StoreOptions, table: TableId) -> Option<PathBuf> {
     Some(options.dir.as_ref()?.join(format!("{NAME_BEGINNING}{}", table.0)))
 }

@@ -26,6 +26,12 @@ pub enum RecoverError {
         /// The directory.
         path: PathBuf,
     },
+    /// A node has run in the directory since the recovery was planned.
+    #[error("a node has run in {} since the data was read: stop that node, and try again", path.display())]
+    Changed {
+        /// The directory.
+        path: PathBuf,
+    },
     /// The name of the damaged node is not known.
     #[error("{} does not record which node owns the data: give the node's name with --name", path.display())]
     NoName {

@@ -15,5 +15,8 @@ pub use plan::{LostMember, Plan};
 pub use survivor::Survivor;
 
 #[doc(hidden)]
+pub use plan::Draft;
+
+#[doc(hidden)]
 #[expect(deprecated, reason = "the former names are kept")]
 pub use former_names::Aside;

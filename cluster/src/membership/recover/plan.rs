@@ -54,7 +54,21 @@ pub(super) struct Known<'a> {
     pub(super) ram_tables: Vec<TableName>,
 }
 
-impl Plan {
+/// A plan that can be shown, but perhaps not carried out.
+#[doc(hidden)]
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Draft {
+    pub plan: Plan,
+    /// Why the cluster needs no recovery.
+    pub refusal: Option<RecoverError>,
+}
+
+impl Draft {
+    pub(super) fn accepted(self) -> Result<Plan, RecoverError> {
+        self.refusal.map_or(Ok(self.plan), Err)
+    }
+
     /// Decides which members are kept and which are lost.
     pub(super) fn new(known: Known<'_>, keep: &[NodeName]) -> Result<Self, RecoverError> {
         let system = known.system;
@@ -68,15 +82,15 @@ impl Plan {
         let is_kept = |id: &NodeId| system.members.get(id).is_some_and(|member| keep.contains(&member.name));
         let kept: BTreeSet<_> = known.voters.iter().copied().filter(is_kept).lean_collect();
         let own = system.member_named(known.node).map_or(0, |(id, _)| id);
-        if recovering::is_needless(own, known.after_crash, &kept, known.voters) {
-            return Err(RecoverError::HasMajority { kept: kept.len(), voters: known.voters.len() });
-        }
+        let refusal = recovering::is_needless(own, known.after_crash, &kept, known.voters)
+            .then_some(RecoverError::HasMajority { kept: kept.len(), voters: known.voters.len() });
+
         let lost = system.members.iter().filter(|(id, _)| !is_kept(id)).map(|(id, member)| LostMember {
             name: member.name.clone(),
             id: *id,
             voter: known.voters.contains(id),
         });
-        Ok(Self {
+        let plan = Plan {
             cluster: system.cluster.as_ref().map(|cluster| cluster.name.clone()).unwrap_or_default(),
             with: known.node.clone(),
             rebuild: keep.iter().filter(|name| *name != known.node).cloned().collect(),
@@ -89,7 +103,8 @@ impl Plan {
                 .into_iter()
                 .filter(|name| name.check_not_reserved().is_ok())
                 .collect(),
-        })
+        };
+        Ok(Self { plan, refusal })
     }
 }
 
@@ -175,7 +190,7 @@ mod tests {
             after_crash: true,
             ram_tables: vec!["route".parse().unwrap(), "tabularaft_singleton".parse().unwrap()],
         };
-        Plan::new(known, &keep.iter().map(|keep| name(keep)).collect::<Vec<_>>())
+        Draft::new(known, &keep.iter().map(|keep| name(keep)).collect::<Vec<_>>())?.accepted()
     }
 
     #[test]

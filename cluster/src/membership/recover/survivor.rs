@@ -12,18 +12,25 @@ use tabularaft_engine::raft::{self, Peer};
 use tabularaft_engine::replica::Opened;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange};
 use tabularaft_store::os::files::{FileSystem, Opening};
-use tabularaft_store::{Effect, Identity, MemberChange, Recovery};
+use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery};
 
-use super::plan::Known;
+use super::plan::{Draft, Known};
 use super::{Consequences, Plan, RecoverError, epoch};
 use crate::membership::standing::ending::{Ending, EndingCause};
 use crate::node::storage::{NodeStorage, StorageSeams};
 
-/// A stopped node's data, opened to recover the cluster from it.
+/// A checkpoint of an inspection would only fill the memory.
+const INSPECTION_CHECKPOINT_BYTES: u64 = 1 << 30;
+
+/// A stopped node's data, opened to recover the cluster from it. Only [`recover`](Self::recover) and
+/// [`recover_and_report`](Self::recover_and_report) write to the data directory.
 pub struct Survivor {
     path: PathBuf,
     disk: Arc<dyn FileSystem>,
     storage: NodeStorage,
+    /// Whether `disk` keeps all changes in memory. Opening a log or a database writes to it.
+    is_inspection: bool,
+    /// As it was before the data was opened.
     identity: Identity,
     opened: Opened,
     /// The voters of every membership that may be in force.
@@ -33,15 +40,23 @@ pub struct Survivor {
 impl_debug!(Survivor);
 
 impl Survivor {
-    /// Opens the data of a stopped node, and applies what it knows to be committed.
+    /// Opens the data of a stopped node, and applies what it knows to be committed. Changes no file.
     ///
     /// # Errors
     /// [`RecoverError`] if the node runs, was removed, or its data cannot be used.
     pub fn open(data_dir: &Path) -> Result<Self, RecoverError> {
-        Self::open_with(data_dir, StorageSeams::default())
+        if matches!(data_dir.try_exists(), Ok(false)) {
+            return Err(RecoverError::NoNode { path: data_dir.to_owned() });
+        }
+
+        let inspected = DataDir::inspect_whole(data_dir)?;
+        let seams = StorageSeams { disk: Arc::clone(inspected.files()), ..StorageSeams::default() };
+        let identity = load_identity(data_dir, &seams)?;
+        let config = NodeConfig { checkpoint_bytes: INSPECTION_CHECKPOINT_BYTES, ..NodeConfig::default() };
+        Ok(Self { is_inspection: true, ..Self::open_with(data_dir, identity, config, seams)? })
     }
 
-    /// As [`open`](Self::open), on a simulated machine.
+    /// As [`open`](Self::open), on a simulated machine, whose files are changed at once.
     #[cfg(feature = "test-hooks")]
     #[doc(hidden)]
     pub fn open_on(
@@ -50,22 +65,24 @@ impl Survivor {
         threads: Arc<dyn tabularaft_store::os::threads::Threads>,
         boot_id: String,
     ) -> Result<Self, RecoverError> {
-        Self::open_with(
-            data_dir,
-            StorageSeams { disk, threads, boot_id: Some(boot_id), ..StorageSeams::default() },
-        )
+        let seams = StorageSeams { disk, threads, boot_id: Some(boot_id), ..StorageSeams::default() };
+        Self::open_with(data_dir, load_identity(data_dir, &seams)?, NodeConfig::default(), seams)
     }
 
-    fn open_with(data_dir: &Path, seams: StorageSeams) -> Result<Self, RecoverError> {
+    fn open_with(
+        data_dir: &Path,
+        identity: Identity,
+        config: NodeConfig,
+        seams: StorageSeams,
+    ) -> Result<Self, RecoverError> {
         let disk = Arc::clone(&seams.disk);
-        let no_node = || RecoverError::NoNode { path: data_dir.to_owned() };
-        let identity = Identity::load_from(data_dir, disk.as_ref())?.ok_or_else(no_node)?;
-        // A node that has only yielded to another node was removed by no cluster, so an operator may choose its history.
-        if let Some(Ending { cause: EndingCause::Removed, reason }) = Ending::stored_in(&identity) {
-            return Err(RecoverError::Removed { reason });
-        }
-        let config = NodeConfig { cluster_name: identity.cluster.clone(), ..NodeConfig::default() };
+        let config = NodeConfig { cluster_name: identity.cluster.clone(), ..config };
         let storage = NodeStorage::open(identity.node.clone(), config, Some(data_dir), seams)?;
+        // Each start changes the identity, so this shows a node that has run since the identity was read.
+        if storage.identity().as_ref() != Some(&identity) {
+            return Err(RecoverError::Changed { path: data_dir.to_owned() });
+        }
+
         let opened = storage.begin_incarnation()?;
         let remembered = raft::replay(&opened.store, &opened.log).map_err(RecoverError::Log)?;
         // The start has not read the disc-only tables, and the other members are about to be given up for them.
@@ -73,7 +90,19 @@ impl Survivor {
             table.digest().map_err(StartError::Store)?;
         }
         let voters = remembered.voters.into_keys().collect();
-        Ok(Self { path: data_dir.to_owned(), disk, storage, identity, opened, voters })
+        Ok(Self { path: data_dir.to_owned(), disk, storage, is_inspection: false, identity, opened, voters })
+    }
+
+    /// Opens the real files in place of an inspection.
+    fn for_writing(self) -> Result<Self, RecoverError> {
+        if !self.is_inspection {
+            return Ok(self);
+        }
+
+        // The inspection ends first, because it holds the lock of the directory, and the tables in memory.
+        let (path, identity) = (self.path.clone(), self.identity.clone());
+        self.leave();
+        Self::open_with(&path, identity, NodeConfig::default(), StorageSeams::default())
     }
 
     /// What a recovery from this node's data would do. Changes nothing.
@@ -82,6 +111,12 @@ impl Survivor {
     /// [`RecoverError`] if the recovery makes no sense, for example because the kept nodes are a majority. A sole voter
     /// is accepted, since its volume may have been rolled back.
     pub fn plan(&self, keep: &[NodeName]) -> Result<Plan, RecoverError> {
+        self.draft(keep)?.accepted()
+    }
+
+    /// As [`plan`](Self::plan), also if the recovery is needless.
+    #[doc(hidden)]
+    pub fn draft(&self, keep: &[NodeName]) -> Result<Draft, RecoverError> {
         let view = self.opened.store.view();
         // A table that has not reached this disk, as for lack of room, starts empty too.
         let ram = view.tables().filter(|table| table.mode() == CopyMode::Ram || table.is_loading());
@@ -94,7 +129,7 @@ impl Survivor {
             after_crash: self.opened.machine_crashed,
             ram_tables: ram.map(|table| table.def().name.clone()).collect(),
         };
-        Plan::new(known, keep)
+        Draft::new(known, keep)
     }
 
     /// The id of the node's cluster, and the addresses at which its other members were last known.
@@ -138,7 +173,10 @@ impl Survivor {
     pub fn recover_and_report(self, plan: &Plan) -> Result<(Recovery, Consequences), RecoverError> {
         // Before the log is written: an entry that does not apply would leave one voter under the former id.
         let last_term = self.consequences()?.last_term;
+        self.for_writing()?.write_recovery(plan, last_term)
+    }
 
+    fn write_recovery(self, plan: &Plan, last_term: u64) -> Result<(Recovery, Consequences), RecoverError> {
         let (log, store) = (&self.opened.log, &self.opened.store);
         let cluster_id = runtime::random_u128();
         let peer = Peer { name: self.identity.node.clone(), address: self.address() };
@@ -168,7 +206,8 @@ impl Survivor {
 
     /// Closes the data without any change.
     pub fn leave(self) {
-        if self.opened.store.close().is_ok() && self.opened.log.close().is_ok() {
+        // An inspection is only dropped, since its last checkpoint would go nowhere.
+        if !self.is_inspection && self.opened.store.close().is_ok() && self.opened.log.close().is_ok() {
             self.storage.end_incarnation();
         }
         self.storage.close();
@@ -204,6 +243,17 @@ impl Survivor {
         let file = self.disk.open(&path, Opening::Emptied)?;
         file.write_all_at(format!("{text:#}\n").as_bytes(), 0)?;
         file.sync_all()
+    }
+}
+
+fn load_identity(data_dir: &Path, seams: &StorageSeams) -> Result<Identity, RecoverError> {
+    let no_node = || RecoverError::NoNode { path: data_dir.to_owned() };
+    let identity = Identity::load_from(data_dir, seams.disk.as_ref())?.ok_or_else(no_node)?;
+
+    match Ending::stored_in(&identity) {
+        Some(Ending { cause: EndingCause::Removed, reason }) => Err(RecoverError::Removed { reason }),
+        // A node that has only yielded to another node was removed by no cluster, so an operator may choose its history.
+        _ => Ok(identity),
     }
 }
 

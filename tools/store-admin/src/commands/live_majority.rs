@@ -43,7 +43,7 @@ impl MajorityCheck {
         };
 
         Err(Failure::new(format_args!(
-            "{leader} leads a majority of this cluster, so the cluster needs no recovery, and nothing was changed; start {} as before, \
+            "{leader} leads a majority of this cluster, so the cluster needs no recovery; start {} as before, \
              or rebuild it with --from-cluster; to give up that majority and its newer writes, add --ignore-live-majority",
             plan.with
         )))

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tabularaft::admin::AdminClient;
-use tabularaft::recover::{Consequences, DamagedNode, Plan, Survivor};
+use tabularaft::recover::{Consequences, DamagedNode, Draft, Plan, Survivor};
 use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, NodeName, TableName};
 
 use super::live_majority::MajorityCheck;
@@ -29,32 +29,29 @@ pub(super) async fn run(global: &GlobalArgs, args: RecoverArgs) -> Outcome {
     }
 }
 
-/// Recovers without the majority, or without `--yes` shows the consequences.
+/// Recovers without the majority, or without `--yes` shows the consequences. A guard stops only the recovery.
 fn keep(args: &RecoverArgs, check: &MajorityCheck) -> Outcome {
     let survivor = Survivor::open(&args.data_dir).map_err(|error| Failure::of(&error))?;
-    let planned = survivor.plan(&args.keep).and_then(|plan| Ok((plan, survivor.consequences()?)));
-    let (plan, expected) = match planned {
-        Ok(planned) => planned,
-        Err(error) => {
-            survivor.leave();
-            return Err(Failure::of(&error));
-        }
-    };
-    if !args.ignore_live_majority
-        && let Err(refusal) = check.run(&survivor, &plan)
-    {
-        survivor.leave();
-        return Err(refusal);
-    }
+    let Draft { plan, refusal, .. } = survivor.draft(&args.keep).map_err(|error| Failure::of(&error))?;
+    let expected = survivor.consequences().map_err(|error| Failure::of(&error))?;
+
+    let live_majority = if args.ignore_live_majority { None } else { check.run(&survivor, &plan).err() };
+    let refusal = refusal.map(|error| Failure::of(&error)).or(live_majority);
+    let refusal = refusal.as_ref().map(Failure::message);
 
     if !args.yes {
-        survivor.leave();
-        show(args, &plan, &expected)?;
-        return Err(Failure::new("nothing was changed: give --yes to do it"));
+        show(args, &RecoveryReport { plan: &plan, consequences: &expected, refusal })?;
+        return Err(Failure::new(match refusal {
+            Some(why) => format!("nothing was changed, and --yes would be refused: {why}"),
+            None => "nothing was changed: give --yes to do it".to_owned(),
+        }));
+    }
+    if let Some(why) = refusal {
+        return Err(Failure::new(format_args!("nothing was changed: {why}")));
     }
 
     let (record, consequences) = survivor.recover_and_report(&plan).map_err(|error| Failure::of(&error))?;
-    show(args, &plan, &consequences)?;
+    show(args, &RecoveryReport { plan: &plan, consequences: &consequences, refusal })?;
     if args.output.json {
         return Ok(());
     }
@@ -71,13 +68,16 @@ struct RecoveryReport<'a> {
     plan: &'a Plan,
     #[serde(flatten)]
     consequences: &'a Consequences,
+    /// Why `--yes` would be refused.
+    refusal: Option<&'a str>,
 }
 
-fn show(args: &RecoverArgs, plan: &Plan, consequences: &Consequences) -> Outcome {
+fn show(args: &RecoverArgs, report: &RecoveryReport<'_>) -> Outcome {
     if args.output.json {
-        return output::print_json(&RecoveryReport { plan, consequences });
+        return output::print_json(report);
     }
 
+    let RecoveryReport { plan, consequences, refusal } = report;
     output::print(&format!("{plan}{consequences}"))?;
     if !args.yes && plan.last > plan.committed {
         output::print(&format!(
@@ -85,7 +85,7 @@ fn show(args: &RecoverArgs, plan: &Plan, consequences: &Consequences) -> Outcome
             plan.committed
         ))?;
     }
-    Ok(())
+    refusal.map_or(Ok(()), |why| output::print(&format!("--yes would be refused: {why}\n")))
 }
 
 /// Moves the node's data away and lets it join its cluster as a new node of the same name.

@@ -12,6 +12,7 @@ mod members;
 mod processes;
 mod readiness;
 mod recovery;
+mod recovery_guards;
 mod scans;
 mod settings;
 mod watching;

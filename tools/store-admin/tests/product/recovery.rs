@@ -273,16 +273,3 @@ fn a_node_that_cannot_be_rebuilt_has_its_data_back() {
     node.restart(&[]);
     node.until_done("table list");
 }
-
-#[test]
-fn a_recovery_beside_a_working_majority_needs_its_flag() {
-    let mut nodes = three_nodes();
-    nodes[2].kill();
-    nodes[0].until_done(r#"put note {"id":1,"text":"newer"}"#);
-
-    let refused = recover(&nodes[2].data_dir, &["--keep", &name(2), "--yes"]);
-    assert!(!refused.status.success() && said(&refused).contains("leads a majority"), "{refused:?}");
-
-    let forced = recover(&nodes[2].data_dir, &["--keep", &name(2), "--yes", "--ignore-live-majority"]);
-    assert!(forced.status.success(), "{forced:?}");
-}
