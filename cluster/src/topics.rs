@@ -115,6 +115,8 @@ pub mod recover {
     //! # Ok::<(), Box<dyn std::error::Error>>(())
     //! ```
 
+    #[doc(hidden)]
+    pub use crate::admin::client::member_answer::MemberAnswer;
     pub use crate::membership::recover::*;
 }
 

@@ -8,6 +8,7 @@ pub(crate) mod indexes;
 pub(crate) mod layouts;
 pub(crate) mod link;
 mod local_link;
+pub(crate) mod member_answer;
 pub(crate) mod members;
 mod replies;
 pub(crate) mod tables;

@@ -4,6 +4,7 @@ mod consequences;
 mod damaged;
 pub(crate) mod epoch;
 mod error;
+mod former_member;
 pub(crate) mod former_names;
 mod plan;
 mod survivor;
@@ -14,6 +15,8 @@ pub use error::RecoverError;
 pub use plan::{LostMember, Plan};
 pub use survivor::Survivor;
 
+#[doc(hidden)]
+pub use former_member::FormerMember;
 #[doc(hidden)]
 pub use plan::Draft;
 

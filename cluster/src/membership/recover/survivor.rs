@@ -15,7 +15,7 @@ use tabularaft_store::os::files::{FileSystem, Opening};
 use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery};
 
 use super::plan::{Draft, Known};
-use super::{Consequences, Plan, RecoverError, epoch};
+use super::{Consequences, FormerMember, Plan, RecoverError, epoch};
 use crate::membership::standing::ending::{Ending, EndingCause};
 use crate::node::storage::{NodeStorage, StorageSeams};
 
@@ -132,15 +132,19 @@ impl Survivor {
         Draft::new(known, keep)
     }
 
-    /// The id of the node's cluster, and the addresses at which its other members were last known.
+    /// Where the members were last known. This node is among them, because its data may be a copy of a running node's.
     #[doc(hidden)]
-    pub fn former_peers(&self) -> (Option<u128>, BTreeSet<String>) {
+    pub fn former_members(&self) -> BTreeSet<FormerMember> {
         let view = self.opened.store.view();
-        let others = view.system().members.iter().filter(|(id, _)| **id != self.identity.node_id);
-        let remembered = self.identity.peers.iter().flat_map(|peer| &peer.addresses);
+        let cluster_id = view.system().cluster.as_ref().map(|cluster| cluster.id);
 
-        let addresses = others.map(|(_, member)| &member.address).chain(remembered).cloned().collect();
-        (view.system().cluster.as_ref().map(|cluster| cluster.id), addresses)
+        let logged = view.system().members.values().map(|member| (&member.name, &member.address));
+        let remembered = self
+            .identity
+            .peers
+            .iter()
+            .flat_map(|peer| peer.addresses.iter().map(|address| (&peer.name, address)));
+        logged.chain(remembered).map(|(name, address)| FormerMember::new(name, address, cluster_id)).collect()
     }
 
     /// What would hold after a recovery, by the entries that this node knows to be committed. Changes nothing.

@@ -31,7 +31,8 @@ pub(crate) struct RecoverArgs {
     pub(crate) yes: bool,
     /// Recover although the other members still have a leader and a majority.
     ///
-    /// Without this flag, --keep asks the other members, and refuses if they work. With this flag, those members
+    /// Without this flag, --keep asks the members, and refuses --yes if they work or if one of them refuses the
+    /// connection, for example for lack of --secret-file. With this flag, those members
     /// count as removed once they meet this node, and the writes that this node lacks are lost.
     #[arg(long, requires = "keep")]
     pub(crate) ignore_live_majority: bool,

@@ -8,7 +8,7 @@ use tabularaft::admin::AdminClient;
 use tabularaft::recover::{Consequences, DamagedNode, Draft, Plan, Survivor};
 use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, NodeName, TableName};
 
-use super::live_majority::MajorityCheck;
+use super::live_majority::{MajorityCheck, MemberAnswers};
 use crate::args::{GlobalArgs, RecoverArgs};
 use crate::failure::{Failure, Outcome};
 use crate::files::node_file;
@@ -35,12 +35,12 @@ fn keep(args: &RecoverArgs, check: &MajorityCheck) -> Outcome {
     let Draft { plan, refusal, .. } = survivor.draft(&args.keep).map_err(|error| Failure::of(&error))?;
     let expected = survivor.consequences().map_err(|error| Failure::of(&error))?;
 
-    let live_majority = if args.ignore_live_majority { None } else { check.run(&survivor, &plan).err() };
-    let refusal = refusal.map(|error| Failure::of(&error)).or(live_majority);
-    let refusal = refusal.as_ref().map(Failure::message);
+    let answers = (!args.ignore_live_majority).then(|| check.run(&survivor, &plan.with));
+    let refusal = refusal.map(|error| error.to_string()).or_else(|| answers.as_ref()?.refusal(&plan.with));
+    let (refusal, members) = (refusal.as_deref(), answers.as_ref());
 
     if !args.yes {
-        show(args, &RecoveryReport { plan: &plan, consequences: &expected, refusal })?;
+        show(args, &RecoveryReport { plan: &plan, consequences: &expected, members, refusal })?;
         return Err(Failure::new(match refusal {
             Some(why) => format!("nothing was changed, and --yes would be refused: {why}"),
             None => "nothing was changed: give --yes to do it".to_owned(),
@@ -51,7 +51,7 @@ fn keep(args: &RecoverArgs, check: &MajorityCheck) -> Outcome {
     }
 
     let (record, consequences) = survivor.recover_and_report(&plan).map_err(|error| Failure::of(&error))?;
-    show(args, &RecoveryReport { plan: &plan, consequences: &consequences, refusal })?;
+    show(args, &RecoveryReport { plan: &plan, consequences: &consequences, members, refusal })?;
     if args.output.json {
         return Ok(());
     }
@@ -68,6 +68,8 @@ struct RecoveryReport<'a> {
     plan: &'a Plan,
     #[serde(flatten)]
     consequences: &'a Consequences,
+    /// `None` with `--ignore-live-majority`.
+    members: Option<&'a MemberAnswers>,
     /// Why `--yes` would be refused.
     refusal: Option<&'a str>,
 }
@@ -77,7 +79,7 @@ fn show(args: &RecoverArgs, report: &RecoveryReport<'_>) -> Outcome {
         return output::print_json(report);
     }
 
-    let RecoveryReport { plan, consequences, refusal } = report;
+    let RecoveryReport { plan, consequences, members, refusal } = report;
     output::print(&format!("{plan}{consequences}"))?;
     if !args.yes && plan.last > plan.committed {
         output::print(&format!(
@@ -85,7 +87,9 @@ fn show(args: &RecoverArgs, report: &RecoveryReport<'_>) -> Outcome {
             plan.committed
         ))?;
     }
-    refusal.map_or(Ok(()), |why| output::print(&format!("--yes would be refused: {why}\n")))
+    members.map_or(Ok(()), |members| output::print(&members.to_string()))?;
+    refusal
+        .map_or(Ok(()), |why| output::print(&format!("--yes would be refused: {}\n", output::escaped(why))))
 }
 
 /// Moves the node's data away and lets it join its cluster as a new node of the same name.

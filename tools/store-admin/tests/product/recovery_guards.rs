@@ -5,9 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use rustix::process::Signal;
 use serde_json::Value;
 use tabularaft::recover::Survivor;
-use tabularaft_processes::{NodeProcess, assert_says, create_table, join_cluster};
+use tabularaft_processes::{
+    NodeProcess, assert_says, await_one_cluster, create_table, join_cluster, leader_of, on_loopback,
+};
 
 /// The time of the last change and the bytes of the folder, and of everything in it.
 fn content(path: &Path) -> BTreeMap<PathBuf, (SystemTime, Vec<u8>)> {
@@ -76,4 +79,77 @@ fn no_node_starts_in_the_directory_of_an_open_survivor() {
 
     survivor.leave();
     node.restart(&[]);
+}
+
+fn names(members: &Value) -> Vec<&str> {
+    members.as_array().unwrap().iter().map(|member| member["name"].as_str().unwrap()).collect()
+}
+
+#[test]
+fn a_member_that_refuses_the_secret_has_answered_and_a_closed_port_or_another_cluster_has_not() {
+    let mut nodes = on_loopback(3);
+    let (secret, founder) = (nodes[2].dir().join("secret"), nodes[0].address.clone());
+    nodes[2].done("secret new secret");
+    nodes[2].done("secret new wrong");
+    for (at, node) in nodes.iter_mut().enumerate() {
+        node.secret_file = Some(secret.clone());
+        node.restart(&["--join", &founder][..if at == 0 { 0 } else { 2 }]);
+    }
+    await_one_cluster(&nodes);
+    let [first, second, survivor] = &mut nodes[..] else { unreachable!() };
+    survivor.kill();
+    survivor.secret_file = None;
+
+    for flag in ["", "--secret-file wrong", "--secret-file absent"] {
+        let refusal = survivor.refused(&keep(survivor, &format!("--yes {flag}")));
+        assert_says(&refusal, &["may still work", "--secret-file", "--ignore-live-majority"]);
+        assert!(json_report(survivor, &keep(survivor, flag))["refusal"].is_string());
+    }
+    assert_says(&survivor.refused(&keep(survivor, "--yes --secret-file secret")), &["leads a majority"]);
+
+    first.kill();
+    let members = json_report(survivor, &keep(survivor, ""))["members"].take();
+    assert_eq!(
+        (names(&members["silent"]), names(&members["refusing"])),
+        (vec![&*first.name], vec![&*second.name])
+    );
+
+    second.lose_disk();
+    second.restart(&[]);
+    let line = keep(survivor, "--secret-file secret");
+    assert_says(&report(survivor, &line), &["does not answer", "is not in this cluster"]);
+
+    // The status prints the command without a secret.
+    second.kill();
+    let done = survivor.done(&keep(survivor, "--yes"));
+    for lost in [first, second] {
+        assert_says(&done, &[&format!("{} at {} does not answer", lost.name, lost.address)]);
+    }
+}
+
+#[test]
+fn a_copy_of_the_files_of_a_running_leader_is_refused() {
+    for count in [1, 3] {
+        let nodes = join_cluster(count);
+        let leader = leader_of(&nodes);
+        let drill = NodeProcess::new(9);
+
+        leader.process().pause();
+        copy_folder(&leader.data_dir, &drill.data_dir);
+        leader.process().signal(Signal::CONT);
+        leader.until_done("cluster status --require-ready");
+
+        assert_says(&drill.refused(&keep(leader, "--yes")), &["leads a majority"]);
+        drill.done(&keep(leader, "--yes --ignore-live-majority"));
+    }
+}
+
+pub(crate) fn copy_folder(from: &Path, to: &Path) {
+    fs::create_dir(to).unwrap();
+    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
+        match entry.file_type().unwrap().is_dir() {
+            true => copy_folder(&entry.path(), &to.join(entry.file_name())),
+            false => drop(fs::copy(entry.path(), to.join(entry.file_name())).unwrap()),
+        }
+    }
 }
