@@ -191,6 +191,13 @@ impl Store {
         self.files().find_map(|file| file.compaction_failure.get().cloned())
     }
 
+    /// A database file that another program has changed. It does not wait for the writer.
+    #[doc(hidden)]
+    pub fn unsound_file(&self) -> Option<crate::os::file_watch::UnsoundFile> {
+        let local = self.shared.local_file.get().and_then(std::sync::Weak::upgrade);
+        self.shared.file.iter().chain(&local).find_map(|file| file.if_unsound())
+    }
+
     /// The error that has stopped the store from writing, if there was one.
     pub fn poisoned(&self) -> Option<Arc<StoreError>> {
         self.shared.poisoned()

@@ -1,7 +1,7 @@
 //! What the store's threads share.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -40,6 +40,8 @@ pub(crate) struct Shared {
     pub(crate) drop_thread: DropThread,
     pub(crate) options: StoreOptions,
     pub(crate) file: Option<Arc<TablesFile>>,
+    /// The file of the tables with local content, once it is open.
+    pub(crate) local_file: Arc<OnceLock<Weak<TablesFile>>>,
     /// Threads that read disc-only tables into memory, or build indexes.
     pub(crate) refills: parking_lot::Mutex<Vec<Box<dyn Running>>>,
     /// Grows when the store is replaced as a whole, so that a checkpoint frozen before is not written after.
@@ -63,6 +65,7 @@ impl Shared {
         Self {
             view: ArcSwap::from_pointee(View::default()),
             period: Arc::clone(&state.period),
+            local_file: Arc::clone(&state.local.shared_file),
             state: Mutex::new(state),
             barriers: Barriers::default(),
             leases: parking_lot::Mutex::default(),

@@ -19,6 +19,7 @@ use super::sync_pace::SyncPace;
 use super::{layout, spill};
 use crate::error::StoreError;
 use crate::os::atomic_file::{rename_durably, unfinished};
+use crate::os::file_watch::UnsoundFile;
 use crate::os::files::{DiskFile as _, FileSystem, Opening};
 
 /// How much of its orphans a file loses while it is opened. The rest is swept in the background.
@@ -98,6 +99,11 @@ impl TablesFile {
 
     pub(crate) fn path(&self) -> &Path {
         &self.path
+    }
+
+    /// This file, if another program has changed it.
+    pub(crate) fn if_unsound(&self) -> Option<UnsoundFile> {
+        Some(self.file.fault_at(&self.path)?.of(&self.path))
     }
 
     pub(crate) fn read(&self) -> Result<ReadTransaction, StoreError> {

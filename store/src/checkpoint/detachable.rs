@@ -21,6 +21,7 @@ use super::failure::StoreFailure;
 use super::gathered_writes::GatheredWrites;
 use super::trial::Trial;
 use crate::error::StoreError;
+use crate::os::file_watch::FileFault;
 use crate::os::files::DiskFile;
 
 #[derive(Debug)]
@@ -170,6 +171,10 @@ impl DiskFile for DetachableFile {
 
     fn drop_cache(&self) -> io::Result<()> {
         self.attached()?.drop_cache()
+    }
+
+    fn fault_at(&self, path: &Path) -> Option<FileFault> {
+        self.attached().ok()?.fault_at(path)
     }
 
     fn try_lock(&self) -> io::Result<bool> {

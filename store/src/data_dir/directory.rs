@@ -5,6 +5,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
 use super::error::DataDirError;
 use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
 use crate::os::page_cache;
@@ -26,6 +28,8 @@ const EXPORTS: &str = "exports";
 pub struct DataDir {
     pub(super) path: PathBuf,
     pub(super) files: Arc<dyn FileSystem>,
+    /// See `identity_watch.rs`.
+    pub(super) saved_identity: Mutex<Option<Arc<dyn DiskFile>>>,
     /// Holds the lock as long as it is open.
     _lock: Arc<dyn DiskFile>,
 }
@@ -48,7 +52,7 @@ impl DataDir {
         let path = path.as_ref().to_owned();
         files.ensure_dir(&path).map_err(|error| DataDirError::io(&path, "create", error))?;
         let lock = take_lock(&path, files.as_ref())?;
-        let dir = Self { path, files, _lock: lock };
+        let dir = Self { path, files, saved_identity: Mutex::default(), _lock: lock };
         dir.resolve_interrupted_retirement()?;
         Ok(dir)
     }

@@ -214,7 +214,12 @@ impl Identity {
     /// Durable when it returns.
     pub fn save(&self, data_dir: &DataDir) -> Result<(), IdentityError> {
         let file = SmallFile { version: self.feature_level.into(), ..FILE };
-        Ok(file.write(&data_dir.identity_file(), self, data_dir.files().as_ref())?)
+        let path = data_dir.identity_file();
+
+        data_dir.unwatch(&path);
+        file.write(&path, self, data_dir.files().as_ref())?;
+        data_dir.watch_identity();
+        Ok(())
     }
 
     /// Whether the machine, and not only the process, crashed in an incarnation from which the node has not

@@ -24,6 +24,7 @@ mod directory;
 mod discarded;
 mod error;
 pub mod identity;
+mod identity_watch;
 pub(crate) mod incarnation;
 mod inspection;
 mod join_peer;

@@ -340,6 +340,7 @@ impl DataDir {
 
     /// Renames, and makes both names durable; the new one first, so that there is always one.
     fn move_item(&self, from: &Path, to: &Path) -> Result<(), DataDirError> {
+        self.unwatch(from);
         self.files.rename(from, to).map_err(|error| DataDirError::io(from, "move", error))?;
         for dir in [to.parent(), from.parent()].into_iter().flatten() {
             self.sync(dir)?;
@@ -361,6 +362,7 @@ impl DataDir {
 
     /// Removes a file or a whole directory; fine if there is none.
     pub(super) fn remove(&self, path: &Path) -> Result<(), DataDirError> {
+        self.unwatch(path);
         let is_dir = self.kind(path)? == Some(FileKind::Directory);
         let removed = if is_dir { self.files.remove_dir_all(path) } else { self.files.remove_file(path) };
         match removed {

@@ -19,6 +19,8 @@ use super::table::EntryTable;
 use super::writer::{Writer, WriterThread};
 use super::{Durability, LogEntry, LogError, LogOptions, OnDone, reader, tail_marker};
 use crate::entry::position::Position;
+use crate::os::file_watch::{FileFault, UnsoundFile};
+use crate::os::files::FileSystem;
 use crate::os::threads::Running;
 
 /// The Raft log of one node: entries, the vote, the committed position, truncations and purges, in one sequence of files.
@@ -150,14 +152,19 @@ impl RaftLog {
         self.lock().committed
     }
 
-    /// A segment whose name has been deleted. The open file still works, but the next start would lack it.
+    /// A segment that another program has deleted or changed. The log may still work, but the next start would not find it.
     #[doc(hidden)]
-    pub fn missing_segment(&self, files: &dyn crate::os::files::FileSystem) -> Option<std::path::PathBuf> {
+    pub fn unsound_segment(&self, files: &dyn FileSystem) -> Option<UnsoundFile> {
         let segments = self.lock().segments.clone();
-        let missing = segments.values().rfind(|segment| matches!(files.exists(&segment.path), Ok(false)))?;
 
-        // A purge may have removed the segment meanwhile.
-        self.lock().segments.contains_key(&missing.number).then(|| missing.path.clone())
+        segments.values().rev().find_map(|segment| {
+            let fault = match files.exists(&segment.path) {
+                Ok(false) => FileFault::Missing,
+                _ => segment.file.fault_at(&segment.path)?,
+            };
+            // A purge may have removed the segment meanwhile.
+            self.lock().segments.contains_key(&segment.number).then(|| fault.of(&segment.path))
+        })
     }
 
     /// Removes all entries after index `last`, or all entries. `done` is called when that is synced.

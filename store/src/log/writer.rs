@@ -336,7 +336,7 @@ impl Writer {
         }
         for number in unneeded {
             let Some(span) = self.finished.remove(&number) else { continue };
-            // The segment is forgotten first, or `missing_segment` could report it.
+            // The segment is forgotten first, or `unsound_segment` could report it.
             let mut state = self.shared.lock();
             state.segments.remove(&number);
             state.segment_bytes -= span.end;

@@ -356,6 +356,10 @@ impl DiskFile for FaultyFile {
         self.file.drop_cache()
     }
 
+    fn fault_at(&self, path: &Path) -> Option<super::file_watch::FileFault> {
+        self.file.fault_at(path)
+    }
+
     fn try_lock(&self) -> io::Result<bool> {
         self.file.try_lock()
     }

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, io};
 
+use super::file_watch::{FileFault, FileWatch};
 use super::system;
 
 /// How a file is opened. It is always open for reading and for writing.
@@ -223,6 +224,12 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
         Ok(())
     }
 
+    /// Why opening `path` would not give this file as it was written; `None` also if that is not known.
+    #[doc(hidden)]
+    fn fault_at(&self, _path: &Path) -> Option<FileFault> {
+        None
+    }
+
     /// Takes the lock of the whole file, for as long as it is open. False if another process or handle has it.
     ///
     /// # Errors
@@ -244,14 +251,14 @@ impl FileSystem for OsFiles {
             .create(opening != Opening::Existing)
             .truncate(opening == Opening::Emptied)
             .open(path)?;
-        Ok(Arc::new(OsFile(file)))
+        Ok(Arc::new(OsFile::new(file)))
     }
 
     fn lock(&self, path: &Path) -> Result<Arc<dyn DiskFile>, TryLockError> {
         let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path);
         let file = opened.map_err(TryLockError::Error)?;
         file.try_lock()?;
-        Ok(Arc::new(OsFile(file)))
+        Ok(Arc::new(OsFile::new(file)))
     }
 
     fn names(&self, dir: &Path) -> io::Result<Vec<OsString>> {
@@ -302,55 +309,68 @@ impl FileSystem for OsFiles {
 }
 
 #[derive(Debug)]
-struct OsFile(File);
+struct OsFile {
+    file: File,
+    watch: FileWatch,
+}
+
+impl OsFile {
+    fn new(file: File) -> Self {
+        Self { watch: FileWatch::of(&file), file }
+    }
+}
 
 impl Drop for OsFile {
     /// Closing alone may not release the lock: a child process that another thread is just starting has a copy of
     /// every descriptor until it calls `exec`.
     fn drop(&mut self) {
-        let _ = self.0.unlock();
+        let _ = self.file.unlock();
     }
 }
 
 impl DiskFile for OsFile {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 
     fn read_exact_at(&self, bytes: &mut [u8], offset: u64) -> io::Result<()> {
-        system::read_exact_at(&self.0, bytes, offset)
+        system::read_exact_at(&self.file, bytes, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        system::write_all_at(&self.0, bytes, offset)
+        self.watch.write_all_at(&self.file, bytes, offset)
     }
 
     fn set_len(&self, bytes: u64) -> io::Result<()> {
-        self.0.set_len(bytes)
+        self.watch.set_len(&self.file, bytes)
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
-        system::reserve(&self.0, bytes)
+        self.watch.reserve(&self.file, bytes)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.file.sync_data()
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        self.0.sync_all()
+        self.file.sync_all()
     }
 
     fn hole_bytes_before(&self, end: u64) -> u64 {
-        system::hole_bytes_before(&self.0, end)
+        system::hole_bytes_before(&self.file, end)
     }
 
     fn drop_cache(&self) -> io::Result<()> {
-        system::drop_cache(&self.0)
+        system::drop_cache(&self.file)
+    }
+
+    fn fault_at(&self, path: &Path) -> Option<FileFault> {
+        self.watch.fault_at(&self.file, path)
     }
 
     fn try_lock(&self) -> io::Result<bool> {
-        match self.0.try_lock() {
+        match self.file.try_lock() {
             Ok(()) => Ok(true),
             Err(TryLockError::WouldBlock) => Ok(false),
             Err(TryLockError::Error(error)) => Err(error),
@@ -377,9 +397,9 @@ mod tests {
     #[test]
     fn a_lock_is_released_although_a_child_process_has_a_copy_of_the_descriptor() {
         let named = tempfile::NamedTempFile::new().unwrap();
-        let file = OsFile(named.reopen().unwrap());
+        let file = OsFile::new(named.reopen().unwrap());
         assert!(file.try_lock().unwrap());
-        let _inherited = file.0.try_clone().unwrap();
+        let _inherited = file.file.try_clone().unwrap();
         assert!(OsFiles.lock(named.path()).is_err());
         drop(file);
         OsFiles.lock(named.path()).unwrap();

@@ -11,6 +11,8 @@ pub mod directory_sync;
 pub(crate) mod drop_thread;
 #[cfg(feature = "test-hooks")]
 pub mod faulty_disk;
+#[doc(hidden)]
+pub mod file_watch;
 pub mod files;
 pub(crate) mod overlay;
 pub(crate) mod page_cache;

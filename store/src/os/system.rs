@@ -59,9 +59,9 @@ fn grow_to(file: &File, bytes: u64) -> io::Result<()> {
 
 #[cfg(unix)]
 mod unix {
-    use std::fs::File;
+    use std::fs::{File, Metadata};
     use std::io;
-    use std::os::unix::fs::FileExt as _;
+    use std::os::unix::fs::{FileExt as _, MetadataExt as _};
     use std::path::Path;
 
     use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek, statvfs};
@@ -77,6 +77,10 @@ mod unix {
 
     pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
         File::open(dir)?.sync_all()
+    }
+
+    pub(crate) fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+        (one.dev(), one.ino()) == (other.dev(), other.ino())
     }
 
     pub(crate) fn free_bytes(dir: &Path) -> io::Result<u64> {
@@ -171,6 +175,11 @@ mod windows {
             }
             synced => synced,
         }
+    }
+
+    /// The standard library gives no id of a file here.
+    pub(crate) fn is_same_file(_one: &std::fs::Metadata, _other: &std::fs::Metadata) -> bool {
+        true
     }
 
     /// A file is not sparse unless a program asks for that, so its length is reserved.

@@ -5,7 +5,7 @@
 //! table id is another table in another cluster.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
 use litemap::LiteMap;
 use tabularaft_schema::__private::LeanCollect;
@@ -41,6 +41,8 @@ pub(crate) struct LocalTables {
     compacts: bool,
     failure: Arc<StoreFailure>,
     pub(crate) file: Option<Arc<TablesFile>>,
+    /// The same file, for those who must not wait for the writer.
+    pub(crate) shared_file: Arc<OnceLock<Weak<TablesFile>>>,
     saved: LiteMap<TableId, OnDisk>,
     /// The greatest version that a local change has carried.
     pub(crate) version: u64,
@@ -74,6 +76,7 @@ impl LocalTables {
             compacts: options.compacts,
             failure: Arc::clone(failure),
             file: None,
+            shared_file: Arc::default(),
             saved: LiteMap::new(),
             version: 0,
         }
@@ -255,6 +258,7 @@ impl LocalTables {
                 );
             }
         }
+        let _ = self.shared_file.set(Arc::downgrade(&file));
         self.file = Some(file);
         Ok(())
     }

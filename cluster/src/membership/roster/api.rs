@@ -283,6 +283,12 @@ async fn restart(
             failure.why
         )));
     }
+    // The restart would give up the open files, which may be all that has the newest writes.
+    if let Some(why) = node.why_files_missing() {
+        return Err(MembershipError::Refused(format!(
+            "{why}; `store-admin cluster status` names the next step"
+        )));
+    }
     let restarted = node.executor().spawn(async move {
         let _cycle = cycle;
         let prepared = node.lifecycle.prepare(Reason::Restart).await;

@@ -3,6 +3,8 @@
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
 mod backup_commands;
+#[cfg(unix)]
+mod changed_files;
 mod command_messages;
 mod copy_commands;
 mod embedded;
