@@ -109,13 +109,17 @@ impl NodeBuilder {
         }
     }
 
-    /// After a start that has succeeded. The peer of a rebuild is not the node's own `--join`.
-    pub(super) async fn note_join_peer(&self, node: &Arc<NodeShared>) {
+    /// After a start that has succeeded. The addresses of a rebuild are not the node's own `--join` and `--advertise`.
+    pub(super) async fn note_addresses(&self, node: &Arc<NodeShared>) {
         let Some(dir) = node.storage.dir().filter(|_| !self.is_rebuild) else { return };
-        let peer = self.join.clone().unwrap_or_default();
+        let (peer, advertise) = (self.join.clone().unwrap_or_default(), self.advertise.clone());
 
-        if let Err(error) = on_disk(node, move |_| Ok(dir.note_join_peer(&peer)?)).await {
-            tracing::warn!(%error, "the peer of this start was not noted");
+        let noted = on_disk(node, move |_| {
+            dir.note_join_peer(&peer)?;
+            Ok(dir.note_advertise(advertise.as_deref())?)
+        });
+        if let Err(error) = noted.await {
+            tracing::warn!(%error, "the addresses of this start were not noted");
         }
     }
 

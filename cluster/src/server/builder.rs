@@ -431,7 +431,7 @@ impl NodeBuilder {
             inner.shutdown().await;
             return Err(error);
         }
-        self.note_join_peer(&inner).await;
+        self.note_addresses(&inner).await;
         self.spawn_tasks(&inner);
         Ok(starting)
     }

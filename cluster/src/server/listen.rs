@@ -183,6 +183,7 @@ impl Admission for PeerAdmission {
                 theirs: hello.cluster_name.clone(),
             });
         }
+        node.membership.formation.dial_backs.note(hello);
         let Some(replica) = node.replica() else { return Ok(()) };
         let view = replica.store.view();
         let system = view.system();
@@ -192,7 +193,7 @@ impl Admission for PeerAdmission {
             // Without its id it is admitted, to ask for the reason.
             && !(system.was(theirs) && (hello.from.node_id == 0 || system.removal(hello.from.node_id).is_some()))
         {
-            probe::note_foreign_dialer(&node, &hello.from, ours.id, theirs);
+            probe::note_foreign_dialer(&node, system, hello, ours.id, theirs);
             return Err(Refusal::ClusterId { ours: ours.id, theirs });
         }
         // A node that names no cluster only asks: its join is refused by the first step.

@@ -17,12 +17,14 @@
 //! retired-<n>/   log, checkpoint and identity of an earlier incarnation
 //! discarded-<t>/ the same, with records that a join has discarded at the Unix time <t>, in milliseconds
 //! join-peer      the `--join` of the last start
+//! advertise      the `--advertise` of the last start, if it had one
 //! ```
 
 mod completeness;
 mod directory;
 mod discarded;
 mod error;
+mod given_address;
 pub mod identity;
 mod identity_watch;
 pub(crate) mod incarnation;

@@ -14,7 +14,7 @@ use tabularaft_store::View;
 
 use crate::data::ddl::wanted;
 use crate::membership::changes::join_checks::{FEATURE_LEVEL, reaches_level};
-use crate::membership::changes::presence::{is_alive, reach};
+use crate::membership::changes::presence::{is_alive, namesake_answers, reach};
 use crate::node::shared::NodeShared;
 
 /// How long a joiner's address is tried.
@@ -87,12 +87,13 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     let Some((_, leader)) = leader else {
         return CheckReply::NotReady("it knows no leader with a majority at the moment; `store-admin cluster status` there names the way out".to_owned());
     };
-    if let Err(why) =
-        reach(replica, &request.name, &request.address, replica.config.patience_ms(REACH_MS)).await
-    {
-        return CheckReply::Unreachable { why };
+    match reach(replica, &request.name, &request.address, replica.config.patience_ms(REACH_MS)).await {
+        Err(why) => CheckReply::Unreachable { why },
+        Ok(Some(found)) if request.member_of.is_none_or(|(_, id)| id != found) => {
+            CheckReply::Unreachable { why: namesake_answers(&request.name) }
+        }
+        Ok(_) => CheckReply::Welcome { cluster_id: cluster.id, leader },
     }
-    CheckReply::Welcome { cluster_id: cluster.id, leader }
 }
 
 /// A record type as pairs beside the fingerprint. Each release compares only the keys that it has itself.

@@ -13,6 +13,7 @@ use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transport::ConnectError;
 use tabularaft_schema::__private::boot_all;
 
+use super::presence::namesake_answers;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 
@@ -50,9 +51,16 @@ pub(super) async fn check(
         tables: declared_tables()?,
     };
     let call = Call::JoinCheck(Box::new(request));
+    let dial_backs = node.membership.formation.dial_backs.count();
     let mut reply = ask_for_check(node, peer, &call).await?;
     if awaits_leader && matches!(reply, CheckReply::NotReady(_)) {
         reply = ask_after_election(node, peer, &call).await?;
+    }
+    // A member welcomes only a node that it has dialed.
+    if matches!(reply, CheckReply::Welcome { .. })
+        && node.membership.formation.dial_backs.count() == dial_backs
+    {
+        reply = CheckReply::Unreachable { why: namesake_answers(&node.name) };
     }
 
     match reply {

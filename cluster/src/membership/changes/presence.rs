@@ -1,10 +1,16 @@
 //! Checks from a member whether another node answers, and whether a joiner is at its advertised address.
+//!
+//! A name does not prove that: the clone of a node's volume has the name and the address of its original. So the member
+//! compares the id of the node that it reaches, and the joiner checks that the member's connection has arrived. Each of
+//! the two checks also works if the other side runs an older release.
+
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::join_check::NotReached;
 use tabularaft_engine::rpc::message::{self, Answer, Call, Presence};
-use tabularaft_engine::transport::{ConnectError, Lane, Order};
+use tabularaft_engine::transport::{ConnectError, Hello, Lane, Order};
 use tabularaft_schema::{NodeId, NodeName};
 
 /// Pause between two attempts.
@@ -14,8 +20,30 @@ const PROBE_MS: u64 = 1_000;
 /// How long a node is dialed before it counts as dead. Longer than the pool's pause after a failed attempt.
 const RETRIES_MS: u64 = 1_200;
 
-/// Dials the address that a joiner advertises until the node of this name answers there. A name that does not
-/// resolve yet is looked up again until the time is over.
+/// Counts the connections to this node that are made as [`reach`] makes them.
+#[derive(Default)]
+pub(crate) struct DialBacks(AtomicU64);
+
+impl DialBacks {
+    /// Before the connection is accepted, so that it is counted when the member answers the joiner.
+    pub(crate) fn note(&self, hello: &Hello) {
+        if hello.lane == Lane::Calls && hello.from.node_id == 0 && hello.cluster_id.is_none() {
+            self.0.fetch_add(1, Ordering::SeqCst);
+        }
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.0.load(Ordering::SeqCst)
+    }
+}
+
+/// Why a joiner is not reached at an address where a node of its name answers.
+pub(super) fn namesake_answers(name: &NodeName) -> NotReached {
+    NotReached::Other(format!("the node there is another process with the name {name}"))
+}
+
+/// Dials the address that a joiner advertises until the node of this name answers there, and returns the id under which
+/// that node runs, if any. A name that does not resolve yet is looked up again until the time is over.
 ///
 /// # Errors
 ///
@@ -25,7 +53,7 @@ pub(super) async fn reach(
     name: &NodeName,
     address: &str,
     within_ms: u64,
-) -> Result<(), NotReached> {
+) -> Result<Option<NodeId>, NotReached> {
     // The joiner may have a cluster of its own, which rejects members of other clusters.
     let peers = replica.peers.anonymous(None);
     let deadline = runtime::now() + runtime::ms(within_ms);
@@ -34,7 +62,9 @@ pub(super) async fn reach(
         loop {
             match peers.connect(address, Lane::Calls, None).await {
                 Ok(connection) => match &connection.peer().name {
-                    Some(found) if found == name => return Ok(()),
+                    Some(found) if found == name => {
+                        return Ok(Some(connection.peer().node_id).filter(|id| *id != 0));
+                    }
                     Some(found) => return Err(NotReached::Other(format!("the node there is {found}"))),
                     None => why = NotReached::Other("the node there does not say its name".to_owned()),
                 },
@@ -53,7 +83,7 @@ pub(super) async fn reach(
 /// Answers [`Call::Reach`].
 pub(crate) async fn answer_reach(replica: &Replica, name: &NodeName, address: &str) -> Answer {
     match reach(replica, name, address, 3 * replica.config.patience_ms(PROBE_MS)).await {
-        Ok(()) => Answer::Done,
+        Ok(_) => Answer::Done,
         Err(why) => Answer::Failed(format!("{} does not reach {name} at {address}: {why}", replica.name)),
     }
 }

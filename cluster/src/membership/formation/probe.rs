@@ -10,9 +10,10 @@ use tabularaft_engine::rpc::client::Peers;
 use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
-use tabularaft_engine::transport::{PeerIdentity, check_address};
+use tabularaft_engine::transport::{Hello, Lane, check_address};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
+use tabularaft_store::SystemState;
 
 use super::decision::{Contact, Known, Round, ordinal};
 use super::state::KNOWN_MAX;
@@ -220,14 +221,40 @@ fn two_clusters_text(replica: &Replica, peer: &NodeProbe, ours: u128, theirs: u1
 
 /// Notes that a member of the cluster `theirs` takes this node for a member too. That happens to a founder that has lost
 /// its disk, and has founded again.
-pub(crate) fn note_foreign_dialer(node: &NodeShared, dialer: &PeerIdentity, ours: u128, theirs: u128) {
+pub(crate) fn note_foreign_dialer(
+    node: &NodeShared,
+    system: &SystemState,
+    hello: &Hello,
+    ours: u128,
+    theirs: u128,
+) {
+    let dialer = &hello.from;
     let Some(name) = dialer.name.as_ref().filter(|_| dialer.node_id != 0 && !node.has_left()) else { return };
+    // A member that leaves founds a cluster of its own, and may dial its former peers once more.
+    if hello.wants.is_none()
+        && (system.member_named(name).is_some() || system.removed.values().any(|it| it.name == *name))
+    {
+        return;
+    }
+
+    // Only a leader sends log entries, so its cluster lives. A node that has peers has not lost everything.
+    let may_join = hello.lane == Lane::Raft && system.members.len() <= 1;
     let address = shortened(&dialer.advertise);
+    let way_out = match may_join {
+        true => format!("if this node has lost its data directory, run `store-admin cluster join {address}`"),
+        false => {
+            format!("read `store-admin cluster status --node {address}` before you give up either cluster")
+        }
+    };
     let warning = format!(
-        "{name} at {address} expects a member of cluster {theirs:032x} here, but this node is in cluster {ours:032x}; \
-         if this node has lost its data directory, run `store-admin cluster join {address}`"
+        "{name} at {address} expects a member of cluster {theirs:032x} here, but this node is in cluster {ours:032x}; {way_out}"
     );
-    warn_of_other_cluster(node, name, warning);
+
+    // A leader dials on its other lanes too, which must not replace the advice to join.
+    let shown = node.membership.formation.other_clusters.lock().get(name).cloned();
+    if may_join || shown.is_none_or(|(shown, until)| shown == warning || until <= runtime::now()) {
+        warn_of_other_cluster(node, name, warning);
+    }
 }
 
 /// Shows a warning about this peer in the status, for some seconds.

@@ -16,6 +16,7 @@ use super::DiscoveryStatus;
 use super::decision::{Known, ordinal};
 use super::restraint::{Restraint, Wait};
 use super::status::DiscoveryPhase;
+use crate::membership::changes::presence::DialBacks;
 
 /// How many nodes are remembered: the largest `expect`.
 pub(super) const KNOWN_MAX: usize = 256;
@@ -43,6 +44,7 @@ pub(crate) struct Formation {
     /// Held for writing by an attempt, and for reading by what an operator does in its place.
     pub(super) attempt: RwLock<()>,
     pub(crate) restraint: Restraint,
+    pub(crate) dial_backs: DialBacks,
     pub(super) known: Mutex<Known>,
     /// For each node of another cluster with our name: the warning, and until when it is shown.
     pub(super) other_clusters: Mutex<LiteMap<NodeName, (String, Instant)>>,
@@ -98,6 +100,7 @@ impl Formation {
             attempt: RwLock::new(()),
             restraint: Restraint::default(),
             known: Mutex::default(),
+            dial_backs: DialBacks::default(),
             other_clusters: Mutex::default(),
         })
     }

@@ -1,5 +1,6 @@
 //! A node whose data is damaged: the data is moved away, and the node copies everything from its peers again.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use tabularaft_engine::base::debug::impl_debug;
@@ -50,6 +51,18 @@ impl DamagedNode {
     #[must_use]
     pub fn advertise(&self) -> Option<&str> {
         self.identity.as_ref()?.advertise.as_deref()
+    }
+
+    /// The address that the node was told to advertise, as far as that is known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn explicit_advertise(&self) -> Option<String> {
+        // Without being told, a node advertises only an IP address, or the host in its name.
+        let is_chosen = |address: &&str| {
+            address.parse::<SocketAddr>().is_err()
+                && address.rsplit_once(':').is_some_and(|(host, _)| host != self.name.host())
+        };
+        self.dir.noted_advertise().or_else(|| self.advertise().filter(is_chosen).map(str::to_owned))
     }
 
     /// Moves log, checkpoint and identity away, but not the tables with local content, which no other node has,

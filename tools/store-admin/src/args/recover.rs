@@ -53,7 +53,8 @@ pub(crate) struct RecoverArgs {
     pub(crate) listen: Option<String>,
     /// The address at which other nodes reach this node during the rebuild.
     ///
-    /// The default is the address that the node advertised before, or else the --listen address.
+    /// The default is the --advertise of the node's last start. A node that had none keeps its former address
+    /// if that still leads here, and takes the --listen address otherwise.
     #[arg(long, value_name = "HOST:PORT", value_parser = address, conflicts_with = "keep")]
     pub(crate) advertise: Option<String>,
     /// The node's settings file, as for `node run --config`

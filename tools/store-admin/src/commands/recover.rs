@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use tabularaft::admin::AdminClient;
 use tabularaft::recover::{Consequences, DamagedNode, Draft, Plan, Survivor};
-use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, NodeName, TableName};
+use tabularaft::{JoinError, LocalData, Node, NodeBuilder, NodeConfig, NodeName, StartError, TableName};
 
 use super::live_majority::{MajorityCheck, MemberAnswers};
 use crate::args::{GlobalArgs, RecoverArgs};
@@ -97,14 +97,25 @@ async fn rebuild(global: &GlobalArgs, args: &RecoverArgs, peer: &str) -> Outcome
     let damaged =
         DamagedNode::open(&args.data_dir, args.name.clone()).map_err(|error| Failure::of(&error))?;
     let name = damaged.name().clone();
-    let mut builder = builder(global, args, &damaged)?.join(peer).for_rebuild();
-    if let Some(tables) = held_tables(global, args, peer, &name).await {
-        builder = builder.hold_only(tables);
-    }
+    let tables = held_tables(global, args, peer, &name).await;
+    let attempt = |advertise| -> Outcome<NodeBuilder> {
+        let builder = builder(global, args, &damaged, advertise)?.join(peer).for_rebuild();
+        Ok(match tables.clone() {
+            Some(tables) => builder.hold_only(tables),
+            None => builder,
+        })
+    };
+
+    // An older release has not noted whether its address was explicit, so the former address is tried first in any case.
+    let explicit = args.advertise.clone().or_else(|| damaged.explicit_advertise());
+    let former = damaged.advertise().map(str::to_owned);
+    let may_move = explicit.is_none() && former.is_some() && args.listen.is_some() && args.listen != former;
+    let first = attempt(explicit.or(former))?;
+    let at_listen_address = may_move.then(|| attempt(None)).transpose()?;
 
     let retired = damaged.retire().map_err(|error| Failure::of(&error))?;
     let kept = retired.path().display().to_string();
-    let node = match builder.start().await {
+    let node = match start(first, at_listen_address).await {
         Ok(node) => node,
         Err(error) => {
             let back = match retired.restore() {
@@ -120,6 +131,18 @@ async fn rebuild(global: &GlobalArgs, args: &RecoverArgs, peer: &str) -> Outcome
     output::print(&format!(
         "rebuilt {name} from {peer}; start it as before, and delete {kept} when you no longer need it\n"
     ))
+}
+
+/// Takes the second way only if the members do not reach this process at the address of the first.
+async fn start(first: NodeBuilder, second: Option<NodeBuilder>) -> Result<Node, StartError> {
+    match (first.start().await, second) {
+        (Err(StartError::Join { source, .. }), Some(second))
+            if matches!(*source, JoinError::Unreachable { .. }) =>
+        {
+            second.start().await
+        }
+        (started, _) => started,
+    }
 }
 
 /// The flag, or else the member's list in the cluster. If the peer does not answer, the join says why.
@@ -138,7 +161,12 @@ async fn held_tables(
     details.node(name)?.held_tables.clone()
 }
 
-fn builder(global: &GlobalArgs, args: &RecoverArgs, damaged: &DamagedNode) -> Outcome<NodeBuilder> {
+fn builder(
+    global: &GlobalArgs,
+    args: &RecoverArgs,
+    damaged: &DamagedNode,
+    advertise: Option<String>,
+) -> Outcome<NodeBuilder> {
     // A node that advertises a host name may listen at another address.
     let known = damaged.advertise().filter(|address| address.parse::<SocketAddr>().is_ok());
     let listen = args.listen.clone().or_else(|| known.map(str::to_owned)).ok_or_else(|| {
@@ -155,10 +183,10 @@ fn builder(global: &GlobalArgs, args: &RecoverArgs, damaged: &DamagedNode) -> Ou
         .listen(listen)
         .config(config)
         .data_dir(&args.data_dir)
-// Only the settings of the node itself say when its discarded records expire.
-.keep_discarded_days(u32::MAX)
+        // Only the settings of the node itself say when its discarded records expire.
+        .keep_discarded_days(u32::MAX)
         .on_local_data(LocalData::Discard);
-    if let Some(address) = args.advertise.clone().or_else(|| damaged.advertise().map(str::to_owned)) {
+    if let Some(address) = advertise {
         builder = builder.advertise(address);
     }
     if let Some(secret) = read_secret(global)? {

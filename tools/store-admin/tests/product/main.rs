@@ -5,6 +5,7 @@
 mod backup_commands;
 #[cfg(unix)]
 mod changed_files;
+mod clones;
 mod command_messages;
 mod copy_commands;
 mod embedded;
