@@ -77,6 +77,13 @@ impl FleetState {
         self.cluster = standing.map_or(0, |standing| standing.cluster);
     }
 
+    /// Continues with the cluster that a recovery has made of this machine. Its log may be behind all that was known.
+    pub(super) fn continue_from(&mut self, survivor: Host) {
+        self.cluster = self.node(survivor).and_then(Node::standing).map_or(0, |standing| standing.cluster);
+        self.known = Known::default();
+        self.learn();
+    }
+
     /// Brings [`FleetState::known`] up to date.
     pub(super) fn learn(&mut self) {
         let Some(view) = self.newest().and_then(Node::store_view) else { return };

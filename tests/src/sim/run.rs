@@ -1,6 +1,7 @@
 //! One run of one seed: a cluster forms, clients use it while faults happen, everything heals, and then all is checked.
 
 mod forming;
+mod last_resort;
 mod long_absence;
 mod lost_quorum;
 mod operated;
@@ -239,8 +240,16 @@ impl Run {
         }
     }
 
-    /// Ends all faults, and waits until every machine is a member that serves.
+    /// Ends all faults, and waits until every machine is a member that serves. If that takes an operator, the operator acts.
     fn heal(&mut self) -> Result<(), String> {
+        if self.heals()? {
+            return Ok(());
+        }
+        if self.operator.is_none() || !self.needs_recovery() {
+            return Err(self.why_not_healed());
+        }
+
+        self.follow_last_resort()?;
         if self.heals()? { Ok(()) } else { Err(self.why_not_healed()) }
     }
 
@@ -251,7 +260,7 @@ impl Run {
         format!("not healed within {HEALING_MS} ms: {nodes}\nsound machines: {sound:?}\n{commands}")
     }
 
-    /// As `heal`, but returns whether the time has sufficed. An error is a broken invariant.
+    /// Ends all faults, and waits. Returns whether the time has sufficed. An error is a broken invariant.
     fn heals(&mut self) -> Result<bool, String> {
         for fault in self.faults.all_ends() {
             self.apply(&fault)?;
@@ -279,8 +288,7 @@ impl Run {
         Ok(true)
     }
 
-    /// Lets the clients end, reads everything on every node, and checks it.
-    fn end(&mut self) -> Result<(), String> {
+    fn stop_clients(&mut self) -> Result<(), String> {
         self.clients.stop.store(true, Ordering::Relaxed);
         let deadline = self.stage.world.now_ms() + ENDING_MS;
         while self.running.iter().any(|client| !client.is_finished())
@@ -291,6 +299,12 @@ impl Run {
             }
             self.step()?;
         }
+        Ok(())
+    }
+
+    /// Lets the clients end, reads everything on every node, and checks it.
+    fn end(&mut self) -> Result<(), String> {
+        self.stop_clients()?;
         self.pass(LAST_WRITES_MS)?;
         self.wait_for_leases()?;
         let holdings = self.read_all()?;

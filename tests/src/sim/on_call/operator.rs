@@ -171,6 +171,7 @@ impl Site {
 pub(in crate::sim) fn restore_settings(action: &AdvisedAction) -> RestoreSettings {
     let mut settings = RestoreSettings::from(RestoreOptions {
         tables: action.tables.keys().cloned().collect(),
+        into: action.tables.clone().into_iter().filter(|(saved, live)| saved != live).collect(),
         ..RestoreOptions::default()
     });
     for word in &action.command {
@@ -184,7 +185,7 @@ pub(in crate::sim) fn restore_settings(action: &AdvisedAction) -> RestoreSetting
     settings
 }
 
-fn value_after<'a>(action: &'a AdvisedAction, word: &str) -> Result<&'a str, String> {
+pub(in crate::sim) fn value_after<'a>(action: &'a AdvisedAction, word: &str) -> Result<&'a str, String> {
     let value = action.command.iter().skip_while(|other| *other != word).nth(1);
     value.map(String::as_str).ok_or(format!("the command {:?} lacks {word}", action.command))
 }

@@ -77,13 +77,6 @@ async fn replace_tables(session: &Session, details: &StatusDetails, restore: &Ad
     Ok(())
 }
 
-/// What the status at this node advises if no lost voter returns.
-pub(in crate::sim) async fn last_resort(session: Session) -> Attempt<Vec<AdvisedAction>> {
-    let (_, details) = session.client().detailed_status().await?;
-    let step = details.next_step.filter(|step| step.code == "no-quorum");
-    Ok(step.map(|step| step.last_resort).unwrap_or_default())
-}
-
 fn backup_file(session: &Session, restore: &AdvisedAction) -> PathBuf {
     session.file.with_file_name(restore.node.as_str())
 }

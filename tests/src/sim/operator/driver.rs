@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use tabularaft::singletons::Schedule;
-use tabularaft::{MemberStatus, Node};
+use tabularaft::{MemberStatus, Node, TableName};
 use tempfile::TempDir;
 use tokio::task::JoinHandle;
 
@@ -156,6 +156,21 @@ impl Operator {
             let host = self.random.below(stage.world.machines().len() as u64) as Host;
             self.start(stage, Lane::Advice(host), host, advice::follow);
         }
+    }
+
+    /// Excuses the loss of the writes to each of these tables after its log index, and no other loss until the recovery ends.
+    pub(in crate::sim) fn begin_recovery(&mut self, now_ms: u64, warned: &BTreeMap<TableName, u64>) {
+        self.exposure = Exposure::during_recovery();
+        let mut notes = self.notes.lock();
+        for (table, kept_upto) in warned {
+            if let Some(family) = records::family_of(table.as_str()) {
+                notes.models.entry(family).or_default().expose(now_ms, *kept_upto);
+            }
+        }
+    }
+
+    pub(in crate::sim) fn end_recovery(&mut self, now_ms: u64) {
+        self.exposure = Exposure::after_recovery(now_ms);
     }
 
     fn start_job(&mut self, stage: &FleetState, host: Host) {

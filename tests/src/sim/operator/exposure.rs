@@ -22,6 +22,8 @@ pub(super) struct Exposure {
     disc_copies: BTreeMap<(TableId, Host), DiscCopy>,
     /// A copy that is further behind cannot be continued from every log.
     purged: u64,
+    /// No table counts as exposed before this time.
+    begins_ms: u64,
 }
 
 /// A copy that the schema puts on a disk.
@@ -33,6 +35,16 @@ struct DiscCopy {
 }
 
 impl Exposure {
+    /// A recovery stops all nodes, and yet may lose only what its advice has warned of.
+    pub(super) fn during_recovery() -> Self {
+        Self { begins_ms: u64::MAX, ..Self::default() }
+    }
+
+    /// The recovered cluster has another log, and its disc copies do not count as saved yet.
+    pub(super) fn after_recovery(now_ms: u64) -> Self {
+        Self { begins_ms: now_ms + 2 * SAVING_MS, ..Self::default() }
+    }
+
     /// The tables that are exposed now.
     pub(super) fn look(&mut self, stage: &FleetState) -> Vec<Arc<Table>> {
         let mut voters: Vec<Arc<View>> = Vec::new();
@@ -46,6 +58,10 @@ impl Exposure {
                 voters.push(view);
             }
         }
+        if stage.world.now_ms() < self.begins_ms {
+            return Vec::new();
+        }
+
         let is_safe = |id: TableId| {
             // A table that a voter does not know yet reaches it by the log.
             let has_it = |view: &&Arc<View>| {

@@ -7,6 +7,7 @@
 //! | `driver.rs` | when requests are sent, and which faults may happen beside them |
 //! | `session.rs`, `requests.rs`, `records.rs` | one request at one node, with its random arguments |
 //! | `model.rs`, `exposure.rs` | which records must be there, and when the promises allow a loss |
+//! | `advice.rs`, `recovery.rs` | the commands that the status advises, with a quorum and without |
 //! | `deployments.rs` | programs of two record versions that come and go, and their expiring records |
 //! | `badges.rs`, `index_oracle.rs` | a table whose stored indexes are switched and rebuilt, and the entries that each index must have |
 //! | `lease_oracle.rs` | leases that outlast writes and checkpoints, and the records that each must read |
@@ -27,11 +28,11 @@ mod kind;
 mod lease_oracle;
 mod model;
 mod records;
+mod recovery;
 mod requests;
 mod session;
 mod swarm;
 
-pub(super) use advice::last_resort;
 pub(super) use badges::prepare_badges;
 pub(super) use driver::Operator;
 pub(super) use held_tables::{hold_only_list, with_list};

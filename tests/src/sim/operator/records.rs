@@ -143,6 +143,17 @@ impl Session {
         Ok(())
     }
 
+    /// Puts one record into each table that this node holds.
+    #[cfg(test)]
+    pub(in crate::sim) async fn put_everywhere(self) -> Attempt {
+        for family in FAMILIES {
+            for table in self.tables(family).await? {
+                self.put(family, &table, false).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// The handle has to follow what other commands do to its table meanwhile.
     async fn put_remotely(&self, family: Family, table: &TableRef) -> Attempt {
         self.require_cluster()?;

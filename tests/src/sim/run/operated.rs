@@ -43,9 +43,7 @@ impl Run {
         if random.once_in(2) {
             self.test_the_status(&swarm, &mut random)?;
         }
-        if !self.heals()? {
-            return self.check_lost_quorum();
-        }
+        self.heal()?;
         if swarm.has_slow_disks() {
             self.keep_a_leader()?;
             for host in self.hosts() {
@@ -61,6 +59,11 @@ impl Run {
         if swarm.diskless().is_none() && (random.once_in(3) || self.only_disks_of_a_table().is_some()) {
             self.restart_unevenly(&mut random)?;
         }
+        self.end_with_operator()
+    }
+
+    /// Checks the clients' tables, and then the operator's tables.
+    pub(super) fn end_with_operator(&mut self) -> Result<(), String> {
         self.end()?;
         for host in self.hosts() {
             self.command(host, |session| probe(session.node, 1))?
@@ -72,11 +75,11 @@ impl Run {
         self.pass(LOOK_EVERY_MS)
     }
 
-    fn hosts(&self) -> std::ops::Range<Host> {
+    pub(super) fn hosts(&self) -> std::ops::Range<Host> {
         0..self.stage.world.machines().len()
     }
 
-    fn form_for(&mut self, swarm: &Swarm, random: &mut Random) -> Result<(), String> {
+    pub(super) fn form_for(&mut self, swarm: &Swarm, random: &mut Random) -> Result<(), String> {
         if let Some(host) = swarm.diskless() {
             self.stage.world.machine(host).is_diskless = true;
         }
