@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use parking_lot::Mutex;
+use tabularaft_engine::base::text::joined;
 use tabularaft_schema::{NodeId, TableName};
 use tokio::sync::Notify;
 
@@ -41,6 +42,22 @@ pub(crate) struct Rejoins {
     pub(crate) failures: u32,
     /// The error of the last such attempt.
     pub(crate) last_error: Option<String>,
+    /// See [`NodeDetails::emptied_by_rejoin`](crate::admin::NodeDetails::emptied_by_rejoin).
+    pub(crate) emptied: Vec<TableName>,
+}
+
+impl Rejoins {
+    /// A join or a rejoin has succeeded, and has given up the records of these ram tables.
+    pub(crate) fn note_join(&mut self, emptied: Vec<TableName>) {
+        if !emptied.is_empty() {
+            tracing::warn!(
+                tables = %joined(&emptied, ", "),
+                "the rejoin has discarded the records of ram tables, which restart empty unless another member has them"
+            );
+        }
+        self.last_error = None;
+        self.emptied = emptied;
+    }
 }
 
 impl MembershipState {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::StartError;
+use tabularaft_engine::replica::{Replica, waiting};
 use tabularaft_store::{DataDir, Retired};
 
 use super::shared::NodeShared;
@@ -59,6 +60,20 @@ pub(crate) async fn expire(node: Weak<NodeShared>) {
     while folders.wait_for(|folders| !folders.is_empty()).await.is_ok() {
         runtime::sleep(SWEEP_EVERY).await;
         let Some(node) = node.upgrade() else { return };
-        let _ = runtime::blocking(move || node.storage.sweep_discarded()).await;
+        let is_in_the_way = node.replica().is_some_and(|replica| awaits_room(&replica));
+
+        let sweep = move || {
+            if is_in_the_way {
+                node.storage.make_room();
+            }
+            node.storage.sweep_discarded();
+        };
+        let _ = runtime::blocking(sweep).await;
     }
+}
+
+/// Whether a snapshot or the copy of a table does not fit on the volume.
+fn awaits_room(replica: &Replica) -> bool {
+    replica.raft().is_some_and(|raft| raft.why_no_snapshot().is_some())
+        || !waiting::without_room(replica).is_empty()
 }

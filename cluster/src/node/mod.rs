@@ -17,6 +17,7 @@ pub(crate) mod lifecycle;
 mod missing_files;
 pub(crate) mod readiness;
 pub(crate) mod reason;
+pub(crate) mod room_for_copies;
 pub(crate) mod running;
 pub(crate) mod shared;
 pub(crate) mod shutdown_hooks;

@@ -1,6 +1,5 @@
 //! The joiner's side of the reboot cycle.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use tabularaft_engine::rpc::leader::{LeaderClient, LeaderError};
 use tabularaft_engine::rpc::member_outcome::{Joined, RemoveOptions};
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transport::Lane;
-use tabularaft_schema::{NodeId, TableId};
+use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
 use super::copy_hooks::{self, Copies, WantedCopies};
@@ -25,11 +24,11 @@ use super::export_tables::LocalData;
 use super::former_state::Former;
 use super::join_peer::JoinPeer;
 use super::join_request::{Welcome, check};
-use super::last_copy;
+use super::last_copy::{self, RejoinFacts};
 use super::local_records::{self, GivenUp};
 use crate::data::ddl::boot_tables;
 use crate::membership::changes::incarnation::{open_replica, start_member_tasks};
-use crate::membership::standing::old_files;
+use crate::membership::standing::old_files::{self, FilesFate};
 use crate::membership::standing::removal_watch::other_members;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::reason::Reason;
@@ -60,8 +59,7 @@ struct Joining {
     copies: WantedCopies,
     reason: Reason,
     local_data: LocalData,
-    /// The tables of this cluster that the node has on disk, if it rejoins.
-    on_disk: BTreeSet<TableId>,
+    rejoin: RejoinFacts,
 }
 
 /// The node's former data, until the join is decided.
@@ -69,10 +67,7 @@ struct Joining {
 struct RetiredFiles {
     /// `None` without a disk.
     retired: Option<Retired>,
-    /// Whether the files have records that the cluster may lack.
-    has_records: bool,
-    /// See `standing/old_files.rs`.
-    are_old: bool,
+    fate: FilesFate,
 }
 
 impl Joining {
@@ -122,13 +117,13 @@ pub(crate) fn join_cluster<'a>(
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
             return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
         }
-        let (on_disk, copies) = tokio::join!(
+        let (rejoin, copies) = tokio::join!(
             check_own_data(node, peer, reason, local_data),
             wanted_copies(node, &welcome.leader, peer, declared)
         );
-        let on_disk = on_disk?;
+        let rejoin = rejoin?;
         let copies = copies?;
-        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, local_data, on_disk };
+        let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, local_data, rejoin };
         let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
             let joined = run_join(&node, joining).await;
@@ -139,13 +134,12 @@ pub(crate) fn join_cluster<'a>(
     })
 }
 
-/// Returns the tables of the cluster that the node has on disk.
 async fn check_own_data(
     node: &Arc<NodeShared>,
     peer: &str,
     reason: Reason,
     local_data: LocalData,
-) -> Result<BTreeSet<TableId>, JoinError> {
+) -> Result<RejoinFacts, JoinError> {
     if reason == Reason::Rejoin {
         return last_copy::check_rejoin(node, peer).await;
     }
@@ -153,7 +147,7 @@ async fn check_own_data(
     // Only a courtesy, which spares the hooks and the restart: the replica still takes writes.
     local_records::check(node, local_data)?;
     last_copy::check_join(node, peer).await?;
-    Ok(BTreeSet::new())
+    Ok(RejoinFacts::default())
 }
 
 async fn wanted_copies(
@@ -173,12 +167,12 @@ async fn wanted_copies(
 async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, JoinError> {
     let reason = joining.reason;
     node.lifecycle.prepare(reason).await.map_err(|HookFailed { hook, why }| JoinError::Hook { hook, why })?;
-    // A node that rejoins its own cluster discards nothing: the cluster has all that it had.
+    // A node that rejoins its own cluster asks no operator: it keeps the files that the cluster may lack.
     let given_up = match reason {
         Reason::Rejoin => Ok(GivenUp::default()),
         _ => local_records::give_up(node, joining.local_data).await,
     };
-    let are_old = old_files::are_kept(node, reason);
+    let fate = old_files::fate(node, reason, joining.rejoin.history.as_ref()).await;
     let former = Former::stop(node).await;
     if reason == Reason::Rejoin {
         former.release_memory();
@@ -188,7 +182,8 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
         let retired = former.retire(node, reason).await;
         let retired = retired.map_err(|error| rolled_back("moving local data away", &error))?;
         node.lifecycle.emit(Lifecycle::Retired);
-        let retired = RetiredFiles { retired, has_records: has_records_on_disk, are_old };
+        let fate = if has_records_on_disk { fate.max(FilesFate::Discarded) } else { fate };
+        let retired = RetiredFiles { retired, fate };
         let replica = join_as_learner(node, &joining, &retired).await?;
         Ok((retired, replica, exported))
     };
@@ -205,7 +200,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
                 let _ = commit_join(node, &retired).await;
             }
             node.membership.formation.note_membership_change();
-            node.membership.rejoins.lock().last_error = None;
+            node.membership.rejoins.lock().note_join(joining.rejoin.emptied);
             // The hooks have run without an error when the peer was asked.
             if let Some(wanted) = boot_tables::wanted(node).ok().filter(|wanted| !wanted.is_empty()) {
                 // The join cannot be undone any more, so a refusal is only in the log and the status.
@@ -325,11 +320,11 @@ async fn has_leader(replica: &Replica, members: &[String]) -> bool {
 
 /// From now on the node is this member for good: its former data is never restored.
 async fn commit_join(node: &Arc<NodeShared>, retired: &RetiredFiles) -> Result<(), JoinError> {
-    let RetiredFiles { retired, has_records, are_old } = retired.clone();
-    let decided = on_disk(node, move |node| match has_records {
-        _ if are_old => old_files::keep(&node.storage, retired.as_ref()),
-        true => node.storage.discard_records(retired.as_ref()),
-        false => node.storage.discard(retired.as_ref()),
+    let RetiredFiles { retired, fate } = retired.clone();
+    let decided = on_disk(node, move |node| match fate {
+        FilesFate::Kept => old_files::keep(&node.storage, retired.as_ref()),
+        FilesFate::Discarded => node.storage.discard_records(retired.as_ref()),
+        FilesFate::Deleted => node.storage.discard(retired.as_ref()),
     })
     .await;
     decided.map_err(|error| rolled_back("discarding local data", &error))
@@ -419,7 +414,7 @@ async fn assign_identity_and_copy_tables(
     // The pool completes this dial during the copy. The next step needs the connection.
     let _ = replica.peers.connect(&joining.welcome.leader, Lane::Calls, None).now_or_never();
     let fetch = async {
-        super::join_copy::fetch(node, &replica, sources, at, &joining.on_disk)
+        super::join_copy::fetch(node, &replica, sources, at, &joining.rejoin.on_disk)
             .await
             .map_err(|error| failed(&error))
     };

@@ -8,6 +8,7 @@ use tabularaft_engine::base::backoff::Backoff;
 use tabularaft_engine::base::progress_deadline::ProgressDeadline;
 use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::text::joined;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::Peers;
 use tabularaft_engine::rpc::error::PeerError;
@@ -17,7 +18,9 @@ use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LogIndex, Staging, StoreError};
 
+use crate::membership::roster::standing::absolute;
 use crate::node::lifecycle::Lifecycle;
+use crate::node::room_for_copies::MadeRoom;
 use crate::node::shared::NodeShared;
 
 /// How long no member may be of use, as while the only one restarts.
@@ -27,8 +30,35 @@ const ANSWER_MS: u64 = 2_000;
 /// How many copies may break off.
 const BROKEN_MAX: u32 = 8;
 
-/// Copies all tables as of one index from `at` on.
+/// Copies all tables as of one index from `at` on. Discarded files give way to the copy, and the error names the old files that do not.
 pub(super) async fn fetch(
+    node: &Arc<NodeShared>,
+    replica: &Replica,
+    sources: &[String],
+    at: LogIndex,
+    on_disk: &BTreeSet<TableId>,
+) -> Result<Staging, String> {
+    loop {
+        let no_room = match fetch_from_any(node, replica, sources, at, on_disk).await {
+            Err(no_room @ CopyError::NoRoom(_)) => no_room,
+            fetched => return fetched.map_err(|error| error.to_string()),
+        };
+
+        let node = Arc::clone(node);
+        match runtime::blocking(move || node.storage.make_room()).await {
+            Ok(MadeRoom::FolderDeleted) => {}
+            Ok(MadeRoom::NothingToDelete { old_files }) if !old_files.is_empty() => {
+                return Err(format!(
+                    "{no_room}; these folders hold old files, which only you delete: {}",
+                    joined(old_files.iter().map(|folder| absolute(folder)), ", ")
+                ));
+            }
+            _ => return Err(no_room.to_string()),
+        }
+    }
+}
+
+async fn fetch_from_any(
     node: &NodeShared,
     replica: &Replica,
     sources: &[String],

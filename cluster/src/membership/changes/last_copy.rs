@@ -6,28 +6,46 @@ use tabularaft_engine::error::JoinError;
 use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transfer::{CopyError, copies_on_disk};
-use tabularaft_schema::TableId;
+use tabularaft_schema::{TableId, TableName};
+use tabularaft_store::{TableView, View};
 
 use crate::membership::roster::details::Reported;
 use crate::membership::standing::history::other_side::{HistoryAnswer, OtherSide};
+use crate::membership::standing::history::summary::HistorySummary;
 use crate::membership::standing::node_standing::NodeStanding;
+use crate::membership::standing::old_files::{has_disk_copy, has_diverged};
 use crate::node::shared::NodeShared;
 
-/// Before a node replaces its data by that of `peer` in the same cluster: the tables that it has on disk.
+/// What a node has learned before it replaces its data. Empty unless the node rejoins its own cluster.
+#[derive(Default)]
+pub(super) struct RejoinFacts {
+    /// The tables of the cluster that the node has on disk.
+    pub(super) on_disk: BTreeSet<TableId>,
+    /// `None` from releases up to 0.1.4.
+    pub(super) history: Option<HistorySummary>,
+    /// The ram tables whose records the node gives up, although the cluster has lost them.
+    pub(super) emptied: Vec<TableName>,
+}
+
+/// Before a node replaces its data by that of `peer` in the same cluster.
 ///
 /// # Errors
 ///
 /// The peer runs on old files, or has not loaded one of the tables. The copy checks the tables again, but by then the
 /// node has lost its id.
-pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<BTreeSet<TableId>, JoinError> {
-    let Some(replica) = node.replica() else { return Ok(BTreeSet::new()) };
+pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<RejoinFacts, JoinError> {
+    let Some(replica) = node.replica() else { return Ok(RejoinFacts::default()) };
     let answers = tokio::join!(ask(node, peer, &Call::Describe), OtherSide::ask_without_id(node, peer));
     let (Ok(Answer::Describe(theirs)), Some(history)) = answers else {
         return Err(JoinError::NotReady(format!("{peer} does not say which tables it has")));
     };
 
-    if let HistoryAnswer::Told(other) = history
-        && other.history.is_older_than_that_of(&replica, NodeStanding::of(node).has_old_files())
+    let history = match history {
+        HistoryAnswer::Told(other) => Some(other.history),
+        HistoryAnswer::OlderRelease => None,
+    };
+    if let Some(history) = &history
+        && history.is_older_than_that_of(&replica, NodeStanding::of(node).has_old_files())
     {
         return Err(JoinError::NotReady(format!(
             "{peer} lacks changes of the members that this node has; if {peer} runs on restored files, stop that node"
@@ -41,7 +59,19 @@ pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<BTreeS
         let why = CopyError::WouldLoseCopy { address: peer.to_owned(), table: copy.def().name.clone() };
         return Err(JoinError::NotReady(why.to_string()));
     }
-    Ok(on_disk)
+
+    // The voters lose entries only together with their memory, and they take no copy from a node that has those entries.
+    let has_diverged = has_diverged(&NodeStanding::of(node), &replica, history.as_ref());
+    let is_lost = |id| has_diverged || theirs.tables.iter().any(|held| held.id == id && held.loading);
+    let emptied = view.tables().filter(|copy| has_records_only_in_memory(&view, copy) && is_lost(copy.id()));
+    Ok(RejoinFacts { on_disk, history, emptied: emptied.map(|copy| copy.def().name.clone()).collect() })
+}
+
+/// Whether the copy has records of the application, and no member has the table on disk.
+fn has_records_only_in_memory(view: &View, copy: &TableView) -> bool {
+    let def = copy.def();
+    let is_ram_table = view.schema().table_by_id(copy.id()).is_some_and(|table| !has_disk_copy(table));
+    is_ram_table && copy.is_ready() && !copy.is_empty() && !def.is_system() && !def.options.local_content
 }
 
 /// Refuses a node without the cluster's data the place of a member whose disk a table waits for. Its volume may

@@ -195,6 +195,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         can_vote: Some(verdict.why_out_of_raft().is_none()),
         last_error,
         discarded: node.storage.discarded_folders.borrow().iter().map(|folder| absolute(folder)).collect(),
+        emptied_by_rejoin: node.membership.rejoins.lock().emptied.clone(),
         ..NodeDetails::unknown(node.name.clone())
     };
     let cluster_level = replica.map(|replica| replica.store.view().system().feature_level());

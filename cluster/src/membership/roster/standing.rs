@@ -155,7 +155,7 @@ fn lack_of_room(node: &NodeShared, copy: &TableView) -> Option<String> {
 }
 
 /// The operator has another working directory than the node.
-pub(super) fn absolute(path: &Path) -> String {
+pub(crate) fn absolute(path: &Path) -> String {
     // It would differ between two runs of a seed.
     let absolute = std::path::absolute(path).ok().filter(|_| !simulation::is_running());
     absolute.as_deref().unwrap_or(path).display().to_string()

@@ -88,6 +88,10 @@ pub struct NodeDetails {
     /// The folders in which it [keeps](crate::NodeBuilder::keep_discarded_days) the records that a join has discarded.
     #[serde(default)]
     pub discarded: Vec<String>,
+    /// The ram tables whose records it has given up in its last rejoin, although the voters had lost those records. Such a table
+    /// has restarted empty, unless another member could give its copy. The list is empty again after a restart.
+    #[serde(default)]
+    pub emptied_by_rejoin: Vec<TableName>,
 }
 
 impl StatusDetails {
@@ -124,6 +128,7 @@ impl NodeDetails {
             expected_on_disk: Vec::new(),
             held_tables: None,
             discarded: Vec::new(),
+            emptied_by_rejoin: Vec::new(),
         }
     }
 }

@@ -8,10 +8,10 @@
 //! | The machine has crashed, and the log may lack acknowledged entries. | The identity file has another boot id and no clean end (`node/storage.rs`). | The node stays out of Raft, and rejoins under a new id. If no sound majority is left, all voters start together (`crash_rejoin.rs`). |
 //! | The same, and the leader commits nothing without this node. | The majority stands still for some seconds (`stalled_leader.rs`). | The node follows under its old id, and votes only for a log that lacks nothing. |
 //! | The disk is full or has failed. | A write or a sync fails (`disk_recovery.rs`). | The node leaves Raft, and opens its data again. After a failed sync, the node continues as after a crash. |
-//! | The files are an older copy of the node's own files. | A member knows a later start, or more acknowledgements (`incarnation_check.rs`, `engine/raft/restored_log.rs`). | The node continues as after a crash, gives no vote in the terms that it may have forgotten, and keeps the files. |
+//! | The files are an older copy of the node's own files. | A member knows a later start, or more acknowledgements (`incarnation_check.rs`, `engine/raft/restored_log.rs`). | The node continues as after a crash, gives no vote in the terms that it may have forgotten, and keeps the files unless they are a learner's and only lag. |
 //! | The same, and the files make the node a majority. | A peer has another history (`history/`). | The node stops for its old files. A sole voter that has accepted no write rejoins. Otherwise an operator chooses the history. |
 //! | The files are a copy, and the original runs. | A member reaches the original (`incarnation_check.rs`). | The node is refused, and keeps the files (`not_member.rs`). |
-//! | The node has applied entries that all voters have lost. | A leader's entries contradict the applied entries (`engine/raft/divergence.rs`). | The node takes no entries, and rejoins under a new id (`diverged_copy.rs`). |
+//! | The node has applied entries that all voters have lost. | A leader's entries contradict the applied entries (`engine/raft/divergence.rs`). | The node takes no entries, and rejoins under a new id (`diverged_copy.rs`). The node keeps the files if they may have a lost disk write (`old_files.rs`). |
 //! | The cluster has removed the node. | The node's own log or a member says so (`removal_watch.rs`). | The node rejoins if the cluster knows the node under a later id, or with autoheal. Otherwise the node only serves reads. |
 //!
 //! # Invariants

@@ -16,6 +16,7 @@ mod interrupted_rejoins;
 mod joint_starts;
 mod kept_indexes;
 pub(crate) mod last_copies;
+mod learner_files;
 pub(crate) mod local_tables;
 pub(crate) mod log_lines;
 mod log_purge;

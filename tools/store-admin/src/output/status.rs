@@ -28,6 +28,13 @@ pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> St
                 escaped(folder)
             ));
         }
+        for table in details.node(&node.name).iter().flat_map(|node| &node.emptied_by_rejoin) {
+            text.push_str(&format!(
+                "note: {}: its rejoin has discarded the records of the ram table {table}, which has restarted empty unless \
+                 another member had them\n",
+                node.name
+            ));
+        }
         if let Some(view) = details.node(&node.name).and_then(|node| node.oldest_view.as_ref()) {
             let (name, at, age) = (&node.name, view.log_index, duration(Duration::from_millis(view.held_ms)));
             text.push_str(&format!(

@@ -15,5 +15,6 @@ pub(crate) mod comparison;
 pub(crate) mod other_leader;
 pub(crate) mod other_side;
 pub(crate) mod summary;
+pub(crate) mod term_bounds;
 mod verdict;
 mod yielding;

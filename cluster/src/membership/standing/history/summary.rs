@@ -1,4 +1,4 @@
-//! What a node tells its peers of its history. It names only entries that a majority has synced.
+//! What a node tells its peers of its history. Only entries that a majority has synced prove another history.
 
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::runtime;
@@ -6,6 +6,8 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Incarnation, Position, batch_needs_sync};
+
+use super::term_bounds::TermBounds;
 
 /// How far back the log is searched for a synced entry, if this incarnation has applied none.
 const SEARCH_ENTRIES_MAX: usize = 4_096;
@@ -23,6 +25,9 @@ pub(crate) struct HistorySummary {
     pub(super) next_node_id: NodeId,
     /// The members, and the members that were removed last.
     pub(super) nodes: Vec<NodeHistory>,
+    /// Of the applied entries, which need not be synced.
+    #[serde(default)]
+    pub(crate) term_bounds: TermBounds,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -46,7 +51,7 @@ pub(super) enum StartRecord {
 
 impl HistorySummary {
     /// Without `last_synced`, which only a peer needs.
-    pub(super) fn of(replica: &Replica) -> Self {
+    pub(crate) fn of(replica: &Replica) -> Self {
         let view = replica.store.view();
         let system = view.system();
         let members =
@@ -67,6 +72,7 @@ impl HistorySummary {
             feature_level: system.feature_level(),
             next_node_id: system.next_node_id,
             nodes: nodes.collect(),
+            term_bounds: TermBounds::of(&replica.log, view.applied_index().0),
         }
     }
 
@@ -106,7 +112,7 @@ impl HistorySummary {
         self.lacks_member_change_of(&own) && (self.voters < own.voters || !has_old_files)
     }
 
-    fn lacks_member_change_of(&self, other: &Self) -> bool {
+    pub(crate) fn lacks_member_change_of(&self, other: &Self) -> bool {
         other.next_node_id > self.next_node_id
             || other
                 .nodes
