@@ -114,6 +114,12 @@ impl View {
         self.cluster.outcome(request)
     }
 
+    /// The highest sequence number of the incarnation in the exactly-once window.
+    #[doc(hidden)]
+    pub fn newest_request_of(&self, incarnation: crate::data_dir::incarnation::Incarnation) -> Option<u64> {
+        self.cluster.newest_request_of(incarnation)
+    }
+
     /// The copy of a table; `None` if this node holds none.
     pub fn table(&self, id: TableId) -> Option<&Arc<TableView>> {
         self.tables.get(id)

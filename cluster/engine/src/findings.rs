@@ -7,10 +7,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use tabularaft_schema::NodeId;
-use tabularaft_store::Position;
+use tabularaft_store::{Incarnation, Position, View};
 use tokio::sync::watch;
 
 use crate::base::simulation::{self, Mutation};
+use crate::rollback::exchanges::Exchanges;
+use crate::rollback::request_numbers::RequestNumbers;
+use crate::rollback::{Proof, Rollback};
 
 #[derive(Default)]
 pub struct Findings {
@@ -24,6 +27,11 @@ pub struct Findings {
     pub uncompared: watch::Sender<Vec<NodeId>>,
     /// The leader whose entries contradict what this node has applied; see `raft/divergence.rs`.
     pub contradicted_by: watch::Sender<Option<NodeId>>,
+    /// The first proof that this incarnation, or the files on which it began, have gone back in time.
+    rollback: watch::Sender<Option<Rollback>>,
+    /// What such a proof is compared with.
+    pub(crate) exchanges: Exchanges,
+    pub(crate) request_numbers: RequestNumbers,
     /// Why the node was no member when the incarnation began.
     pub(crate) removal: OnceLock<String>,
 }
@@ -57,5 +65,27 @@ impl Findings {
     /// While a position is required, this node must not become a candidate, because a candidate votes for itself.
     pub(crate) fn allows_candidacy(&self) -> bool {
         self.required_log.lock().is_none()
+    }
+
+    pub(crate) fn note_rollback(&self, rollback: Rollback) {
+        if !simulation::has(Mutation::RollbacksUnnoticed) {
+            self.rollback.send_if_modified(|first| first.is_none() && first.replace(rollback).is_none());
+        }
+    }
+
+    pub(crate) fn is_rolled_back(&self) -> bool {
+        self.rollback.borrow().is_some()
+    }
+
+    pub fn rollback(&self) -> watch::Receiver<Option<Rollback>> {
+        self.rollback.subscribe()
+    }
+
+    /// Notes a rollback if the view has a request that this incarnation has not made.
+    pub(crate) fn check_request_numbers(&self, view: &View, own: Incarnation) {
+        if self.request_numbers.is_overtaken_in(view, own) {
+            let term = view.applied().map_or(0, |applied| applied.term);
+            self.note_rollback(Rollback { proof: Proof::RequestNumber, term, witness: None });
+        }
     }
 }

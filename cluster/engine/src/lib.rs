@@ -21,6 +21,7 @@ pub mod error;
 pub mod findings;
 pub mod raft;
 pub mod replica;
+pub mod rollback;
 pub mod rpc;
 pub mod system;
 pub mod transfer;

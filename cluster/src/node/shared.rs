@@ -160,6 +160,8 @@ impl NodeShared {
     }
 
     pub(crate) fn set_replica(&self, replica: &Arc<Replica>) {
+        self.transport.witness.set(Arc::downgrade(replica) as _);
+
         // In this order, so that a read finds one of the two.
         self.replica.store(Some(Arc::clone(replica)));
         self.former_replica.store(None);

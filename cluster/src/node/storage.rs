@@ -302,7 +302,8 @@ impl NodeStorage {
             log: former.log.clone(),
             storage: former.storage.clone(),
             incarnation: identity.incarnation(),
-            machine_crashed: false,
+            // Only after a rollback.
+            machine_crashed: identity.crash_pending,
         })
     }
 
@@ -318,12 +319,12 @@ impl NodeStorage {
 
     /// Marks a clean end: everything that was acknowledged is on disk.
     pub(crate) fn end_incarnation(&self) {
-        self.change_on_disk(Identity::end_incarnation);
+        self.change(|identity| identity.clean_shutdown = true);
     }
 
     /// Notes that the node may vote again after a crash of its machine.
     pub(crate) fn clear_crash(&self) {
-        self.change_on_disk(Identity::clear_crash);
+        self.change(|identity| (identity.crash_pending, identity.outdated) = (false, None));
     }
 
     /// Notes that this node continues alone, as a new cluster. Entries that it may have lost no longer matter,
@@ -381,14 +382,6 @@ impl NodeStorage {
     pub(crate) fn mark_removed(&self, reason: String) {
         let removal = Removal { at_unix_ms: runtime::unix_ms(), reason };
         self.change(|identity| identity.removed = Some(removal));
-    }
-
-    fn change_on_disk(&self, change: fn(&mut Identity, &DataDir) -> Result<(), IdentityError>) {
-        if let (Some(dir), Some(identity)) = (self.dir(), self.identity.lock().as_mut())
-            && let Err(error) = change(identity, &dir)
-        {
-            tracing::error!(%error, "the identity file was not written");
-        }
     }
 
     fn change(&self, change: impl FnOnce(&mut Identity)) {

@@ -33,6 +33,7 @@ use crate::membership::standing::history::comparison;
 use crate::membership::standing::incarnation_check::IncarnationCheck;
 use crate::membership::standing::node_standing::NodeStanding;
 use crate::membership::standing::removal_watch::RemovalWatch;
+use crate::membership::standing::rollback::{self, RequestNumberCheck};
 use crate::membership::standing::{disk_recovery, diverged_copy};
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
@@ -42,7 +43,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 37] = [
+const TASKS: [(&str, When, Run); 39] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica)),
     ("log purge", When::Raft, |_, replica| background::log_purge(replica)),
     ("unsaved copies", When::Raft, |_, replica| background::unsaved_copies(replica)),
@@ -63,6 +64,8 @@ const TASKS: [(&str, When, Run); 37] = [
     ("migrations", When::Leading, |_, replica| background::migrations(replica)),
     ("admissions", When::Raft, |node, replica| run(Admissions::new(node), replica)),
     ("feature level", When::Raft, |node, replica| run(LevelOnDisk(node), replica)),
+    ("rollback", When::Raft, rollback::watch),
+    ("request numbers", When::Raft, |_, replica| run(RequestNumberCheck, replica)),
     ("histories", When::Raft, comparison::run),
     ("removal", When::Member, |node, replica| run(RemovalWatch::new(node), replica)),
     ("incarnation check", When::Member, |node, replica| run(IncarnationCheck::of_member(node), replica)),

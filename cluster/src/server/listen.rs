@@ -7,12 +7,13 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::error::StartError;
-use tabularaft_engine::raft::RaftSession;
+use tabularaft_engine::raft::{RaftSender, RaftSession};
 use tabularaft_engine::rpc::client;
 use tabularaft_engine::transfer::BulkSession;
 use tabularaft_engine::transport::fault_log::{FaultLog, PeerFaults};
 use tabularaft_engine::transport::{
     Admission, Hello, Lane, Listener, Peer, PeerIdentity, Refusal, Role, Session, SessionFactory,
+    TransportConfig,
 };
 use tabularaft_schema::NodeName;
 use tabularaft_store::feature_level;
@@ -53,7 +54,7 @@ pub(crate) async fn listen(
         JoinChecks::new(config, transport, &builder.join_checks).map_err(StartError::Configuration)?;
     let runtimes = &builder.transport.runtimes;
     let admission = Arc::new(PeerAdmission { executor: runtimes.own.clone(), ..PeerAdmission::default() });
-    let transport = transport.clone();
+    let transport = TransportConfig { witness: Arc::default(), ..transport.clone() };
     let listener =
         Listener::bind(&builder.listen, transport.clone(), admission.clone(), admission.clone()).await?;
     let listen_address = listener.local_addr();
@@ -232,7 +233,8 @@ impl SessionFactory for PeerAdmission {
         match peer.lane {
             Lane::Raft | Lane::Heartbeats => {
                 let raft = move || replica().and_then(|replica| replica.raft().cloned());
-                Box::new(RaftSession::open(&self.executor, peer.lane, faults, Box::new(raft)))
+                let sender = RaftSender { incarnation: peer.identity.incarnation, lane: peer.lane };
+                Box::new(RaftSession::open(&self.executor, sender, faults, Box::new(raft)))
             }
             Lane::Services => Box::new(ServicesSession::open(node, peer.identity.name)),
             Lane::Bulk => Box::new(BulkSession::open(self.executor.clone(), replica)),

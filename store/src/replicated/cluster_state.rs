@@ -64,6 +64,13 @@ impl ClusterState {
         self.applied = Some(position);
     }
 
+    pub(crate) fn newest_request_of(
+        &self,
+        incarnation: crate::data_dir::incarnation::Incarnation,
+    ) -> Option<u64> {
+        self.windows.newest_of(incarnation)
+    }
+
     /// The outcome of a request, as far as it is remembered.
     pub(crate) fn outcome(&self, request: &RequestId) -> Seen {
         match self.system.may_write(&request.incarnation) {

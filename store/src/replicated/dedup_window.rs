@@ -64,8 +64,17 @@ impl Outcome {
 
 impl Windows {
     pub(crate) fn outcome(&self, request: &RequestId) -> Seen {
-        let window = self.place_of(request.incarnation).ok().and_then(|place| self.by_incarnation.get(place));
-        window.map_or(Seen::No, |(_, window)| window.outcome(request.sequence))
+        self.window_of(request.incarnation).map_or(Seen::No, |window| window.outcome(request.sequence))
+    }
+
+    /// The highest sequence number of the incarnation whose outcome is remembered.
+    pub(crate) fn newest_of(&self, incarnation: Incarnation) -> Option<u64> {
+        let (_, chunk) = self.window_of(incarnation)?.chunks.back()?;
+        chunk.back().map(|(sequence, _)| *sequence)
+    }
+
+    fn window_of(&self, incarnation: Incarnation) -> Option<&Window> {
+        self.by_incarnation.get(self.place_of(incarnation).ok()?).map(|(_, window)| window)
     }
 
     /// Records the outcome of a request at log index `index`.

@@ -20,9 +20,10 @@ use super::{durability, log_output, old_files, on_call, restores, shard_losses, 
 type TrialWithBug = fn(u64, Option<Mutation>) -> Result<Figures, String>;
 
 /// The trials that have bugs of their own to find.
-const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 6] = [
+const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 7] = [
     (&on_call::BUGS, on_call::run_with),
     (&old_files::BUGS, old_files::run_with),
+    (&old_files::rollbacks::BUGS, old_files::rollbacks::run_with),
     (&durability::BUGS, durability::run_with),
     (&shards::BUGS, shards::run_with),
     (&shard_losses::BUGS, shard_losses::run_with),

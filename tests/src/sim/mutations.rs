@@ -51,6 +51,7 @@ pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
         .chain(OPERATOR_MUTATIONS)
         .chain(super::durability::BUGS)
         .chain(super::old_files::BUGS)
+        .chain(super::old_files::rollbacks::BUGS)
         .chain(super::on_call::BUGS)
         .chain(super::shards::BUGS)
         .chain(super::shard_losses::BUGS)

@@ -133,6 +133,8 @@ pub enum Mutation {
     CrashedVoterTrusted,
     /// A copy is taken from a member outside Raft, whichever entries that member has applied.
     SourceHistoryUnchecked,
+    /// A process whose machine has returned to a snapshot with its memory continues as if nothing had happened.
+    RollbacksUnnoticed,
 }
 
 struct Simulation {

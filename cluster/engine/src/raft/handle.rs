@@ -32,6 +32,7 @@ use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
 use crate::error::ReadError;
 use crate::findings::Findings;
+use crate::rollback::{Proof, Rollback};
 
 /// How long a purge waits for a follower that still receives the entries.
 const PURGE_WAIT_MS: u64 = 1_000;
@@ -184,15 +185,14 @@ impl RaftHandle {
 
     /// Compares the log with what this node has acknowledged to the leader, before it takes the leader's message.
     pub(super) fn check_log(&self, term: u64, acknowledged: Option<Position>) {
-        self.restored_log.note_leader(term, acknowledged);
-        if self.outdated_in().is_some() {
-            self.campaigns(false);
+        if self.restored_log.has_forgotten(term, acknowledged) {
+            self.findings.note_rollback(Rollback { proof: Proof::AcknowledgedEntry, term, witness: None });
         }
     }
 
-    /// The term of the leader to which this node has acknowledged more entries than it started with.
-    pub fn outdated_in(&self) -> Option<u64> {
-        self.restored_log.outdated_in()
+    /// Whether a peer has proved that this node has gone back in time. The node then takes no part in Raft.
+    pub(crate) fn is_rolled_back(&self) -> bool {
+        self.findings.is_rolled_back()
     }
 
     pub fn hand_over_to(&self, node: NodeId) -> Boxed<'_, Result<(), RaftError>> {

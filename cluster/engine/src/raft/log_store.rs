@@ -107,6 +107,11 @@ pub fn sync_log(log: &RaftLog) -> Boxed<'_, io::Result<()>> {
     runtime::boxed(async move { written(|done| log.sync(done)).await })
 }
 
+/// Waits for [`RaftLog::truncate_after`]. Raft must not be running.
+pub(crate) fn truncate_log(log: &RaftLog, last: u64) -> Boxed<'_, io::Result<()>> {
+    runtime::boxed(async move { written(|done| log.truncate_after(Some(last), done)).await })
+}
+
 /// Waits for [`RaftLog::sync_every_entry`].
 pub fn sync_every_entry(log: &RaftLog) -> Boxed<'_, io::Result<()>> {
     runtime::boxed(async move { written(|done| log.sync_every_entry(done)).await })

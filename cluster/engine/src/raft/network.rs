@@ -26,14 +26,14 @@ use super::pacing::{Gate, Pacing};
 use super::snapshot::{self, Offering};
 use super::state_machine::{SnapshotData, SnapshotOf};
 use super::streams::Streams;
-use super::types::{LogId, Peer, TypeConfig, Vote};
+use super::types::{LogId, Peer, TypeConfig, Vote, position};
 use super::{codec, pipeline};
 use crate::base::logging;
 use crate::base::simulation::{self, Mutation};
 use crate::findings::Findings;
 use crate::rpc::client::Peers;
 use crate::rpc::message::GROUP;
-use crate::transport::{Connection, Lane, Order};
+use crate::transport::{Connection, Lane, Order, RolledBack};
 
 type Rpc<T> = Result<T, RPCError<TypeConfig>>;
 
@@ -115,6 +115,15 @@ impl Link {
         self.network.peers.address_of(self.target).unwrap_or_else(|| self.address.clone())
     }
 
+    /// The report for a message that names the entries up to `last`. The message must leave only after this call.
+    fn report(&self, vote: &Vote, last: Option<LogId>) -> LeaderReport {
+        let report = self.network.majority.report_for(self.target);
+
+        let (term, last) = (vote.leader_id.term, last.as_ref().map(position));
+        self.network.findings.exchanges.note_sent(self.target, term, last, report.acknowledged);
+        report
+    }
+
     async fn moved_from(&self, address: &str) {
         let mut learned = self.network.peers.learned();
         while self.address() == address && learned.changed().await.is_ok() {}
@@ -145,6 +154,9 @@ impl Link {
             }
         };
         let connection = connected.map_err(|error| unreachable(&error))?;
+        if self.network.findings.is_rolled_back() {
+            return Err(unreachable(&RolledBack));
+        }
         if !self.network.peers.is_current(connection.peer()) {
             // Neither its vote nor its acknowledgement counts.
             return Err(unreachable_because("the peer's data was restored, or copied"));
@@ -177,7 +189,7 @@ impl Link {
             entries: Vec::new(),
             leader_commit,
         };
-        let report = self.network.majority.report_for(self.target);
+        let report = self.report(&vote, None);
         let answer =
             self.call(&RaftMessage::Append { request: heartbeat.into(), report }, APPEND_IDLE_TIMEOUT).await;
         matches!(answer.and_then(|answer| append_response(answer, None, None)), Ok(Ok(_)))
@@ -228,8 +240,8 @@ impl Link {
         connection: Connection,
         request: AppendEntriesRequest<TypeConfig>,
     ) -> BoxFuture<'static, BoxFuture<'static, Rpc<AppendResult<TypeConfig>>>> {
-        append(connection, request, self.network.majority.report_for(self.target), self.delivery.attempt())
-            .boxed()
+        let report = self.report(&request.vote, span(&request).1);
+        append(connection, request, report, self.delivery.attempt()).boxed()
     }
 }
 
@@ -242,7 +254,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
         option: RPCOption,
     ) -> Rpc<AppendResult<TypeConfig>> {
         let (previous, last) = span(&rpc);
-        let report = self.network.majority.report_for(self.target);
+        let report = self.report(&rpc.vote, last);
         let answer = self.call(&RaftMessage::Append { request: rpc.into(), report }, option.hard_ttl()).await;
         let response = answer.and_then(|answer| append_response(answer, previous, last));
         self.delivery.note_heartbeat(response.as_ref().err());
@@ -327,7 +339,7 @@ impl RaftNetworkV2<TypeConfig> for Link {
             self.network.offering.clone(),
             (self.target, self.address()),
             vote,
-            self.network.majority.report_for(self.target).acknowledged,
+            self.report(&vote, last).acknowledged,
             snapshot,
         );
         tokio::select! {
@@ -376,7 +388,7 @@ async fn append(
 }
 
 /// The entry before those of the request, and the last one that the follower has once it has accepted them.
-fn span(request: &AppendEntriesRequest<TypeConfig>) -> (Option<LogId>, Option<LogId>) {
+pub(super) fn span(request: &AppendEntriesRequest<TypeConfig>) -> (Option<LogId>, Option<LogId>) {
     (request.prev_log_id, request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id))
 }
 

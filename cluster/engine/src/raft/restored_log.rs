@@ -1,53 +1,45 @@
-//! Detects at the first message of a leader that this node's log was restored from an older copy.
+//! Detects at each message of a leader that this node has acknowledged more entries than the node knows of.
 //!
-//! A start asks the members for that (`membership/standing/incarnation_check.rs`). But only the leader knows what the node has
-//! acknowledged, and it may answer too late, or have joined after the copy was made.
+//! The node then runs on restored files, or its machine has returned to a snapshot with its memory (`rollback/mod.rs`). A start
+//! asks the members for the first case (`membership/standing/incarnation_check.rs`). But only the leader knows what the node has
+//! acknowledged, and the leader may answer too late, or have joined after the copy was made.
 
 use parking_lot::Mutex;
 use tabularaft_store::Position;
 
 use crate::base::simulation::{self, Mutation};
 
-/// Compares the log that this node started with to what it has acknowledged before.
+/// Compares what this node knows of its acknowledgements with what a leader knows of them.
 pub(super) struct RestoredLogCheck {
-    /// The end of the log at the start. `None`: the log is empty, or is known to have lost entries.
-    last: Option<Position>,
-    verdict: Mutex<Verdict>,
-}
-
-#[derive(Clone, Copy)]
-enum Verdict {
-    /// Leaders of earlier terms are not checked: the node may have acknowledged more to them since its start, or a
-    /// later leader may have truncated their entries.
-    Open { from_term: u64 },
-    /// The leader of this term has shown that entries are missing.
-    Outdated { term: u64 },
+    /// Leaders of earlier terms are not checked.
+    from_term: u64,
+    /// The end of the log at the start, or the newest entry that this node has acknowledged since.
+    acknowledged: Mutex<Option<Position>>,
 }
 
 impl RestoredLogCheck {
-    /// `voted_term` is the term of the saved vote.
-    pub(super) fn new(last: Option<Position>, voted_term: u64) -> Self {
-        let last = last.filter(|_| !simulation::has(Mutation::CopiesTrusted));
-        Self { last, verdict: Mutex::new(Verdict::Open { from_term: voted_term }) }
+    /// `complete_until` is the end of the log, unless the log is empty or is known to have lost entries. `voted_term` is the
+    /// term of the saved vote.
+    pub(super) fn new(complete_until: Option<Position>, voted_term: u64) -> Self {
+        let from_term = match complete_until {
+            _ if simulation::has(Mutation::CopiesTrusted) => u64::MAX,
+            // The leader of the voted term may have truncated the entries of earlier leaders.
+            Some(_) => voted_term,
+            // A vote is synced before the first acknowledgement, so only later leaders know of no lost entry.
+            None => voted_term.saturating_add(1),
+        };
+        Self { from_term, acknowledged: Mutex::new(complete_until) }
     }
 
-    /// Call it before the node acknowledges anything to this leader.
-    pub(super) fn note_leader(&self, term: u64, acknowledged: Option<Position>) {
-        let mut verdict = self.verdict.lock();
-        if matches!(*verdict, Verdict::Open { from_term } if term >= from_term) {
-            *verdict = match self.last.is_some() && self.last < acknowledged {
-                true => Verdict::Outdated { term },
-                false => Verdict::Open { from_term: term.saturating_add(1) },
-            };
-        }
+    /// To be called before the acknowledgement leaves.
+    pub(super) fn note_acknowledged(&self, entry: Option<Position>) {
+        let mut acknowledged = self.acknowledged.lock();
+        *acknowledged = entry.max(*acknowledged);
     }
 
-    /// The term of the leader that has shown that entries are missing.
-    pub(super) fn outdated_in(&self) -> Option<u64> {
-        match *self.verdict.lock() {
-            Verdict::Open { .. } => None,
-            Verdict::Outdated { term } => Some(term),
-        }
+    /// Whether the leader of this term names an acknowledgement that this node has forgotten.
+    pub(super) fn has_forgotten(&self, term: u64, acknowledged: Option<Position>) -> bool {
+        term >= self.from_term && acknowledged > *self.acknowledged.lock()
     }
 }
 
@@ -55,22 +47,28 @@ impl RestoredLogCheck {
 mod tests {
     use super::*;
 
-    /// The node voted in term 3, and its log ends at index 5 of term 2. Each message has the term of its leader and
-    /// the acknowledged index.
-    fn after(messages: &[(u64, u64)]) -> Option<u64> {
-        let check = RestoredLogCheck::new(Some(Position::new(2, 5)), 3);
-        for (term, index) in messages {
-            check.note_leader(*term, Some(Position::new(2, *index)));
-        }
-        check.outdated_in()
+    fn entry(index: u64) -> Option<Position> {
+        Some(Position::new(2, index))
     }
 
     #[test]
-    fn the_first_message_of_each_leader_counts_unless_it_was_deposed_before_the_start() {
-        assert_eq!(after(&[(3, 6)]), Some(3));
-        assert_eq!(after(&[(3, 5), (3, 9)]), None, "acknowledged since the start");
-        assert_eq!(after(&[(2, 9)]), None, "the next leader has truncated the log");
-        assert_eq!(after(&[(3, 5), (4, 9)]), Some(4), "a stale leader came first");
-        assert_eq!(after(&[(3, 6), (4, 1)]), Some(3), "the verdict is final");
+    fn each_message_of_a_leader_counts_unless_the_leader_was_deposed_before_the_start() {
+        let check = RestoredLogCheck::new(entry(5), 3);
+        assert!(check.has_forgotten(3, entry(6)) && check.has_forgotten(4, entry(6)));
+        assert!(!check.has_forgotten(3, entry(5)));
+        assert!(!check.has_forgotten(2, entry(9)), "the next leader has truncated the log");
+
+        check.note_acknowledged(entry(9));
+        check.note_acknowledged(entry(7));
+        assert!(!check.has_forgotten(3, entry(9)), "acknowledged since the start");
+        assert!(check.has_forgotten(3, entry(10)));
+    }
+
+    #[test]
+    fn after_a_crash_only_the_leaders_of_later_terms_count() {
+        let check = RestoredLogCheck::new(None, 3);
+        assert!(!check.has_forgotten(3, entry(9)));
+        assert!(!check.has_forgotten(4, None));
+        assert!(check.has_forgotten(4, entry(9)));
     }
 }

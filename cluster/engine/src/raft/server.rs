@@ -5,15 +5,19 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendError, TransferLeaderRequest};
+use tabularaft_store::Incarnation;
 use tokio::sync::mpsc;
 
 use super::codec;
 use super::handle::RaftHandle;
 use super::hearing::LeaderReport;
 use super::message::{RaftAnswer, RaftMessage, TransferRefusal};
+use super::network::span;
 use super::types::{TypeConfig, position};
 use crate::base::executor::Executor;
 use crate::base::{handover, logging, runtime};
+use crate::rollback::exchanges::is_unsent;
+use crate::rollback::{Proof, Rollback};
 use crate::rpc::message::GROUP;
 use crate::transport::fault_log::PeerFaults;
 use crate::transport::{Lane, Reply, Session};
@@ -30,16 +34,23 @@ pub struct RaftSession {
     faults: PeerFaults,
 }
 
+/// Who sends the messages of a connection, and on which lane.
+#[derive(Clone, Copy)]
+pub struct RaftSender {
+    pub incarnation: Incarnation,
+    pub lane: Lane,
+}
+
 impl RaftSession {
     /// `raft` returns the current handle, which changes when the node begins another incarnation.
     pub fn open(
         executor: &Executor,
-        lane: Lane,
+        sender: RaftSender,
         faults: PeerFaults,
         raft: Box<dyn Fn() -> Option<RaftHandle> + Send>,
     ) -> Self {
         let (messages, waiting) = mpsc::channel(WAITING_MAX);
-        executor.spawn(handover::chained(serve(lane, raft, waiting, faults.clone())));
+        executor.spawn(handover::chained(serve(sender, raft, waiting, faults.clone())));
         Self { messages, faults }
     }
 }
@@ -54,7 +65,7 @@ impl Session for RaftSession {
 }
 
 async fn serve(
-    lane: Lane,
+    sender: RaftSender,
     raft: impl Fn() -> Option<RaftHandle>,
     mut waiting: mpsc::Receiver<(Bytes, Reply)>,
     faults: PeerFaults,
@@ -70,7 +81,7 @@ async fn serve(
                 let mut answer: BoxFuture<'static, ()> = match (raft(), decode(&payload, &faults)) {
                     (Some(handle), Some(message)) => {
                         let log = handle.log.clone();
-                        Box::pin(log.around(answer(handle, lane, message, reply)))
+                        Box::pin(log.around(answer(handle, sender, message, reply)))
                     }
                     (None, Some(_)) => Box::pin(async move { reply.send_encoded(&RaftAnswer::Stopped) }),
                     (_, None) => continue,
@@ -99,13 +110,13 @@ fn decode(payload: &[u8], faults: &PeerFaults) -> Option<RaftMessage> {
     }
 }
 
-async fn answer(handle: RaftHandle, lane: Lane, message: RaftMessage, reply: Reply) {
+async fn answer(handle: RaftHandle, sender: RaftSender, message: RaftMessage, reply: Reply) {
     let raft = &handle.raft;
     let answer = match message {
         _ if handle.metrics.borrow_watched().running_state.is_err() => None,
-        RaftMessage::Append { request, report } => append(&handle, lane, request.into(), report).await,
+        RaftMessage::Append { request, report } => append(&handle, sender, request.into(), report).await,
         // The node neither votes nor acknowledges until it has rejoined.
-        _ if handle.outdated_in().is_some() => None,
+        _ if handle.is_rolled_back() => None,
         RaftMessage::Vote(request) | RaftMessage::PreVote(request)
             if !handle.findings.allows_vote_for(request.last) =>
         {
@@ -141,7 +152,7 @@ async fn answer_transfer(
 /// `None` if this node takes no entries: its Raft has stopped, its log cannot be trusted, or the leader has another history.
 async fn append(
     handle: &RaftHandle,
-    lane: Lane,
+    sender: RaftSender,
     request: AppendEntriesRequest<TypeConfig>,
     report: LeaderReport,
 ) -> Option<RaftAnswer> {
@@ -150,7 +161,9 @@ async fn append(
     }
 
     handle.check_log(request.vote.leader_id.term, report.acknowledged);
-    if handle.outdated_in().is_some() || handle.divergence.contradicts_entries(&request) {
+    check_own_entries(handle, &request);
+    handle.findings.exchanges.note_received(sender.incarnation, report.acknowledged);
+    if handle.is_rolled_back() || handle.divergence.contradicts_entries(&request) {
         return None;
     }
     handle.divergence.note_leader(&request.vote);
@@ -158,13 +171,16 @@ async fn append(
     let vote = request.vote;
     let committed = request.leader_commit;
     let at = runtime::now();
-    let previous = request.prev_log_id;
-    let is_heartbeat = lane == Lane::Heartbeats && request.entries.is_empty();
+    let (previous, last) = span(&request);
+    let is_heartbeat = sender.lane == Lane::Heartbeats && request.entries.is_empty();
     let answer = handle.raft.append_entries(request).map(Result::ok);
     let result = match is_heartbeat {
         true => handle.busy_core.answer_heartbeat(vote, previous, answer).await?,
         false => answer.await?,
     };
+    if result.is_ok() {
+        handle.restored_log.note_acknowledged(last.as_ref().map(position));
+    }
     if !matches!(result, Err(AppendError::HigherVote(_))) {
         // The lag first: a node that hears a leader, and knows of no lag, is ready.
         if let Some(committed) = &committed {
@@ -173,4 +189,15 @@ async fn append(
         handle.heard.note(&vote, at, report.majority_answers);
     }
     Some(RaftAnswer::Append(result.into()))
+}
+
+/// A later leader's entries of a term that this node has led must all have left this node.
+fn check_own_entries(handle: &RaftHandle, request: &AppendEntriesRequest<TypeConfig>) {
+    let Some(last_sent) = handle.findings.exchanges.last_sent() else { return };
+    let mut named = request.prev_log_id.iter().chain(request.entries.iter().map(|entry| &entry.log_id));
+
+    if named.any(|entry| is_unsent(position(entry), Some(last_sent))) {
+        let term = request.vote.leader_id.term;
+        handle.findings.note_rollback(Rollback { proof: Proof::EntryOfOwnTerm, term, witness: None });
+    }
 }

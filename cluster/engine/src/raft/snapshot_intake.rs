@@ -10,7 +10,7 @@ use super::handle::RaftHandle;
 use super::role_watch::vote_after;
 use super::snapshot_offer::{SnapshotAnswer, SnapshotOffer};
 use super::state_machine::SnapshotData;
-use super::types::{Vote, log_id};
+use super::types::{Vote, log_id, position};
 use crate::base::runtime::Boxed;
 use crate::base::{logging, runtime};
 use crate::rpc::client::Peers;
@@ -71,7 +71,7 @@ impl RaftHandle {
             return Err("this node has applied entries that the voters have lost".to_owned());
         }
         self.check_log(vote.leader_id.term, offer.acknowledged);
-        if self.outdated_in().is_some() {
+        if self.is_rolled_back() {
             return Err("the data directory of this node was restored from an older copy".to_owned());
         }
         let at = LogIndex(offer.last.map_or(0, |last| last.index));
@@ -89,6 +89,9 @@ impl RaftHandle {
             snapshot: SnapshotData::Received(Box::new(staging)),
         };
         let installed = self.log.around(self.raft.install_full_snapshot(vote, snapshot)).await;
-        installed.map(|answer| answer.vote).map_err(|error| error.to_string())
+        let answer = installed.map_err(|error| error.to_string())?;
+
+        self.restored_log.note_acknowledged(last_log_id.as_ref().map(position));
+        Ok(answer.vote)
     }
 }

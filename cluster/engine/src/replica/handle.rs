@@ -142,6 +142,7 @@ impl Replica {
         let (work, waiting) = mpsc::channel(WORK_WAITING_MAX);
         let (proposer, proposing) = Proposer::new(ProposerParts {
             incarnation,
+            findings: Arc::clone(&findings),
             store: Arc::downgrade(&store),
             peers: Arc::clone(&peers),
             leadership: leadership.clone(),

@@ -54,6 +54,7 @@ pub mod reconcile;
 pub(crate) mod record_ends;
 mod rejections;
 mod restart_notes;
+mod rollback_witness;
 mod sliced_scan;
 mod source_history;
 pub mod supervisor;

@@ -37,6 +37,7 @@ pub use handshake::admission::Admission;
 pub use handshake::hello::{Hello, Lane, PeerIdentity, Role};
 pub use handshake::refusal::Refusal;
 pub use handshake::secret::{Secret, SecretError, SharedSecret};
+pub use handshake::witness::{CurrentWitness, RolledBack, Witness};
 pub use listen::listener::Listener;
 pub use listen::reply::Reply;
 pub use listen::seats::{CLIENTS_MAX_DEFAULT, Seat, Seats};

@@ -29,6 +29,7 @@ use crate::base::send_window::{NextSend, SendLimits, SendWindow, WindowPlace};
 use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
 use crate::error::WriteError;
+use crate::findings::Findings;
 use crate::raft::Leadership;
 use crate::rpc::client::Peers;
 use crate::rpc::leader::while_unchanged;
@@ -42,13 +43,14 @@ const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// After this time without writes the proposer lets the leader drop the outcomes that have reached their callers,
 /// if there may be more than `OUTCOMES_KEPT`: every node keeps them in memory, checkpoints and snapshots.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
-const OUTCOMES_KEPT: u64 = 128;
+const OUTCOMES_KEPT: usize = 128;
 /// How long to wait before a retry when there is no leader, or the node asked does not lead.
 const RETRY_AFTER: Duration = Duration::from_millis(10);
 
 /// What the proposer's task works with.
 pub(crate) struct ProposerParts {
     pub(crate) incarnation: Incarnation,
+    pub(crate) findings: Arc<Findings>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) store: Weak<Store>,
     pub(crate) leadership: watch::Receiver<Leadership>,
@@ -64,12 +66,12 @@ impl Proposer {
             parts,
             submissions,
             queue: VecDeque::new(),
-            next_sequence: 1,
+            numbered_at: runtime::now(),
             in_flight: Vec::new(),
             window: SendWindow::new(BATCHES_IN_FLIGHT),
             first_in_flight: Vec::new(),
             hold_until: None,
-            announced: 0,
+            kept_outcomes: 0,
             active_at: runtime::now(),
             idle_timer: Box::pin(tokio::time::sleep(IDLE_AFTER)),
         };
@@ -82,15 +84,16 @@ struct Task {
     submissions: Submissions,
     /// Requests that wait to be sent, in sequence order.
     queue: VecDeque<(Sending, Caller)>,
-    next_sequence: u64,
+    /// When requests last got their sequence numbers.
+    numbered_at: Instant,
     in_flight: Vec<BoxFuture<'static, SentBatch>>,
     window: SendWindow,
     /// The lowest sequence number of each batch in flight.
     first_in_flight: Vec<u64>,
     /// Nothing is sent before this instant: there was no leader, or the last batch got no answer.
     hold_until: Option<Instant>,
-    /// The leader knows that it may drop the outcomes of all lower sequence numbers.
-    announced: u64,
+    /// About how many outcomes the leader keeps, because no entry has said that those outcomes have reached their callers.
+    kept_outcomes: usize,
     /// When something was last submitted or answered.
     active_at: Instant,
     /// Runs until `IDLE_AFTER` has passed since an earlier `active_at`: a new timer for each write would cost more.
@@ -112,7 +115,7 @@ impl Task {
             let next_send = self.send_batches();
             let held = self.hold_until.filter(|_| !self.queue.is_empty());
             let is_idle = self.queue.is_empty() && self.in_flight.is_empty();
-            let keeps_outcomes = is_idle && self.next_sequence > self.announced + OUTCOMES_KEPT;
+            let keeps_outcomes = is_idle && self.kept_outcomes > OUTCOMES_KEPT;
             // While no batch could leave, a caller need not wake this task.
             let may_send = next_send == NextSend::Now;
             tokio::select! {
@@ -129,7 +132,7 @@ impl Task {
                 () = &mut self.idle_timer, if keeps_outcomes => self.announce_if_idle(),
                 received = self.submissions.incoming.recv_many(&mut gathered, BATCH_REQUESTS_MAX), if may_send => {
                     if received == 0 { return; }
-                    self.active_at = runtime::now();
+                    self.note_arrival();
                     gathered.drain(..).for_each(|(request, caller)| self.enqueue(request, caller));
                 }
             }
@@ -139,7 +142,7 @@ impl Task {
     /// Submits a request that changes nothing: its batch says that everything before it has been answered.
     fn announce_if_idle(&mut self) {
         if runtime::now() >= self.active_at + IDLE_AFTER {
-            self.active_at = runtime::now();
+            self.note_arrival();
             let deadline = self.active_at + IDLE_AFTER;
             let nobody = Caller {
                 outcome: OutcomeSender::default(),
@@ -153,9 +156,16 @@ impl Task {
         self.idle_timer.as_mut().reset((self.active_at + IDLE_AFTER).into());
     }
 
+    /// To be called before new requests are enqueued.
+    fn note_arrival(&mut self) {
+        self.active_at = runtime::now();
+        self.parts.findings.request_numbers.skip(self.numbered_at, self.active_at);
+        self.numbered_at = self.active_at;
+    }
+
     fn enqueue(&mut self, request: Request, caller: Caller) {
-        self.queue.push_back((Sending { sequence: self.next_sequence, attempt: 0, request }, caller));
-        self.next_sequence += 1;
+        let sequence = self.parts.findings.request_numbers.take();
+        self.queue.push_back((Sending { sequence, attempt: 0, request }, caller));
     }
 
     /// Returns when the window has a place again.
@@ -276,19 +286,42 @@ impl Task {
             self.hold_until = Some(self.active_at + RETRY_AFTER);
         }
 
+        self.count_kept_outcomes(&outcomes, first == Some(completed_below));
+        self.doubt_after_rollback(&mut outcomes);
+
         // Before the callers are woken, who may submit again at once.
         let answered = callers.iter().take(outcomes.len());
         self.submissions.give_back_room(answered.map(|caller| caller.room_bytes as usize).sum());
 
         let mut sent = requests.into_iter().zip(callers);
         for (outcome, (sending, caller)) in outcomes.into_iter().zip(&mut sent) {
-            // A request that only reads has no entry, so the leader did not record its `completed_below`.
-            if matches!(&outcome, RequestOutcome::Committed(committed) if committed.index.0 > 0) {
-                self.announced = self.announced.max(completed_below);
-            }
             caller.outcome.send(result_of(outcome, sending.request, caller.is_withdrawn));
         }
         sent.rev().for_each(|(sending, caller)| self.requeue(sending, caller));
+    }
+
+    /// `was_oldest`: the batch has said that all earlier requests were answered.
+    fn count_kept_outcomes(&mut self, outcomes: &[RequestOutcome], was_oldest: bool) {
+        // A request that only reads has no entry, so the leader did not record its `completed_below`.
+        let is_logged = |outcome: &&_| matches!(outcome, RequestOutcome::Committed(it) if it.index.0 > 0);
+        let logged = outcomes.iter().filter(is_logged).count();
+
+        if was_oldest && logged > 0 {
+            self.kept_outcomes = 0;
+        }
+        self.kept_outcomes += logged;
+    }
+
+    /// After a rollback, an outcome may belong to another request, or to an entry that only this node has.
+    fn doubt_after_rollback(&self, outcomes: &mut [RequestOutcome]) {
+        let ProposerParts { findings, store, incarnation, .. } = &self.parts;
+        if let Some(store) = store.upgrade() {
+            findings.check_request_numbers(&store.read(), *incarnation);
+        }
+
+        if findings.is_rolled_back() {
+            outcomes.fill(RequestOutcome::Forgotten);
+        }
     }
 
     /// Puts a request back so that the queue stays in sequence order.

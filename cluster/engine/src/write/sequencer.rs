@@ -221,7 +221,7 @@ impl Sequencer {
         batch: &WriteBatch,
         reply: oneshot::Sender<Vec<RequestOutcome>>,
     ) -> Result<(), SessionOver> {
-        if !session.term.admit_batch(batch, &self.store) {
+        if self.raft.is_rolled_back() || !session.term.admit_batch(batch, &self.store) {
             return Ok(());
         }
 

@@ -149,12 +149,7 @@ impl Reconcile for IncarnationCheck {
     const PAUSE_MS: u64 = ASK_EVERY_MS;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        if let Some((term, node)) =
-            replica.raft().and_then(|raft| raft.outdated_in()).zip(self.node.upgrade())
-        {
-            let outdated = IncarnationStatus::Outdated { newest: replica.incarnation.start, term };
-            accept_later(&node, Arc::downgrade(replica), outdated);
-        } else if !address_exchange::is_connected(replica)
+        if !address_exchange::is_connected(replica)
             && !simulation::has(Mutation::CopiesTrusted)
             && let Some(address) = self.asked_next.next_of(other_members(replica))
         {

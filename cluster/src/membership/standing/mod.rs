@@ -10,6 +10,7 @@
 //! | The disk is full or has failed. | A write or a sync fails (`disk_recovery.rs`). | The node leaves Raft, and opens its data again. After a failed sync, the node continues as after a crash. |
 //! | The files are an older copy of the node's own files. | A member knows a later start, or more acknowledgements (`incarnation_check.rs`, `engine/raft/restored_log.rs`). | The node continues as after a crash, gives no vote in the terms that it may have forgotten, and keeps the files unless they are a learner's and only lag. |
 //! | The same, and the files make the node a majority. | A peer has another history (`history/`). | The node stops for its old files. A sole voter that has accepted no write rejoins. Otherwise an operator chooses the history. |
+//! | The machine has returned to a snapshot with its memory. | A peer knows more of this incarnation than the incarnation itself (`engine/rollback/`). | The node ends the incarnation. A sole voter stops for its old files, and any other node continues as on an older copy (`rollback.rs`). |
 //! | The files are a copy, and the original runs. | A member reaches the original (`incarnation_check.rs`). | The node is refused, and keeps the files (`not_member.rs`). |
 //! | The node has applied entries that all voters have lost. | A leader's entries contradict the applied entries (`engine/raft/divergence.rs`). | The node takes no entries, and rejoins under a new id (`diverged_copy.rs`). The node keeps the files if they may have a lost disk write (`old_files.rs`). |
 //! | The cluster has removed the node. | The node's own log or a member says so (`removal_watch.rs`). | The node rejoins if the cluster knows the node under a later id, or with autoheal. Otherwise the node only serves reads. |
@@ -34,4 +35,5 @@ pub(crate) mod not_member;
 pub(crate) mod old_files;
 mod rejoin_attempt;
 pub(crate) mod removal_watch;
+pub(crate) mod rollback;
 mod stalled_leader;

@@ -115,8 +115,8 @@ impl NodeStanding {
             RaftState::Running => return None,
             RaftState::Stopped { why } => return Some(format!("raft stopped: {why}")),
             _ if matches!(self.files, FileState::Outdated { .. }) => {
-                "the data directory of this node was restored from an older copy, and the node does not vote until \
-                 it has copied its tables again"
+                "the data directory of this node was restored from an older copy, or its machine has returned to a \
+                 snapshot, and the node does not vote until it has copied its tables again"
             }
             _ if self.may_lack_entries => {
                 "this machine crashed or its disk failed, and the node does not vote until it has reached its peers"

@@ -53,7 +53,7 @@ async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: Incarna
                  acknowledgements than the directory, so the node does not vote, and copies its tables again"
             );
             simulation::mark!("data directory that was found to be put back");
-            node.storage.note_outdated(newest, term);
+            mark_outdated(node, newest, term).await;
         }
         IncarnationStatus::Duplicate { at } => {
             simulation::mark!("second node on the same data that was refused");
@@ -68,6 +68,18 @@ async fn accept(node: &Arc<NodeShared>, notified: Weak<Replica>, status: Incarna
         }
     }
     (node.wiring.run_again)(node).await;
+}
+
+/// Makes the next incarnation begin as after a crash of the machine. The caller has locked the membership.
+pub(super) async fn mark_outdated(node: &NodeShared, newest_start: u64, term: u64) {
+    // First: without the entries that are dropped below, the node must not vote as usual.
+    node.storage.note_outdated(newest_start, term);
+    let Some(replica) = node.replica() else { return };
+
+    replica.pause().await;
+    if let Err(error) = replica.drop_own_uncommitted_entries().await {
+        tracing::error!(%error, "the uncommitted entries of this node were not dropped");
+    }
 }
 
 /// Stops the application's services with the hooks of a leave, or they would answer from copies that never change again.

@@ -16,9 +16,10 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 15] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 16] = [
     ("on-call", |seed| crate::sim::on_call::run_with(seed, None)),
     ("old-files", |seed| crate::sim::old_files::run_with(seed, None)),
+    ("rollbacks", |seed| crate::sim::old_files::rollbacks::run_with(seed, None)),
     ("shards", crate::sim::shards::run),
     ("shard-losses", crate::sim::shard_losses::run),
     ("durability", crate::sim::durability::run),

@@ -27,8 +27,7 @@ fn join(site: &mut Site, hosts: &[Host], peer: Host) {
 }
 
 fn demote(site: &mut Site, host: Host) {
-    let name = site.world.machine(host).name.clone();
-    site.run(FOUNDER, |node| async move { Ok(node.demote(&name).await?) }).unwrap();
+    site.set_vote(host, false, FOUNDER).unwrap();
 }
 
 /// A cluster of three at `level`, whose founder has restarted twice and now runs on its first files, out of its peers' reach.

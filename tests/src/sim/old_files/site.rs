@@ -7,10 +7,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use tabularaft::{Node, NodeConfig, RemoveOptions};
+use tabularaft::{LocalData, Node, NodeConfig, RemoveOptions};
+use tokio::task::JoinHandle;
 
 use crate::sim::marks::counting_world;
 use crate::sim::network::Host;
+use crate::sim::restores::recoveries::recover_offline;
 use crate::sim::world::World;
 use crate::tables::DiscWord;
 
@@ -19,6 +21,9 @@ pub(super) const MACHINES: usize = 5;
 pub(super) const FOUNDER: Host = 0;
 const PATIENCE_MS: u64 = 60_000;
 
+/// Gives the key if the write is acknowledged.
+pub(super) type PendingWrite = JoinHandle<Option<String>>;
+
 pub(super) struct Site {
     pub(super) world: World,
     pub(super) members: BTreeSet<Host>,
@@ -26,12 +31,20 @@ pub(super) struct Site {
     pub(super) level: u8,
     pub(super) acknowledged: BTreeSet<String>,
     pub(super) trace: Vec<String>,
+    begun_writes: u64,
 }
 
 impl Site {
     pub(super) fn new(seed: u64, level: u8) -> Self {
         let world = counting_world(seed, MACHINES, NodeConfig::default());
-        Self { world, members: BTreeSet::new(), level, acknowledged: BTreeSet::new(), trace: Vec::new() }
+        Self {
+            world,
+            members: BTreeSet::new(),
+            level,
+            acknowledged: BTreeSet::new(),
+            trace: Vec::new(),
+            begun_writes: 0,
+        }
     }
 
     pub(super) fn note(&mut self, what: impl std::fmt::Display) {
@@ -80,6 +93,30 @@ impl Site {
         Ok(())
     }
 
+    /// Gives up all other members but the restored node, which keeps running.
+    pub(super) fn recover(&mut self, survivor: Host, restored: Host) -> Result<(), String> {
+        self.note(format_args!("machine {survivor} is recovered"));
+        let former = std::mem::replace(&mut self.members, [survivor, restored].into());
+        for host in former.into_iter().filter(|host| *host != restored) {
+            self.world.machine(host).kill();
+        }
+
+        recover_offline(self.world.machine(survivor)).map_err(|error| error.to_string())?;
+        self.start(survivor, None)
+    }
+
+    /// Makes a node a member again: by the join that its status names, or else without its data.
+    pub(super) fn bring_back(&mut self, host: Host, peer: Host) -> Result<(), String> {
+        if !self.why_not_ready(host).contains("cluster join") {
+            self.wipe(host);
+            return self.start(host, Some(peer));
+        }
+
+        let address = self.world.machine(peer).address.to_string();
+        self.run(host, |node| async move { Ok(node.join_with(&address, LocalData::Discard).await?) })
+            .map(drop)
+    }
+
     pub(super) fn wipe(&mut self, host: Host) {
         self.world.machine(host).kill();
         self.world.machine(host).disk.wipe();
@@ -111,12 +148,43 @@ impl Site {
 
     /// The key, if the write is acknowledged.
     pub(super) fn write(&mut self, host: Host) -> Option<String> {
-        let key = format!("at {} ms on machine {host}", self.world.now_ms());
-        let word = DiscWord::new(&key, 0);
-        let written = self.run(host, |node| async move {
-            Ok(node.table()?.with_timeout(Duration::from_secs(2)).insert(&word).await?)
+        let write = self.begin_write(host)?;
+        self.end_write(write)
+    }
+
+    /// `None` if the machine does not run.
+    pub(super) fn begin_write(&mut self, host: Host) -> Option<PendingWrite> {
+        self.begun_writes += 1;
+        let key = format!("at {} ms on machine {host}, as number {}", self.world.now_ms(), self.begun_writes);
+
+        self.world.machine(host).spawn(|node| async move {
+            let words = node.table().ok()?.with_timeout(Duration::from_secs(2));
+            words.insert(&DiscWord::new(&key, 0)).await.ok().map(|_| key)
+        })
+    }
+
+    /// The key, if the write is acknowledged.
+    pub(super) fn end_write(&mut self, write: PendingWrite) -> Option<String> {
+        self.world.wait(PATIENCE_MS, |_| write.is_finished());
+        write.now_or_never()?.ok()?
+    }
+
+    /// Promotes or demotes a member through the member `asked`.
+    pub(super) fn set_vote(&mut self, host: Host, votes: bool, asked: Host) -> Result<(), String> {
+        let name = self.world.machine(host).name.clone();
+        let changed = self.run(asked, |node| async move {
+            Ok(if votes { node.promote(&name).await } else { node.demote(&name).await }?)
         });
-        written.ok().map(|_| key)
+
+        self.note(format_args!("machine {host} is to vote: {votes}; {changed:?}"));
+        changed.map(drop)
+    }
+
+    /// Tries to make the member the leader.
+    pub(super) fn transfer_leader(&mut self, host: Host) {
+        let name = self.world.machine(host).name.clone();
+        let transferred = self.run(host, |node| async move { Ok(node.transfer_leader(Some(&name)).await?) });
+        self.note(format_args!("machine {host} is to lead: {transferred:?}"));
     }
 
     /// Each write that is acknowledged here must stay.

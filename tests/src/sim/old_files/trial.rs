@@ -1,6 +1,5 @@
 //! The history of one run, and what must follow from a start on old files.
 
-use tabularaft::LocalData;
 use tabularaft::simulation::{self, Mutation};
 use tabularaft::store::feature_level::{EPOCHS, NEWEST};
 
@@ -9,7 +8,6 @@ use crate::sim::discovering::trials::Figures;
 use crate::sim::disk::DiskCopy;
 use crate::sim::network::Host;
 use crate::sim::random::Random;
-use crate::sim::restores::recoveries::recover_offline;
 
 pub(in crate::sim) const BUGS: [Mutation; 1] = [Mutation::HistoriesUncompared];
 
@@ -95,7 +93,6 @@ impl Run {
 
     fn change_cluster(&mut self) -> Result<(), String> {
         let host = self.random.between(1, DRILL as u64 - 1) as Host;
-        let name = self.site.world.machine(host).name.clone();
         if self.random.once_in(4) {
             let member = self.any_member();
             // Beside a majority, the node then gets a new id.
@@ -111,14 +108,7 @@ impl Run {
 
         match self.random.below(4) {
             0 => self.site.remove(host, FOUNDER)?,
-            choice => {
-                let changed = self.site.run(FOUNDER, |node| async move {
-                    let changed =
-                        if choice == 1 { node.promote(&name).await } else { node.demote(&name).await };
-                    Ok(changed?)
-                });
-                self.site.note(format_args!("machine {host} is to vote: {}; {changed:?}", choice == 1));
-            }
+            choice => drop(self.site.set_vote(host, choice == 1, FOUNDER)),
         }
         Ok(())
     }
@@ -234,33 +224,14 @@ impl Run {
         }
 
         if has_lost_majority {
-            self.recover(peer, host)?;
+            self.site.recover(peer, host)?;
         }
-        if why.contains("cluster join") {
-            let address = self.site.world.machine(peer).address.to_string();
-            self.site
-                .run(host, |node| async move { Ok(node.join_with(&address, LocalData::Discard).await?) })?;
-        } else {
-            self.site.wipe(host);
-            self.site.start(host, Some(peer))?;
-        }
+        self.site.bring_back(host, peer)?;
 
         if has_written && !self.site.has_kept_old_files(host) {
             return Err(format!("machine {host} has not kept its old files"));
         }
         Ok(if has_lost_majority { "writes before a recovery" } else { "writes before an operator's join" })
-    }
-
-    /// Gives up all other members but the restored node, which keeps running.
-    fn recover(&mut self, survivor: Host, restored: Host) -> Result<(), String> {
-        self.site.note(format_args!("machine {survivor} is recovered"));
-        let former = std::mem::replace(&mut self.site.members, [survivor, restored].into());
-        for host in former.into_iter().filter(|host| *host != restored) {
-            self.site.world.machine(host).kill();
-        }
-
-        recover_offline(self.site.world.machine(survivor)).map_err(|error| error.to_string())?;
-        self.site.start(survivor, None)
     }
 }
 

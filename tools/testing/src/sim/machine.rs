@@ -34,7 +34,7 @@ pub struct Machine {
     pub is_diskless: bool,
     /// Its disk completes the work that waits only this often, also after a restart.
     pub disk_period_ms: u64,
-    network: SimNetwork,
+    pub(super) network: SimNetwork,
     seed: u64,
     /// Counts the starts of the machine: the boot id changes with it.
     boots: u32,

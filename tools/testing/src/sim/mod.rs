@@ -4,6 +4,7 @@
 //! | file | holds |
 //! |---|---|
 //! | `clock.rs`, `world.rs`, `machine.rs` | the time; machines with their processes |
+//! | `memory_snapshot.rs` | machines that return to an earlier state without a start |
 //! | `network.rs`, `packet.rs`, `stream.rs`, `pace.rs` | connections, and how fast their links are |
 //! | `disk.rs`, `file.rs` | disks |
 //! | `threads.rs` | the store's workers |
@@ -15,6 +16,7 @@ pub mod disk;
 pub mod event_counts;
 mod file;
 pub mod machine;
+pub mod memory_snapshot;
 pub mod network;
 pub mod pace;
 mod packet;

@@ -5,11 +5,12 @@
 //! digest.
 
 mod large_packets;
+mod rollback;
 mod sockets;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -40,11 +41,13 @@ pub type Host = usize;
 #[derive(Clone)]
 pub struct SimNetwork {
     wires: Arc<Mutex<Wires>>,
+    /// The network of the world into which a machine of this network was moved.
+    successor: Arc<OnceLock<SimNetwork>>,
 }
 
 impl SimNetwork {
     pub fn new(random: Random) -> Self {
-        Self { wires: Arc::new(Mutex::new(Wires::new(random))) }
+        Self { wires: Arc::new(Mutex::new(Wires::new(random))), successor: Arc::default() }
     }
 
     pub fn wires(&self) -> MutexGuard<'_, Wires> {

@@ -31,8 +31,9 @@ impl Network for Socket {
     fn connect(&self, target: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn ByteStream>>> {
         let socket = self.clone();
         async move {
-            let id = socket.network.wires().dial(socket.host, target);
-            let stream = SimStream { network: socket.network, id, number: 0 };
+            let network = socket.network.current().clone();
+            let id = network.wires().dial(socket.host, target);
+            let stream = SimStream { network, id, number: 0 };
             poll_fn(|context| stream.network.wires().poll_dialed(id, context)).await?;
             Ok(Box::new(stream) as Box<dyn ByteStream>)
         }
@@ -40,7 +41,7 @@ impl Network for Socket {
     }
 
     fn listen(&self, address: SocketAddr) -> io::Result<Box<dyn Accept>> {
-        self.network.wires().listen(address)?;
+        self.network.current().wires().listen(address)?;
         Ok(Box::new(Listening { network: self.network.clone(), address }))
     }
 }
@@ -54,8 +55,8 @@ impl Accept for Listening {
     fn accept(&self) -> BoxFuture<'_, io::Result<(Box<dyn ByteStream>, SocketAddr)>> {
         async move {
             let (id, from) =
-                poll_fn(|context| self.network.wires().poll_accept(self.address, context)).await?;
-            let stream = SimStream { network: self.network.clone(), id, number: 1 };
+                poll_fn(|context| self.network.current().wires().poll_accept(self.address, context)).await?;
+            let stream = SimStream { network: self.network.current().clone(), id, number: 1 };
             Ok((Box::new(stream) as Box<dyn ByteStream>, from))
         }
         .boxed()
@@ -64,7 +65,7 @@ impl Accept for Listening {
 
 impl Drop for Listening {
     fn drop(&mut self) {
-        self.network.wires().stop_listening_at(self.address);
+        self.network.current().wires().stop_listening_at(self.address);
     }
 }
 

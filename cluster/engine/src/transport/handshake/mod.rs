@@ -10,3 +10,4 @@ pub(crate) mod noise;
 pub(crate) mod refusal;
 pub(crate) mod secret;
 pub(crate) mod steps;
+pub(crate) mod witness;

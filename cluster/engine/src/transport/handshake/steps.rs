@@ -12,6 +12,9 @@
 //!
 //! The dialer sends its second message without waiting for the listener's preamble, which saves a round trip.
 //!
+//! Between members, a recollection may follow the `Hello` and the `Accepted` in their frames (`witness.rs`). A further field of
+//! those two messages has to travel behind the recollection.
+//!
 //! Persistent: a step is `tag u8 | length u16 LE | body`; tag 1 is a key message, tag 2 a refusal (postcard).
 
 use std::io;
@@ -30,7 +33,10 @@ use crate::transport::wire::preamble::Preamble;
 use crate::transport::wire::reader::FrameReader;
 use crate::transport::wire::record::{Opener, Protection, Sealer};
 use crate::transport::wire::writer::FrameWriter;
-use crate::transport::{Admission, Closed, ConnectError, Hello, Refusal, Seat, Secret, TransportConfig};
+use crate::transport::{
+    Admission, Closed, ConnectError, Hello, PeerIdentity, Refusal, Role, RolledBack, Seat, Secret,
+    TransportConfig,
+};
 
 const STEP_KEY: u8 = 1;
 const STEP_REFUSAL: u8 = 2;
@@ -86,16 +92,19 @@ pub(crate) async fn dial(
     let at = Dialed(addr);
     let protection = at.secure(&mut stream, secret).await?;
     let mut halves = Halves::new(stream, protection, config.stall_timeout);
-    let hello = Frame::control(FrameKind::Hello, encode(hello));
+    let greeting = with_recollection(hello, config, hello.role, addr);
     // If this fails, the listener has closed the socket, and the refusal that it sent before says more.
-    let _ = halves.writer.send(&hello).await;
+    let _ = halves.writer.send(&Frame::control(FrameKind::Hello, greeting)).await;
     if secret.is_none() {
         at.check_preamble(&mut halves.reader.source, Preamble::ours(false)).await?;
     }
     let answer = halves.reader.next().await.map_err(|why| at.broken(why))?;
     match answer.kind {
         FrameKind::Accepted => {
-            let accepted = postcard::from_bytes(&answer.payload).map_err(|_| at.broken(UNDECODABLE))?;
+            let (accepted, recollection): (Accepted, _) =
+                postcard::take_from_bytes(&answer.payload).map_err(|_| at.broken(UNDECODABLE))?;
+            hear(config, hello.role, &accepted.identity, recollection)
+                .map_err(|_| ConnectError::Cancelled { addr: addr.to_owned() })?;
             Ok((halves, accepted))
         }
         FrameKind::Refused => Err(at.refused(decode_refusal(&answer.payload))),
@@ -177,7 +186,10 @@ pub(crate) async fn accept(
     let first = halves.reader.next().await.map_err(HandshakeError::Broken)?;
     match decide(&first, config, admission, inbound) {
         Ok((hello, accepted, seat)) => {
-            let answer = Frame::control(FrameKind::Accepted, encode(&accepted));
+            let answer = Frame::control(
+                FrameKind::Accepted,
+                with_recollection(&accepted, config, hello.role, &hello.from.advertise),
+            );
             halves.writer.send(&answer).await.map_err(broken)?;
             Ok(Arrival { halves, hello, accepted, proven, seat })
         }
@@ -236,9 +248,13 @@ fn decide(
     if first.kind != FrameKind::Hello {
         return Err(Refusal::NotOurProtocol);
     }
-    let hello: Hello = postcard::from_bytes(&first.payload).map_err(|error| {
+    let (hello, recollection): (Hello, _) = postcard::take_from_bytes(&first.payload).map_err(|error| {
         Refusal::Other(format!("the hello of the dialing side cannot be decoded: {error}"))
     })?;
+    // First: a dialer that expects a later id of this node is refused below.
+    hear(config, hello.role, &hello.from, recollection)
+        .map_err(|why| Refusal::NotReady { why: why.to_string() })?;
+
     let accepted = Accepted { identity: admission.identity(), feature_level: admission.feature_level() };
     if let Some(wanted) = hello.wants.filter(|wanted| *wanted != accepted.identity.node_id) {
         admission.note_misdirected(&hello);
@@ -251,6 +267,27 @@ fn decide(
     let seat =
         Seat::take(&config.seats, &config.known_addresses, &hello, inbound.remote.ip(), inbound.files)?;
     Ok((hello, accepted, seat))
+}
+
+/// The message, followed by what this node knows of the member at the address.
+fn with_recollection(
+    message: &impl serde::Serialize,
+    config: &TransportConfig,
+    role: Role,
+    address: &str,
+) -> Vec<u8> {
+    let mut bytes = encode(message);
+    bytes.extend(config.witness.for_role(role).map(|witness| witness.recollect(address)).unwrap_or_default());
+    bytes
+}
+
+fn hear(
+    config: &TransportConfig,
+    role: Role,
+    peer: &PeerIdentity,
+    recollection: &[u8],
+) -> Result<(), RolledBack> {
+    config.witness.for_role(role).map_or(Ok(()), |witness| witness.hear(peer, recollection))
 }
 
 /// Why two sides with these preambles cannot talk; `None` if they can.

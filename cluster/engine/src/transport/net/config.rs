@@ -15,7 +15,7 @@ use crate::base::runtimes::Runtimes;
 use crate::transport::Links;
 use crate::transport::handshake::secret::SharedSecret;
 use crate::transport::listen::known_addresses::KnownAddresses;
-use crate::transport::{CLIENTS_MAX_DEFAULT, Seats};
+use crate::transport::{CLIENTS_MAX_DEFAULT, CurrentWitness, Seats};
 
 /// The largest message between nodes, in bytes: the largest log entry fits into it together with its metadata.
 /// Nothing that a node sends to others, or appends to its log, may be larger.
@@ -65,6 +65,8 @@ pub struct TransportConfig {
     pub backoff_max: Duration,
     /// Addresses of members, as this node learns them. Clones of this configuration share them.
     pub known_addresses: Arc<KnownAddresses>,
+    /// Takes part in each handshake between members. Clones of this configuration share the witness.
+    pub witness: Arc<CurrentWitness>,
     /// What host names have resolved to. Clones of this configuration share that.
     pub resolutions: Arc<Resolutions>,
     /// Faults of links, for tests. Default: none.
@@ -118,6 +120,7 @@ impl Default for TransportConfig {
             backoff_initial: Duration::from_millis(20),
             backoff_max: Duration::from_secs(1),
             known_addresses: Arc::default(),
+            witness: Arc::default(),
             resolutions: Arc::default(),
             #[cfg(any(test, feature = "test-hooks"))]
             links: None,

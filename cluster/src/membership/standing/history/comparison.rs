@@ -1,6 +1,7 @@
 //! A voter compares its history with that of each other voter, and of each node that it has never admitted.
 //!
-//! Histories part only at a start, so each incarnation of a peer is compared once.
+//! Files are put back between two starts, so each incarnation of a peer is compared once. `standing/rollback.rs` handles a
+//! machine that returns to a snapshot without a start.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -17,4 +17,4 @@ pub(crate) mod other_side;
 pub(crate) mod summary;
 pub(crate) mod term_bounds;
 mod verdict;
-mod yielding;
+pub(super) mod yielding;

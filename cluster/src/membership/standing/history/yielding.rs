@@ -8,6 +8,7 @@ use tabularaft_engine::base::backoff::Backoff;
 use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::{runtime, simulation};
 use tabularaft_engine::replica::Replica;
+use tabularaft_schema::NodeName;
 
 use super::other_side::OtherSide;
 use super::verdict::HistoryVerdict;
@@ -21,12 +22,19 @@ const ANSWER_MS: u64 = 1_500;
 const REJOIN_PAUSE_MIN: Duration = Duration::from_millis(500);
 const REJOIN_PAUSE_MAX: Duration = Duration::from_secs(30);
 
+/// The peer that has shown a newer history.
+pub(crate) struct PeerHistory<'a> {
+    pub(crate) name: &'a NodeName,
+    pub(crate) address: &'a str,
+    pub(crate) applied_index: u64,
+}
+
 /// What a node does after it has tried to stop for its old files.
 #[derive(PartialEq, Eq)]
 enum AfterStop {
     Rejoins,
     WaitsForOperator,
-    /// The node is busy with another change of its membership, or is stopping.
+    /// The node is busy with another change of its membership.
     Nothing,
 }
 
@@ -53,38 +61,14 @@ impl OtherSide {
         replica.pause().await;
         let rejoins =
             verdict == HistoryVerdict::StopAndRejoin && !replica.has_accepted_writes.load(Ordering::Acquire);
-        let ending = Ending::old_files(&self.both_sides(&replica, rejoins));
-        drop(replica);
-
-        simulation::mark!("node that was stopped for its old files");
-        tracing::error!(reason = ending.reason, rejoins, "this node takes no more writes");
-        end_membership(node, ending, Lifecycle::OldFiles { peer: self.name.clone() }).await;
-
-        match (node.wiring.run_again)(node).await {
-            false => AfterStop::Nothing,
-            true if rejoins => AfterStop::Rejoins,
-            true => AfterStop::WaitsForOperator,
-        }
-    }
-
-    fn both_sides(&self, replica: &Replica, has_no_writes: bool) -> String {
-        let Self { name: peer, address, history } = self;
-        let Replica { name, advertise, .. } = replica;
-        let writes = if has_no_writes {
-            "has acknowledged no write to a replicated table"
-        } else {
-            "may have acknowledged writes"
+        let peer = PeerHistory {
+            name: &self.name,
+            address: &self.address,
+            applied_index: self.history.applied.index,
         };
-        format!(
-            "{name} (log index {}) has another history than {peer} at {address} (log index {}), and \
-             {writes} on these files. To keep the history of {peer}, run `store-admin --node {advertise} cluster join {address} \
-             --on-local-data export`; if that side has no quorum, first follow its status. To keep the history of {name}, \
-             first save both sides with `store-admin backup FILE --read local`, because a stop empties ram tables. Then stop all \
-             nodes, run `store-admin recover --data-dir DIR --keep {name}`, start {name}, restore its ram tables, and rebuild each \
-             other member with `store-admin recover --data-dir DIR --from-cluster {advertise}` before you start that member",
-            replica.store.view().applied_index(),
-            history.applied.index,
-        )
+
+        stop_for_old_files(node, replica, peer, rejoins).await;
+        if rejoins { AfterStop::Rejoins } else { AfterStop::WaitsForOperator }
     }
 
     /// Tries until this node or an operator has made the node a member.
@@ -108,6 +92,41 @@ impl OtherSide {
             runtime::within(backoff.pause(), node.stopping()).await;
         }
     }
+}
+
+/// Ends the membership, and starts the node again as no member. The replica is paused, and the caller has locked the membership.
+pub(crate) async fn stop_for_old_files(
+    node: &Arc<NodeShared>,
+    replica: Arc<Replica>,
+    peer: PeerHistory<'_>,
+    has_no_writes: bool,
+) {
+    let ending = Ending::old_files(&both_sides(&replica, &peer, has_no_writes));
+    drop(replica);
+
+    simulation::mark!("node that was stopped for its old files");
+    tracing::error!(reason = ending.reason, rejoins = has_no_writes, "this node takes no more writes");
+    end_membership(node, ending, Lifecycle::OldFiles { peer: peer.name.clone() }).await;
+    (node.wiring.run_again)(node).await;
+}
+
+fn both_sides(replica: &Replica, peer: &PeerHistory<'_>, has_no_writes: bool) -> String {
+    let PeerHistory { name: peer, address, applied_index } = peer;
+    let Replica { name, advertise, .. } = replica;
+    let writes = if has_no_writes {
+        "has acknowledged no write to a replicated table"
+    } else {
+        "may have acknowledged writes"
+    };
+    format!(
+        "{name} (log index {}) has another history than {peer} at {address} (log index {applied_index}), and \
+         {writes} on these files. To keep the history of {peer}, run `store-admin --node {advertise} cluster join {address} \
+         --on-local-data export`; if that side has no quorum, first follow its status. To keep the history of {name}, \
+         first save both sides with `store-admin backup FILE --read local`, because a stop empties ram tables. Then stop all \
+         nodes, run `store-admin recover --data-dir DIR --keep {name}`, start {name}, restore its ram tables, and rebuild each \
+         other member with `store-admin recover --data-dir DIR --from-cluster {advertise}` before you start that member",
+        replica.store.view().applied_index(),
+    )
 }
 
 /// A follower may still name this node as its leader, and a join through that follower would hang.

@@ -1,0 +1,31 @@
+//! What has proved a rollback.
+
+use tabularaft_schema::NodeName;
+
+/// A peer knows more of this incarnation, or of this node's files, than this incarnation does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rollback {
+    pub proof: Proof,
+    /// This node may have voted in the terms up to this term, and has lost those votes.
+    pub term: u64,
+    /// `None` if the proof has come with the log.
+    pub witness: Option<RollbackWitness>,
+}
+
+/// The fact that this incarnation has forgotten.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Proof {
+    AcknowledgedEntry,
+    ConfirmedAcknowledgement,
+    EntryOfOwnTerm,
+    LaterStart,
+    RequestNumber,
+}
+
+/// The peer whose handshake has proved a rollback.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RollbackWitness {
+    pub name: NodeName,
+    pub address: String,
+    pub applied_index: u64,
+}

@@ -1,0 +1,160 @@
+//! What a node knows of the member at the other end of a new connection, and whether that proves a rollback of the member.
+
+use serde::{Deserialize, Serialize};
+use tabularaft_schema::NodeId;
+use tabularaft_store::log::LogBounds;
+use tabularaft_store::{Incarnation, Position, View};
+
+use super::exchanges::{Exchanges, is_unsent};
+use super::proof::Proof;
+
+/// As many as the cluster remembers of one member.
+const STARTS_MAX: usize = 17;
+
+/// Travels behind the messages of the handshake, where releases up to 0.1.5 do not look.
+///
+/// Persistent: fields are only ever added at the end; never change or reuse a field.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Recollection {
+    pub(crate) cluster_id: u128,
+    /// The sender's id and term, and the index of its last applied entry.
+    sender: NodeId,
+    pub(crate) term: u64,
+    pub(crate) applied_index: u64,
+    /// The last starts of the member's name in the sender's log, oldest first. The last start was at the member's address.
+    starts: Vec<Incarnation>,
+    /// The sender's newest acknowledgement that the last of the `starts` has confirmed.
+    confirmed: Option<Position>,
+    /// The sender's last entry, unless the sender has only copied the state at that entry.
+    last_entry: Option<Position>,
+}
+
+/// What the receiver of a recollection knows of itself.
+pub(crate) struct OwnKnowledge<'a> {
+    pub(crate) incarnation: Incarnation,
+    pub(crate) exchanges: &'a Exchanges,
+    /// The term that this node leads now.
+    pub(crate) led_term: Option<u64>,
+    pub(crate) is_sole_voter: bool,
+}
+
+/// The node that sends a recollection.
+pub(crate) struct Sender<'a> {
+    pub(crate) node: NodeId,
+    pub(crate) term: u64,
+    pub(crate) view: &'a View,
+    pub(crate) log: LogBounds,
+    pub(crate) exchanges: &'a Exchanges,
+}
+
+impl Recollection {
+    /// `None` if the sender's log has no member at the address.
+    pub(crate) fn of_member_at(address: &str, sender: &Sender<'_>) -> Option<Self> {
+        let system = sender.view.system();
+        let (id, member) = system.members.iter().rfind(|(_, member)| member.address == address)?;
+
+        let former_ids = system.removed.iter().filter(|(_, former)| former.name == member.name);
+        let mut starts = Vec::new();
+        for node in former_ids.map(|(node, _)| *node).chain([*id]) {
+            starts.extend(system.starts_of(node).into_iter().map(|start| Incarnation { node, start }));
+        }
+        starts.drain(..starts.len().saturating_sub(STARTS_MAX));
+
+        Some(Self {
+            cluster_id: system.cluster.as_ref()?.id,
+            sender: sender.node,
+            term: sender.term,
+            applied_index: sender.view.applied_index().0,
+            confirmed: sender.exchanges.confirmed_by(*starts.last()?),
+            starts,
+            last_entry: sender.log.last.filter(|last| Some(*last) != sender.log.purged),
+        })
+    }
+
+    /// The receiver's knowledge must be read after the recollection has arrived.
+    pub(crate) fn proof_against(&self, own: &OwnKnowledge<'_>) -> Option<Proof> {
+        let (newest, former) = self.starts.split_last()?;
+        if *newest != own.incarnation {
+            // Beside other voters, an outdated incarnation gets no majority, and asks the members for the reason.
+            return (own.is_sole_voter && former.contains(&own.incarnation)).then_some(Proof::LaterStart);
+        }
+
+        if self.confirmed > own.exchanges.confirmed_to(self.sender) {
+            return Some(Proof::ConfirmedAcknowledgement);
+        }
+
+        let last_sent = own.exchanges.last_sent().max(own.led_term.map(|term| Position::new(term, 0)));
+        self.last_entry.filter(|entry| is_unsent(*entry, last_sent)).map(|_| Proof::EntryOfOwnTerm)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const OWN: Incarnation = Incarnation { node: 1, start: 5 };
+    const LATER: Incarnation = Incarnation { node: 1, start: 6 };
+
+    /// From node 2, which has the entries of term 3 up to `last`.
+    fn recollection(starts: &[Incarnation], confirmed: u64, last: u64) -> Recollection {
+        Recollection {
+            cluster_id: 7,
+            sender: 2,
+            term: 3,
+            applied_index: 8,
+            starts: starts.to_vec(),
+            confirmed: Some(Position::new(3, confirmed)),
+            last_entry: Some(Position::new(3, last)),
+        }
+    }
+
+    #[test]
+    fn only_a_fact_of_this_very_incarnation_proves_a_rollback() {
+        let exchanges = Exchanges::default();
+        exchanges.note_sent(2, 3, Some(Position::new(3, 10)), Some(Position::new(3, 8)));
+        exchanges.note_sent(3, 3, None, Some(Position::new(3, 10)));
+
+        for (case, is_sole_voter, theirs, expected) in [
+            ("all is known", true, recollection(&[OWN], 8, 10), None),
+            (
+                "a later confirmation",
+                false,
+                recollection(&[OWN], 9, 10),
+                Some(Proof::ConfirmedAcknowledgement),
+            ),
+            ("an unsent entry", false, recollection(&[OWN], 8, 11), Some(Proof::EntryOfOwnTerm)),
+            ("a later start", true, recollection(&[OWN, LATER], 0, 0), Some(Proof::LaterStart)),
+            ("the same beside other voters", false, recollection(&[OWN, LATER], 0, 0), None),
+            ("another history", true, recollection(&[LATER], 99, 99), None),
+        ] {
+            let own =
+                OwnKnowledge { incarnation: OWN, exchanges: &exchanges, led_term: Some(3), is_sole_voter };
+            assert_eq!(theirs.proof_against(&own), expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_leader_that_has_sent_nothing_yet_has_no_follower_with_entries_of_its_term() {
+        let exchanges = Exchanges::default();
+        let theirs = Recollection { confirmed: None, ..recollection(&[OWN], 0, 4) };
+        let own = |led_term| OwnKnowledge {
+            incarnation: OWN,
+            exchanges: &exchanges,
+            led_term,
+            is_sole_voter: true,
+        };
+
+        assert_eq!(theirs.proof_against(&own(Some(3))), Some(Proof::EntryOfOwnTerm));
+        assert_eq!(theirs.proof_against(&own(Some(4))), None);
+        assert_eq!(theirs.proof_against(&own(None)), None);
+    }
+
+    #[test]
+    fn the_bytes_of_a_recollection_stay_and_later_fields_are_ignored() {
+        let bytes = [7, 2, 3, 8, 1, 1, 5, 1, 3, 9, 1, 3, 10];
+        assert_eq!(postcard::to_stdvec(&recollection(&[OWN], 9, 10)).unwrap(), bytes);
+
+        let longer = [&bytes[..], &[1, 2]].concat();
+        assert_eq!(postcard::from_bytes::<Recollection>(&longer).unwrap(), recollection(&[OWN], 9, 10));
+    }
+}

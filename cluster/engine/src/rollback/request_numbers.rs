@@ -1,0 +1,52 @@
+//! Numbers the requests of an incarnation so that a request after a rollback has no number of the lost future.
+//!
+//! ```text
+//! snapshot -> request 41 is committed -> rollback -> another write is sent, gets no answer, and is sent again
+//! unsafe: the write has number 41 too -> the leader takes it for a repetition, and answers with the stored outcome
+//! safe:   the numbers skip with the time that has passed, so the write has another number
+//! ```
+//!
+//! A random skip would not do, because the snapshot has the state of the generator too.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
+
+use tabularaft_store::{Incarnation, View};
+
+use crate::base::simulation::{self, Mutation};
+
+/// One number is skipped for this many microseconds. Larger skips would cost memory, because the exactly-once window keeps
+/// the outcomes of neighbouring numbers together.
+const SKIP_MICROS: u128 = 16;
+
+/// Only the proposer takes numbers, and any task may look at them.
+#[derive(Default)]
+pub(crate) struct RequestNumbers {
+    last: AtomicU64,
+}
+
+impl RequestNumbers {
+    /// Skips the numbers for the time between two arrivals of requests.
+    pub(crate) fn skip(&self, since: Instant, until: Instant) {
+        let skipped = until.saturating_duration_since(since).as_micros() / SKIP_MICROS;
+
+        if !simulation::has(Mutation::RollbacksUnnoticed) {
+            self.advance(skipped as u64);
+        }
+    }
+
+    pub(crate) fn take(&self) -> u64 {
+        self.advance(1)
+    }
+
+    /// Whether the view has a request of this incarnation whose number was not taken yet. The view must be older than this call.
+    pub(crate) fn is_overtaken_in(&self, view: &View, own: Incarnation) -> bool {
+        view.newest_request_of(own).is_some_and(|newest| newest > self.last.load(Ordering::Acquire))
+    }
+
+    fn advance(&self, by: u64) -> u64 {
+        let last = self.last.load(Ordering::Relaxed) + by;
+        self.last.store(last, Ordering::Release);
+        last
+    }
+}
