@@ -27,6 +27,7 @@ use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
 
 use super::crash_rejoin_decision::{Heard, Verdict, as_voter, lagging_majority, verdict};
+use super::history::other_leader::allows_election;
 use super::incarnation_check::passes_before_rejoin;
 use super::rejoin_attempt::rejoin_later;
 use super::stalled_leader::{self, MajorityProgress, MajorityState};
@@ -52,6 +53,7 @@ pub(crate) async fn resolve(node: Weak<NodeShared>, replica: Weak<Replica>) {
         }
 
         match verdict(now.node(), &heard) {
+            Verdict::StartTogether { .. } if !passes_longer_logs(&node, &now, &heard).await => {}
             Verdict::StartTogether { others_last } => {
                 node.storage.clear_crash();
                 start_together(node, &now, others_last).await;
@@ -97,9 +99,20 @@ impl Copying {
     }
 }
 
+/// False if a peer's longer log proves that this node is a sole voter on old files, or if such a peer does not answer.
+async fn passes_longer_logs(node: &Arc<NodeShared>, replica: &Replica, heard: &Heard) -> bool {
+    for (address, presence) in heard.present.values() {
+        if presence.last > replica.last_position() && !allows_election(node, address).await {
+            return false;
+        }
+    }
+    true
+}
+
 async fn start_together(node: Arc<NodeShared>, replica: &Arc<Replica>, others_last: Option<Position>) {
     let own_last = replica.last_position();
-    let is_most_up_to_date = own_last >= others_last;
+    // A sole voter has synced each committed entry itself, and gives no other node a vote.
+    let is_most_up_to_date = own_last >= others_last || replica.is_sole_voter();
     tracing::info!(
         is_most_up_to_date,
         "all voters are present after a crash of the machines, they start again together"

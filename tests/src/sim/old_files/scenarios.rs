@@ -254,6 +254,50 @@ fn a_sole_voter_keeps_its_files_when_peers_that_tell_no_history_know_it_under_a_
 }
 
 #[test]
+fn a_crashed_sole_voter_stops_when_it_meets_the_longer_log_of_a_voter() {
+    let mut site = founded(NEWEST);
+    join(&mut site, &[1], FOUNDER);
+    demote(&mut site, 1);
+    site.pass(1_000);
+    let snapshot = site.world.machine(FOUNDER).disk.copy();
+    site.set_vote(1, true, FOUNDER).unwrap();
+    site.write_everywhere();
+
+    site.world.machine(FOUNDER).lose_power();
+    site.world.machine(FOUNDER).disk.put_back(&snapshot);
+    site.start(FOUNDER, None).unwrap();
+    assert_eq!(site.write(FOUNDER), None);
+    site.pass(MEETING_MS);
+
+    let why = site.why_not_ready(FOUNDER);
+    assert!(why.contains("stopped for its old files"), "{why}");
+    site.recover(1, FOUNDER).unwrap();
+    site.bring_back(FOUNDER, 1).unwrap();
+    site.audit().unwrap();
+}
+
+#[test]
+fn a_sole_voter_that_loses_power_during_a_promotion_does_not_stop_for_its_files() {
+    for after_ms in 0..12 {
+        let mut site = founded(NEWEST);
+        join(&mut site, &[1], FOUNDER);
+        demote(&mut site, 1);
+        site.write_everywhere();
+
+        // The entry of the promotion reaches the learner long before the voter's disk has the entry.
+        let name = site.world.machine(1).name.clone();
+        site.world.machine(FOUNDER).disk_period_ms = 1_000;
+        site.world.machine(FOUNDER).spawn(|node| async move { node.promote(&name).await });
+        site.pass(5 * after_ms);
+        site.world.machine(FOUNDER).lose_power();
+        site.world.machine(FOUNDER).disk_period_ms = 1;
+
+        site.start(FOUNDER, None).unwrap();
+        site.audit().unwrap_or_else(|why| panic!("after {after_ms} steps: {why}"));
+    }
+}
+
+#[test]
 fn a_copy_that_starts_as_after_a_crash_does_not_displace_its_original() {
     let mut site = founded(NEWEST);
     join(&mut site, &[1, 2], FOUNDER);

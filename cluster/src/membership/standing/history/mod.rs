@@ -8,7 +8,7 @@
 //! - A difference counts only if a peer has applied a synced entry that this node lacks after a linearizable read. Neither lag
 //!   nor a power loss causes that (`summary.rs`, `comparison.rs`).
 //! - A sole voter follows no other leader (`engine/raft/foreign_leaders.rs`). After a start, it sends no entry to a member
-//!   before their histories are compared. It also compares before each rejoin (`other_leader.rs`).
+//!   before their histories are compared. It also compares before each rejoin, and after a crash before its election (`other_leader.rs`).
 //! - The files of a node that yields are kept, and the node rejoins by itself only if it has accepted no write (`yielding.rs`).
 
 pub(crate) mod comparison;

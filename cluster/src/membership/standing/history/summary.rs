@@ -105,6 +105,15 @@ impl HistorySummary {
         lacks_entry || self.lacks_member_change_of(other)
     }
 
+    /// Whether this history has applied a synced entry that is not in the replica's log. Each such entry of a sole voter's own
+    /// history is in its log, so that voter needs no quorum for the comparison.
+    pub(super) fn has_synced_entry_beyond(&self, replica: &Replica) -> bool {
+        self.last_synced.is_some_and(|synced| {
+            Some(synced) > replica.last_position()
+                || replica.log.position_at(synced.index).is_some_and(|own| own != synced)
+        })
+    }
+
     /// Whether a rejoin would replace the replica's history by this history of old files. `has_old_files`: a peer has
     /// said that of the replica.
     pub(crate) fn is_older_than_that_of(&self, replica: &Replica, has_old_files: bool) -> bool {
