@@ -213,12 +213,6 @@ impl NodeConfig {
         Duration::from_millis(self.election_ms.saturating_mul(2).max(5_000))
     }
 
-    /// The size of a segment of the log, unless the volume is small.
-    #[doc(hidden)]
-    pub fn segment_bytes(&self) -> u64 {
-        Self::segment_bytes_for(self.checkpoint_bytes.max(self.log_keep_bytes))
-    }
-
     /// A segment is reserved at once and deleted as a whole, so it is a fraction of what the log holds.
     pub(crate) fn segment_bytes_for(log_bytes: u64) -> u64 {
         (log_bytes / 8).clamp(1 << 20, 64 << 20)

@@ -104,7 +104,7 @@ async fn start_over(
         if uses_ballast {
             own.storage.adjust_ballast();
         }
-        own.storage.try_writing(own.config.segment_bytes())?;
+        own.storage.try_writing(own.storage.working_space().segment_bytes)?;
         if may_have_forgotten { own.storage.note_possible_loss() } else { Ok(()) }
     })
     .await??;
