@@ -5,7 +5,6 @@
 //! ```
 
 pub(super) mod member_report;
-mod other_history;
 pub(super) mod roll_call;
 mod stuck_members;
 pub(super) mod warnings;

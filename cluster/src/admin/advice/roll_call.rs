@@ -17,7 +17,6 @@ use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
 use tabularaft_store::{Member, MemberStatus, Position, View};
 
 use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
-use super::other_history::OtherHistory;
 use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::placement;
@@ -27,6 +26,8 @@ use crate::membership::rules::cluster_facts::{
     Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
 };
 use crate::membership::rules::{advising, voting};
+use crate::membership::standing::ending::{Ending, OtherHistory};
+use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::shared::NodeShared;
 
 /// The answers of all members to one request for the status.
@@ -39,6 +40,7 @@ pub(in crate::admin) struct RollCall<'a> {
     /// Of this node's calls to the members that have not described themselves.
     pub(super) errors: LiteMap<NodeId, String>,
     further_answers: LiteMap<NodeId, FurtherAnswer>,
+    own_ending: Option<Ending>,
 }
 
 enum FurtherAnswer {
@@ -59,6 +61,7 @@ impl<'a> RollCall<'a> {
             view: replica.store.view(),
             errors,
             further_answers: LiteMap::new(),
+            own_ending: NodeStanding::with(node, Some(replica)).ending,
         };
 
         let questions: Vec<_> =
@@ -108,10 +111,7 @@ impl<'a> RollCall<'a> {
 
     /// The side for which this node has stopped, if the node is stopped for its old files.
     pub(super) fn other_history(&self) -> Option<OtherHistory> {
-        let own = self.report(self.replica.node()).filter(|it| {
-            it.details.last_error.as_ref().is_some_and(|it| it.starts_with(STOPPED_FOR_OLD_FILES))
-        })?;
-        OtherHistory::named_in(own.details.last_error.as_ref()?)
+        self.own_ending.as_ref()?.other_history()
     }
 
     /// Whether this peer is stopped for its old files.

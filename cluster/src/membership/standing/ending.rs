@@ -23,6 +23,11 @@ pub(crate) enum EndingCause {
     RefusedCopy,
 }
 
+/// The peer that has proved another history to a node on old files. Those files may know neither the peer nor its cluster.
+pub(crate) struct OtherHistory {
+    pub(crate) address: String,
+}
+
 impl Ending {
     pub(super) fn removed(at: LogIndex) -> Self {
         Self { cause: EndingCause::Removed, reason: format!("removed from the cluster at log index {at}") }
@@ -39,6 +44,13 @@ impl Ending {
     pub(crate) fn stored_in(identity: &Identity) -> Option<Self> {
         let reason = identity.removed.as_ref()?.reason.clone();
         Some(Self { cause: EndingCause::told_by(&reason), reason })
+    }
+
+    /// Persistent: the reason for old files has the command `cluster join ADDRESS`, since release 0.1.5.
+    pub(crate) fn other_history(&self) -> Option<OtherHistory> {
+        let (_, command) =
+            self.reason.split_once(" cluster join ").filter(|_| self.cause == EndingCause::OldFiles)?;
+        Some(OtherHistory { address: command.split(' ').next()?.to_owned() })
     }
 }
 
@@ -69,6 +81,16 @@ impl fmt::Display for Ending {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_reason_that_release_0_1_5_has_stored_names_the_peer() {
+        let ending = Ending::old_files(
+            "n1@host (log index 9) has another history than n2@host at [::1]:7102 (log index 40), and may have acknowledged \
+             writes on these files. To keep the history of n2@host, run `store-admin --node [::1]:7101 cluster join \
+             [::1]:7102 --on-local-data export`; if that side",
+        );
+        assert_eq!(ending.other_history().unwrap().address, "[::1]:7102");
+    }
 
     #[test]
     fn each_ending_is_read_back_with_its_cause_whatever_its_details_say() {

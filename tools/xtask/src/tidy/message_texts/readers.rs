@@ -11,6 +11,7 @@ pub(super) const READERS: &[(&str, &str)] = &[
     ("cluster/engine/src/transfer/receiver.rs", "unexpected"),
     ("cluster/engine/src/write/rejection.rs", "told_cause"),
     ("cluster/src/admin/protocol/error.rs", "told_cause"),
+    ("cluster/src/membership/standing/ending.rs", "other_history"),
     ("cluster/src/remote/seeds.rs", "has_left"),
     ("cluster/src/remote/source.rs", "explain"),
     ("tools/http/src/net/typed_client.rs", "refusal"),
