@@ -17,6 +17,9 @@ pub(crate) fn of(node: &NodeShared) -> Verdict {
     // Before the facts, so that they cover every copy that was added up to here.
     let applied = replica.as_ref().map(|replica| replica.store.view().applied_index());
 
+    // In a statement of its own, because the standing of the replica takes the same lock.
+    let reopening_failure = node.reopening_failure.lock().clone();
+
     let verdict = judge(&Facts {
         failed_task,
         has_stopped,
@@ -24,7 +27,7 @@ pub(crate) fn of(node: &NodeShared) -> Verdict {
         why_down: node.lifecycle.why_down(),
         is_draining: node.lifecycle.is_draining(),
         has_left_fleet: has_left && node.membership.formation.has_discovery(),
-        reopening_failure: node.reopening_failure.lock().clone(),
+        reopening_failure,
         is_unformed: node.is_unformed(),
         replica: replica.as_ref().map(|replica| of_replica(node, replica)),
     });
