@@ -74,12 +74,17 @@ impl Recollection {
     /// The receiver's knowledge must be read after the recollection has arrived.
     pub(crate) fn proof_against(&self, own: &OwnKnowledge<'_>) -> Option<Proof> {
         let (newest, former) = self.starts.split_last()?;
+        let confirmed = own.exchanges.confirmed_to(self.sender);
+
         if *newest != own.incarnation {
+            // A peer that has never known this incarnation only shows old files, which `standing/history/` handles.
+            let has_known = confirmed.is_some() || former.contains(&own.incarnation);
             // Beside other voters, an outdated incarnation gets no majority, and asks the members for the reason.
-            return (own.is_sole_voter && former.contains(&own.incarnation)).then_some(Proof::LaterStart);
+            return (own.is_sole_voter && has_known && *newest > own.incarnation)
+                .then_some(Proof::LaterStart);
         }
 
-        if self.confirmed > own.exchanges.confirmed_to(self.sender) {
+        if self.confirmed > confirmed {
             return Some(Proof::ConfirmedAcknowledgement);
         }
 
@@ -125,7 +130,14 @@ mod tests {
             ("an unsent entry", false, recollection(&[OWN], 8, 11), Some(Proof::EntryOfOwnTerm)),
             ("a later start", true, recollection(&[OWN, LATER], 0, 0), Some(Proof::LaterStart)),
             ("the same beside other voters", false, recollection(&[OWN, LATER], 0, 0), None),
-            ("another history", true, recollection(&[LATER], 99, 99), None),
+            (
+                "a later start, at a former follower",
+                true,
+                recollection(&[LATER], 0, 0),
+                Some(Proof::LaterStart),
+            ),
+            ("a former start", true, recollection(&[Incarnation { start: 4, ..OWN }], 99, 99), None),
+            ("another history", true, Recollection { sender: 9, ..recollection(&[LATER], 99, 99) }, None),
         ] {
             let own =
                 OwnKnowledge { incarnation: OWN, exchanges: &exchanges, led_term: Some(3), is_sole_voter };

@@ -56,7 +56,8 @@ fn a_follower_does_not_take_the_outcome_of_a_forgotten_request_for_its_own() {
         assert_only_the_bug_loses_a_write(|bug| {
             let (mut site, snapshot) = saved(3, 0, 2, bug);
             write_and_settle(&mut site, 2);
-            switch_off(&mut site, 2, 0);
+            // A dial to a machine without power would last longer than the write may wait.
+            site.world.machine(2).kill();
             if has_new_leader {
                 site.transfer_leader(1);
             }

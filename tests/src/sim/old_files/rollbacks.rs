@@ -135,7 +135,13 @@ impl Run {
     fn stay_off(&mut self) -> Result<(), String> {
         let host = self.layout.host;
         self.site.note(format_args!("machine {host} is switched off"));
-        self.site.world.machine(host).lose_power();
+        // The peers notice the first kind of end at once.
+        let machine = self.site.world.machine(host);
+        if self.random.once_in(2) {
+            machine.kill()
+        } else {
+            machine.lose_power()
+        }
         if self.random.once_in(3) {
             return Ok(());
         }
