@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use tabularaft::simulation::{self, Mutation};
 use tabularaft::{CopyMode, Durability, Node, NodeConfig, OnExisting, Record, RestoreOptions};
 
 use super::basics::{fast, form_with};
@@ -99,6 +100,13 @@ fn lose_and_rejoin(world: &mut World, writes: impl FnOnce(&mut World)) -> Folder
     folders(world)
 }
 
+/// As [`lose_and_rejoin`], for synced writes. A sole voter would stop for its old files, so this voter stands in for several
+/// voters that were restored together, which compare no history with a learner.
+fn lose_synced_and_rejoin(world: &mut World, writes: impl FnOnce(&mut World)) -> Folders {
+    simulation::mutate(Mutation::HistoriesUncompared);
+    lose_and_rejoin(world, writes)
+}
+
 #[test]
 fn files_that_differ_only_in_ram_writes_are_discarded_and_the_status_names_the_ram_table() {
     let mut world = voter_and_learner(1, fast());
@@ -121,7 +129,7 @@ fn files_with_a_lost_write_to_a_disk_or_to_the_schema_are_kept() {
     ];
     for (case, lost) in cases {
         let mut world = voter_and_learner(1, fast());
-        let folders = lose_and_rejoin(&mut world, |world| {
+        let folders = lose_synced_and_rejoin(&mut world, |world| {
             lost(world);
             write_ram(world);
         });
@@ -132,7 +140,7 @@ fn files_with_a_lost_write_to_a_disk_or_to_the_schema_are_kept() {
 #[test]
 fn files_are_kept_if_the_lost_entries_are_purged() {
     let mut world = voter_and_learner(1, short_log());
-    let folders = lose_and_rejoin(&mut world, |world| {
+    let folders = lose_synced_and_rejoin(&mut world, |world| {
         write_unsynced(world, "lost".to_owned());
         let index = node(world, VOTER).unwrap().applied();
         fill_log(world, VOTER, 20);
