@@ -187,7 +187,7 @@ fn add_last_resort_for_quorum(facts: &ClusterFacts, advice: &mut Advice) {
     let may_lack_writes = is_unexplained || facts.is_majority(|it| !it.is_in_raft || it.awaits_newer_log);
     let at_risk = facts
         .restorable_tables()
-        .filter(|(_, table)| may_lack_writes || recovering::newest_holder(facts, table).is_none());
+        .filter(|(_, table)| may_lack_writes || !recovering::has_current_holder(facts, table));
 
     // A voter that is still starting may be the best survivor, and so may a stuck member that runs.
     let awaits_survivor = facts.members.iter().any(|it| {

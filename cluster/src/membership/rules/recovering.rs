@@ -30,6 +30,13 @@ pub(crate) fn newest_holder<'a>(facts: &'a ClusterFacts, table: &TableFacts) -> 
     })
 }
 
+/// Whether a running member has the table, and has applied as much as each other running member.
+pub(crate) fn has_current_holder(facts: &ClusterFacts, table: &TableFacts) -> bool {
+    let applied = |member: &MemberFacts| member.applied.map(|at| at.index);
+    newest_holder(facts, table)
+        .is_some_and(|holder| facts.running().all(|other| applied(other) <= applied(holder)))
+}
+
 /// The tables of which a running member has newer records than the disk of the `survivor`.
 pub(crate) fn tables_to_restore(facts: &ClusterFacts, survivor: Option<&MemberFacts>) -> BackupSources {
     let mut sources = BackupSources::new();
