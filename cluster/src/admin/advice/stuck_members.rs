@@ -1,6 +1,8 @@
 //! Tells the members that answer from the members that work: a member works only if it acknowledges the leader's log.
 
 use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::replica::awaited_holder::AwaitedHolder;
+use tabularaft_engine::replica::waiting;
 use tabularaft_schema::NodeId;
 
 use super::member_report::MemberReport;
@@ -28,9 +30,31 @@ impl RollCall<'_> {
 
         // A leader counts the heartbeats of a stuck voter until a write has waited in vain.
         let has_stuck_voter = facts.members.iter().any(|it| facts.votes(it.node) && facts.is_stuck(it.node));
-        if has_stuck_voter && !facts.is_majority(|it| it.is_in_raft || it.may_answer_leader) {
+        let holders = self.outrun_holders(facts);
+        let lacks_voter = facts.members.iter().any(|it| facts.votes(it.node) && !it.is_in_raft);
+        let commits =
+            |it: &MemberFacts| (it.is_in_raft && !holders.contains(&it.node)) || it.may_answer_leader;
+        if (has_stuck_voter || (lacks_voter && !holders.is_empty())) && !facts.is_majority(commits) {
             facts.leader = None;
         }
+    }
+
+    /// The members that keep the outdated last copy of a table, and that this leader's log has outrun. They answer heartbeats,
+    /// but take neither entries nor a snapshot.
+    fn outrun_holders(&self, facts: &ClusterFacts) -> Vec<NodeId> {
+        if !facts.has_waiting_table || facts.leader != Some(facts.asked) {
+            return Vec::new();
+        }
+        let awaited = waiting::awaited_holders(self.replica);
+        let purged = self.replica.log.bounds().purged;
+
+        let is_holder = |node| {
+            let name = self.member(node).map(|member| &member.name);
+            awaited
+                .values()
+                .any(|holder| matches!(holder, AwaitedHolder::Outdated(_)) && Some(holder.member()) == name)
+        };
+        facts.running().filter(|it| it.last < purged && is_holder(it.node)).map(|it| it.node).collect()
     }
 
     /// The member's own error, or else the last error between the member and this node or the leader.
