@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use crate::base::simulation::{self, Mutation};
 use crate::rollback::exchanges::Exchanges;
 use crate::rollback::request_numbers::RequestNumbers;
-use crate::rollback::{Proof, Rollback};
+use crate::rollback::{Proof, Rollback, are_checks_on};
 
 #[derive(Default)]
 pub struct Findings {
@@ -68,7 +68,7 @@ impl Findings {
     }
 
     pub(crate) fn note_rollback(&self, rollback: Rollback) {
-        if !simulation::has(Mutation::RollbacksUnnoticed) {
+        if are_checks_on() {
             self.rollback.send_if_modified(|first| first.is_none() && first.replace(rollback).is_none());
         }
     }

@@ -7,8 +7,6 @@
 use parking_lot::Mutex;
 use tabularaft_store::Position;
 
-use crate::base::simulation::{self, Mutation};
-
 /// Compares what this node knows of its acknowledgements with what a leader knows of them.
 pub(super) struct RestoredLogCheck {
     /// Leaders of earlier terms are not checked.
@@ -22,7 +20,6 @@ impl RestoredLogCheck {
     /// term of the saved vote.
     pub(super) fn new(complete_until: Option<Position>, voted_term: u64) -> Self {
         let from_term = match complete_until {
-            _ if simulation::has(Mutation::CopiesTrusted) => u64::MAX,
             // The leader of the voted term may have truncated the entries of earlier leaders.
             Some(_) => voted_term,
             // A vote is synced before the first acknowledgement, so only later leaders know of no lost entry.

@@ -3,16 +3,20 @@
 use std::io;
 use std::sync::atomic::Ordering;
 
+use tabularaft_schema::NodeName;
+use tabularaft_store::Incarnation;
+
 use super::Replica;
+use crate::base::runtime;
 use crate::raft::{Leadership, truncate_log};
 use crate::rollback::recollection::{OwnKnowledge, Recollection, Sender};
-use crate::rollback::{Rollback, RollbackWitness};
+use crate::rollback::{Proof, Rollback, RollbackWitness};
 use crate::transport::{PeerIdentity, RolledBack, Witness};
 
 impl Witness for Replica {
-    fn recollect(&self, address: &str) -> Vec<u8> {
+    fn recollect(&self, address: &str, name: Option<&NodeName>) -> Vec<u8> {
         let sender = Sender {
-            node: self.node(),
+            incarnation: self.incarnation,
             term: self.term(),
             view: &self.store.view(),
             log: self.log.bounds(),
@@ -20,7 +24,8 @@ impl Witness for Replica {
         };
 
         // The log of a node that is no member may belong to a history that an operator has given up.
-        let recollection = Recollection::of_member_at(address, &sender).filter(|_| self.removal().is_none());
+        let recollection =
+            Recollection::of_member_at(address, name, &sender).filter(|_| self.removal().is_none());
         recollection.and_then(|known| postcard::to_stdvec(&known).ok()).unwrap_or_default()
     }
 
@@ -30,7 +35,13 @@ impl Witness for Replica {
             return Ok(());
         }
 
-        if let Some(rollback) = self.rollback_proved_by(peer, recollection) {
+        if let Ok(theirs) = postcard::from_bytes(recollection)
+            && let Some(rollback) = self.rollback_proved_by(peer, &theirs)
+        {
+            // The peer may belong to a drill with the addresses of this cluster. If not, the peer's next handshake decides.
+            if rollback.proof == Proof::LaterStart && self.hears_other_start_of(theirs.sender) {
+                return Err(RolledBack);
+            }
             self.findings.note_rollback(rollback);
         }
 
@@ -39,8 +50,7 @@ impl Witness for Replica {
 }
 
 impl Replica {
-    fn rollback_proved_by(&self, peer: &PeerIdentity, recollection: &[u8]) -> Option<Rollback> {
-        let theirs: Recollection = postcard::from_bytes(recollection).ok()?;
+    fn rollback_proved_by(&self, peer: &PeerIdentity, theirs: &Recollection) -> Option<Rollback> {
         if self.peers.cluster_id() != Some(theirs.cluster_id) {
             return None;
         }
@@ -50,6 +60,7 @@ impl Replica {
             Leadership::Following { .. } => None,
         };
         let proof = theirs.proof_against(&OwnKnowledge {
+            name: &self.name,
             incarnation: self.incarnation,
             exchanges: &self.findings.exchanges,
             led_term,
@@ -62,6 +73,16 @@ impl Replica {
             applied_index: theirs.applied_index,
         };
         Some(Rollback { proof, term: theirs.term, witness: Some(witness) })
+    }
+
+    /// Whether another incarnation of the same member has answered this leader lately.
+    fn hears_other_start_of(&self, peer: Incarnation) -> bool {
+        let is_other =
+            self.store.read().system().members.get(&peer.node).is_some_and(|it| it.start != peer.start);
+        let answered_at =
+            self.raft().and_then(|raft| raft.last_contacts().get(&peer.node).copied().flatten());
+
+        is_other && answered_at.is_some_and(|at| runtime::now() < at + runtime::ms(self.config.election_ms))
     }
 
     /// Whether this node is the only voter now.

@@ -32,4 +32,5 @@ mod proof;
 pub(crate) mod recollection;
 pub(crate) mod request_numbers;
 
+pub(crate) use proof::are_checks_on;
 pub use proof::{Proof, Rollback, RollbackWitness};

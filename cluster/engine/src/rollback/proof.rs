@@ -2,6 +2,8 @@
 
 use tabularaft_schema::NodeName;
 
+use crate::base::simulation::{self, Mutation};
+
 /// A peer knows more of this incarnation, or of this node's files, than this incarnation does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rollback {
@@ -28,4 +30,9 @@ pub struct RollbackWitness {
     pub name: NodeName,
     pub address: String,
     pub applied_index: u64,
+}
+
+/// False only with a bug that the simulation has put back.
+pub(crate) fn are_checks_on() -> bool {
+    !simulation::has(Mutation::RollbacksUnnoticed) && !simulation::has(Mutation::CopiesTrusted)
 }

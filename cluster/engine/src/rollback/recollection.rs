@@ -1,7 +1,7 @@
 //! What a node knows of the member at the other end of a new connection, and whether that proves a rollback of the member.
 
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::NodeId;
+use tabularaft_schema::NodeName;
 use tabularaft_store::log::LogBounds;
 use tabularaft_store::{Incarnation, Position, View};
 
@@ -17,10 +17,12 @@ const STARTS_MAX: usize = 17;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Recollection {
     pub(crate) cluster_id: u128,
-    /// The sender's id and term, and the index of its last applied entry.
-    sender: NodeId,
+    /// The sender's incarnation and term, and the index of its last applied entry.
+    pub(crate) sender: Incarnation,
     pub(crate) term: u64,
     pub(crate) applied_index: u64,
+    /// Another node may run at the member's address by now.
+    member: NodeName,
     /// The last starts of the member's name in the sender's log, oldest first. The last start was at the member's address.
     starts: Vec<Incarnation>,
     /// The sender's newest acknowledgement that the last of the `starts` has confirmed.
@@ -31,6 +33,7 @@ pub(crate) struct Recollection {
 
 /// What the receiver of a recollection knows of itself.
 pub(crate) struct OwnKnowledge<'a> {
+    pub(crate) name: &'a NodeName,
     pub(crate) incarnation: Incarnation,
     pub(crate) exchanges: &'a Exchanges,
     /// The term that this node leads now.
@@ -40,7 +43,7 @@ pub(crate) struct OwnKnowledge<'a> {
 
 /// The node that sends a recollection.
 pub(crate) struct Sender<'a> {
-    pub(crate) node: NodeId,
+    pub(crate) incarnation: Incarnation,
     pub(crate) term: u64,
     pub(crate) view: &'a View,
     pub(crate) log: LogBounds,
@@ -48,10 +51,13 @@ pub(crate) struct Sender<'a> {
 }
 
 impl Recollection {
-    /// `None` if the sender's log has no member at the address.
-    pub(crate) fn of_member_at(address: &str, sender: &Sender<'_>) -> Option<Self> {
+    /// `None` if the sender's log has no member at the address, or no member of this name.
+    pub(crate) fn of_member_at(address: &str, name: Option<&NodeName>, sender: &Sender<'_>) -> Option<Self> {
         let system = sender.view.system();
-        let (id, member) = system.members.iter().rfind(|(_, member)| member.address == address)?;
+        let (id, member) = system
+            .members
+            .iter()
+            .rfind(|(_, member)| member.address == address && name.is_none_or(|name| member.name == *name))?;
 
         let former_ids = system.removed.iter().filter(|(_, former)| former.name == member.name);
         let mut starts = Vec::new();
@@ -62,7 +68,8 @@ impl Recollection {
 
         Some(Self {
             cluster_id: system.cluster.as_ref()?.id,
-            sender: sender.node,
+            sender: sender.incarnation,
+            member: member.name.clone(),
             term: sender.term,
             applied_index: sender.view.applied_index().0,
             confirmed: sender.exchanges.confirmed_by(*starts.last()?),
@@ -73,8 +80,13 @@ impl Recollection {
 
     /// The receiver's knowledge must be read after the recollection has arrived.
     pub(crate) fn proof_against(&self, own: &OwnKnowledge<'_>) -> Option<Proof> {
+        // A node also dials itself, and its own log has entries that have never left the node.
+        if self.member != *own.name || self.sender.node == own.incarnation.node {
+            return None;
+        }
+
         let (newest, former) = self.starts.split_last()?;
-        let confirmed = own.exchanges.confirmed_to(self.sender);
+        let confirmed = own.exchanges.confirmed_to(self.sender.node);
 
         if *newest != own.incarnation {
             // A peer that has never known this incarnation only shows old files, which `standing/history/` handles.
@@ -100,11 +112,16 @@ mod tests {
     const OWN: Incarnation = Incarnation { node: 1, start: 5 };
     const LATER: Incarnation = Incarnation { node: 1, start: 6 };
 
+    fn name(text: &str) -> NodeName {
+        text.parse().unwrap()
+    }
+
     /// From node 2, which has the entries of term 3 up to `last`.
     fn recollection(starts: &[Incarnation], confirmed: u64, last: u64) -> Recollection {
         Recollection {
             cluster_id: 7,
-            sender: 2,
+            sender: Incarnation { node: 2, start: 4 },
+            member: name("a@b"),
             term: 3,
             applied_index: 8,
             starts: starts.to_vec(),
@@ -116,6 +133,7 @@ mod tests {
     #[test]
     fn only_a_fact_of_this_very_incarnation_proves_a_rollback() {
         let exchanges = Exchanges::default();
+        let own_name = name("a@b");
         exchanges.note_sent(2, 3, Some(Position::new(3, 10)), Some(Position::new(3, 8)));
         exchanges.note_sent(3, 3, None, Some(Position::new(3, 10)));
 
@@ -136,11 +154,28 @@ mod tests {
                 recollection(&[LATER], 0, 0),
                 Some(Proof::LaterStart),
             ),
+            ("the node itself", true, Recollection { sender: OWN, ..recollection(&[OWN], 9, 11) }, None),
+            (
+                "the address's former member",
+                true,
+                Recollection { member: name("c@d"), ..recollection(&[LATER], 0, 0) },
+                None,
+            ),
             ("a former start", true, recollection(&[Incarnation { start: 4, ..OWN }], 99, 99), None),
-            ("another history", true, Recollection { sender: 9, ..recollection(&[LATER], 99, 99) }, None),
+            (
+                "another history",
+                true,
+                Recollection { sender: Incarnation { node: 9, start: 1 }, ..recollection(&[LATER], 99, 99) },
+                None,
+            ),
         ] {
-            let own =
-                OwnKnowledge { incarnation: OWN, exchanges: &exchanges, led_term: Some(3), is_sole_voter };
+            let own = OwnKnowledge {
+                name: &own_name,
+                incarnation: OWN,
+                exchanges: &exchanges,
+                led_term: Some(3),
+                is_sole_voter,
+            };
             assert_eq!(theirs.proof_against(&own), expected, "{case}");
         }
     }
@@ -148,8 +183,10 @@ mod tests {
     #[test]
     fn a_leader_that_has_sent_nothing_yet_has_no_follower_with_entries_of_its_term() {
         let exchanges = Exchanges::default();
+        let own_name = name("a@b");
         let theirs = Recollection { confirmed: None, ..recollection(&[OWN], 0, 4) };
         let own = |led_term| OwnKnowledge {
+            name: &own_name,
             incarnation: OWN,
             exchanges: &exchanges,
             led_term,
@@ -163,7 +200,7 @@ mod tests {
 
     #[test]
     fn the_bytes_of_a_recollection_stay_and_later_fields_are_ignored() {
-        let bytes = [7, 2, 3, 8, 1, 1, 5, 1, 3, 9, 1, 3, 10];
+        let bytes = [7, 2, 4, 3, 8, 3, b'a', b'@', b'b', 1, 1, 5, 1, 3, 9, 1, 3, 10];
         assert_eq!(postcard::to_stdvec(&recollection(&[OWN], 9, 10)).unwrap(), bytes);
 
         let longer = [&bytes[..], &[1, 2]].concat();

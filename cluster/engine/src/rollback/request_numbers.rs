@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use tabularaft_store::{Incarnation, View};
 
-use crate::base::simulation::{self, Mutation};
+use super::proof::are_checks_on;
 
 /// One number is skipped for this many microseconds. Larger skips would cost memory, because the exactly-once window keeps
 /// the outcomes of neighbouring numbers together.
@@ -30,7 +30,7 @@ impl RequestNumbers {
     pub(crate) fn skip(&self, since: Instant, until: Instant) {
         let skipped = until.saturating_duration_since(since).as_micros() / SKIP_MICROS;
 
-        if !simulation::has(Mutation::RollbacksUnnoticed) {
+        if are_checks_on() {
             self.advance(skipped as u64);
         }
     }

@@ -2,12 +2,14 @@
 
 use tabularaft::Node;
 use tabularaft::simulation::{self, Mutation};
+use tabularaft::store::feature_level::NEWEST;
 use tabularaft_testing::sim::memory_snapshot::MemorySnapshot;
 
 use super::rollbacks::Layout;
 use super::site::{FOUNDER, Site};
 use super::trial::MEETING_MS;
 use crate::sim::network::Host;
+use crate::sim::scenarios::last_copies::details_of;
 
 fn saved(voters: usize, learners: usize, host: Host, bug: Option<Mutation>) -> (Site, MemorySnapshot) {
     let saved = Layout { seed: 1, voters, learners, host }.with_snapshot().unwrap();
@@ -160,4 +162,52 @@ fn a_machine_that_has_done_nothing_since_its_snapshot_just_continues() {
         );
         site.audit().unwrap();
     }
+}
+
+#[test]
+fn a_sole_voter_that_dials_itself_finds_no_proof() {
+    let mut site = Site::new(1, NEWEST);
+    site.found().unwrap();
+    site.pass(1_000);
+    site.write_everywhere();
+
+    site.transfer_leader(FOUNDER);
+    site.pass(MEETING_MS);
+    assert!(site.write(FOUNDER).is_some(), "{}", site.why_not_ready(FOUNDER));
+}
+
+#[test]
+fn a_sole_voter_at_the_address_of_a_stopped_learner_finds_no_proof() {
+    let (mut site, _) = saved(1, 2, FOUNDER, None);
+    site.world.machine(2).kill();
+    site.members.remove(&2);
+
+    let address = site.world.machine(2).address;
+    site.world.machine(FOUNDER).kill();
+    site.world.machine(FOUNDER).address = address;
+    site.world.network.wires().add_machine(FOUNDER, address);
+    for host in [FOUNDER, 1] {
+        site.start(host, None).unwrap();
+        site.pass(MEETING_MS);
+    }
+
+    assert!(site.write(FOUNDER).is_some(), "{}", site.why_not_ready(FOUNDER));
+    site.audit().unwrap();
+}
+
+#[test]
+fn a_sole_voter_stops_if_it_and_its_learner_have_restarted_after_the_snapshot() {
+    let (mut site, snapshot) = saved(1, 1, FOUNDER, None);
+    for host in [FOUNDER, 1] {
+        site.start(host, None).unwrap();
+        write_and_settle(&mut site, FOUNDER);
+    }
+
+    return_and_write(&mut site, FOUNDER, snapshot);
+
+    let details = site.run(FOUNDER, |node| async move { Ok(details_of(node).await) }).unwrap();
+    let step = details.next_step.unwrap();
+    let join = step.actions.iter().find(|action| action.code == "join").unwrap();
+    let learner = site.world.machine(1).address.to_string();
+    assert!(format!("{:?}", join.command).contains(&learner), "{step:?}");
 }

@@ -20,6 +20,7 @@
 use std::io;
 use std::time::Duration;
 
+use tabularaft_schema::NodeName;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 
 use super::hello::Accepted;
@@ -92,7 +93,7 @@ pub(crate) async fn dial(
     let at = Dialed(addr);
     let protection = at.secure(&mut stream, secret).await?;
     let mut halves = Halves::new(stream, protection, config.stall_timeout);
-    let greeting = with_recollection(hello, config, hello.role, addr);
+    let greeting = with_recollection(hello, config, hello.role, (addr, None));
     // If this fails, the listener has closed the socket, and the refusal that it sent before says more.
     let _ = halves.writer.send(&Frame::control(FrameKind::Hello, greeting)).await;
     if secret.is_none() {
@@ -188,7 +189,12 @@ pub(crate) async fn accept(
         Ok((hello, accepted, seat)) => {
             let answer = Frame::control(
                 FrameKind::Accepted,
-                with_recollection(&accepted, config, hello.role, &hello.from.advertise),
+                with_recollection(
+                    &accepted,
+                    config,
+                    hello.role,
+                    (&hello.from.advertise, hello.from.name.as_ref()),
+                ),
             );
             halves.writer.send(&answer).await.map_err(broken)?;
             Ok(Arrival { halves, hello, accepted, proven, seat })
@@ -274,10 +280,12 @@ fn with_recollection(
     message: &impl serde::Serialize,
     config: &TransportConfig,
     role: Role,
-    address: &str,
+    (address, name): (&str, Option<&NodeName>),
 ) -> Vec<u8> {
     let mut bytes = encode(message);
-    bytes.extend(config.witness.for_role(role).map(|witness| witness.recollect(address)).unwrap_or_default());
+    bytes.extend(
+        config.witness.for_role(role).map(|witness| witness.recollect(address, name)).unwrap_or_default(),
+    );
     bytes
 }
 

@@ -5,25 +5,26 @@
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use tabularaft_schema::NodeName;
 use thiserror::Error;
 
 use super::hello::{PeerIdentity, Role};
 
 /// The node's side of that exchange. Implementations MUST NOT block: they are called on the runtime's threads.
 pub trait Witness: Send + Sync {
-    /// What this node knows of the member at this address. Empty if this node knows no such member.
-    fn recollect(&self, address: &str) -> Vec<u8>;
+    /// What this node knows of the member at this address, whose name a listener knows too. Empty if this node knows no such member.
+    fn recollect(&self, address: &str, name: Option<&NodeName>) -> Vec<u8>;
 
     /// Takes what a peer knows of this node, which is empty from releases up to 0.1.5.
     ///
     /// # Errors
     ///
-    /// This node has gone back in time, and must not use the connection.
+    /// This node has gone back in time, or may have, and must not use the connection.
     fn hear(&self, peer: &PeerIdentity, recollection: &[u8]) -> Result<(), RolledBack>;
 }
 
 #[derive(Debug, Error)]
-#[error("the node has gone back to an earlier state, and is restarting")]
+#[error("a peer knows a later state of the node than the node itself")]
 pub struct RolledBack;
 
 /// The witness of a node, which changes with each incarnation.
