@@ -7,6 +7,7 @@ use tabularaft_engine::base::text::duration_text;
 use tabularaft_engine::transport::{
     ConnectError, Connection, Refusal, Secret, SharedSecret, TransportConfig,
 };
+use tabularaft_schema::NodeName;
 
 use super::link::hello;
 use crate::admin::{AdminClient, ClusterStatus};
@@ -21,7 +22,7 @@ pub enum MemberAnswer {
     Status(Box<ClusterStatus>),
     /// A node runs there, but has another secret than the caller, or only one of the two has a secret.
     OtherSecret,
-    /// A node runs there, and refuses the connection for this other reason.
+    /// A node runs there, and refuses the connection or gives no status for this other reason.
     Refusal(String),
     /// No process, another program, or a node of another cluster.
     Silence(String),
@@ -30,39 +31,49 @@ pub enum MemberAnswer {
 impl FormerMember {
     pub fn ask<'a>(&'a self, secret: Option<&'a Secret>, timeout: Duration) -> Boxed<'a, MemberAnswer> {
         runtime::boxed(async move {
-            let answer = runtime::within(timeout, self.answer(secret, timeout)).await;
-            answer.unwrap_or_else(|| {
-                MemberAnswer::Silence(format!("no answer within {}", duration_text(timeout)))
-            })
+            let silence = || format!("no answer within {}", duration_text(timeout));
+            let name = match runtime::within(timeout, self.answering_name(secret)).await {
+                Some(Ok(name)) => name,
+                Some(Err(error)) => return MemberAnswer::of_failed_handshake(&error),
+                None => return MemberAnswer::Silence(silence()),
+            };
+
+            let status = runtime::within(timeout, self.status(secret, timeout)).await;
+            match status.unwrap_or_else(|| Err(silence())) {
+                Ok(answer) => answer,
+                // An overloaded member may be a part of a working majority.
+                Err(why) if name.as_ref() == Some(&self.name) => {
+                    MemberAnswer::Refusal(format!("it runs, but gives no status: {why}"))
+                }
+                Err(why) => MemberAnswer::Silence(why),
+            }
         })
     }
 
-    async fn answer(&self, secret: Option<&Secret>, timeout: Duration) -> MemberAnswer {
-        let shaken = match self.shake_hands(secret.cloned()).await {
+    async fn answering_name(&self, secret: Option<&Secret>) -> Result<Option<NodeName>, ConnectError> {
+        match self.shake_hands(secret.cloned()).await {
             // Outside of loopback nothing is dialed without a secret. Any secret shows whether a node runs there.
             Err(ConnectError::SecretRequired { .. }) => self.shake_hands(Secret::generate().ok()).await,
             shaken => shaken,
-        };
-        if let Err(error) = shaken {
-            return MemberAnswer::of_failed_handshake(&error);
-        }
-
-        let status =
-            async { AdminClient::connect(&self.address, secret.cloned(), timeout).await?.status().await };
-        match status.await {
-            Ok(status) if Some(status.position.cluster_id()) == self.cluster_id => {
-                MemberAnswer::Status(Box::new(status))
-            }
-            Ok(status) => {
-                MemberAnswer::Silence(format!("the node there, {}, is not in this cluster", status.node))
-            }
-            Err(error) => MemberAnswer::Silence(error.to_string()),
         }
     }
 
-    async fn shake_hands(&self, secret: Option<Secret>) -> Result<(), ConnectError> {
+    async fn status(&self, secret: Option<&Secret>, timeout: Duration) -> Result<MemberAnswer, String> {
+        let status =
+            async { AdminClient::connect(&self.address, secret.cloned(), timeout).await?.status().await };
+        let status = status.await.map_err(|error| error.to_string())?;
+
+        Ok(if Some(status.position.cluster_id()) == self.cluster_id {
+            MemberAnswer::Status(Box::new(status))
+        } else {
+            MemberAnswer::Silence(format!("the node there, {}, is not in this cluster", status.node))
+        })
+    }
+
+    async fn shake_hands(&self, secret: Option<Secret>) -> Result<Option<NodeName>, ConnectError> {
         let config = TransportConfig { secret: SharedSecret::new(secret), ..TransportConfig::default() };
-        Connection::open(&self.address, hello(config.feature_level), &config).await.map(drop)
+        let connection = Connection::open(&self.address, hello(config.feature_level), &config).await?;
+        Ok(connection.peer().name.clone())
     }
 }
 
