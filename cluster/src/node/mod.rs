@@ -14,7 +14,7 @@ pub(crate) mod handle;
 pub(crate) mod health;
 pub(crate) mod journal;
 pub(crate) mod lifecycle;
-mod missing_files;
+pub(crate) mod missing_files;
 pub(crate) mod readiness;
 pub(crate) mod reason;
 pub(crate) mod room_for_copies;

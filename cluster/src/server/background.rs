@@ -35,6 +35,7 @@ use crate::membership::standing::node_standing::NodeStanding;
 use crate::membership::standing::removal_watch::RemovalWatch;
 use crate::membership::standing::rollback::{self, RequestNumberCheck};
 use crate::membership::standing::{disk_recovery, diverged_copy};
+use crate::node::missing_files::FileCheck;
 use crate::node::reason::Reason;
 use crate::node::shared::NodeShared;
 use crate::node::wiring::{When, Wiring};
@@ -43,7 +44,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 39] = [
+const TASKS: [(&str, When, Run); 40] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica)),
     ("log purge", When::Raft, |_, replica| background::log_purge(replica)),
     ("unsaved copies", When::Raft, |_, replica| background::unsaved_copies(replica)),
@@ -84,6 +85,7 @@ const TASKS: [(&str, When, Run); 39] = [
     ("events", When::Member, |node, replica| run(Observer::new(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
     ("full volumes", When::Leading, |_, replica| run(FullVolumes::default(), replica)),
+    ("file check", When::Member, |node, replica| run(FileCheck::new(node), replica)),
     ("disk failure", When::Member, |node, replica| disk_recovery::watch(node, replica).boxed()),
 ];
 
