@@ -57,11 +57,22 @@ impl TermBounds {
 
     /// The highest index up to which both histories are known to be the same.
     pub(crate) fn last_common_index(&self, other: &Self) -> Option<u64> {
-        let pairs = self.0.iter().flat_map(|own| other.0.iter().map(move |theirs| (own, theirs)));
-        pairs
-            .filter(|(own, theirs)| own.term == theirs.term)
-            .map(|(own, theirs)| own.index.min(theirs.index))
-            .max()
+        let pairs = self.terms().flat_map(|own| other.terms().map(move |theirs| (own, theirs)));
+
+        // Voters that were rolled back together use a term again, at other indexes.
+        let common =
+            pairs.filter(|((_, own), (_, theirs))| own.term == theirs.term).filter_map(|(own, theirs)| {
+                let last = own.1.index.min(theirs.1.index);
+                (own.0.max(theirs.0) <= last).then_some(last)
+            });
+        common.max()
+    }
+
+    /// The first index and the last entry of each term. The oldest term may have begun before the log's first entry.
+    fn terms(&self) -> impl Iterator<Item = (u64, Position)> + Clone {
+        let count = self.0.len() / 2;
+        let pairs = self.0.iter().step_by(2).zip(self.0.iter().skip(1).step_by(2)).enumerate();
+        pairs.map(move |(age, (last, first))| (if age + 1 == count { 0 } else { first.index }, *last))
     }
 }
 
@@ -91,6 +102,7 @@ mod tests {
             ("...122", ".....111", Some(3), true),
             ("....22", "111111", None, true),
             ("....22", "111", None, false),
+            ("1144555", "1133344", Some(1), true),
         ] {
             let last = bounds(learner).0[0];
             let found =
