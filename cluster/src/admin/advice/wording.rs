@@ -114,7 +114,7 @@ impl RollCall<'_> {
             ),
             Step::Start(node) => ("start", self.start_text(*node, name)),
             Step::Stop(_) => ("stop", format!("stop {name}")),
-            Step::Recover(_) => ("recover", format!("on the machine of {name}, recover the cluster")),
+            Step::Recover(node) => ("recover", self.recover_text(*node, name)),
             Step::Found(_) => (
                 "found",
                 format!(
@@ -186,6 +186,17 @@ impl RollCall<'_> {
     fn room_text(&self, node: NodeId, name: &str) -> String {
         let first = self.report(node).and_then(|report| report.room_warnings().next());
         format!("free space on the volume of {name}, which then continues by itself: {}", joined(first, ""))
+    }
+
+    fn recover_text(&self, node: NodeId, name: &str) -> String {
+        let recovery = format!("on the machine of {name}, recover the cluster");
+
+        match self.report(node).is_some_and(|report| report.declines_vote) {
+            true => {
+                format!("{recovery}; {name} becomes a voter, so remove `voter = false` from its settings")
+            }
+            false => recovery,
+        }
     }
 
     fn start_text(&self, node: NodeId, name: &str) -> String {
@@ -356,8 +367,8 @@ impl RollCall<'_> {
 
 fn old_files_text(name: &str) -> String {
     format!(
-        "let {name} join the cluster's history, which needs a quorum there; {name} keeps its old files, and exports their \
-         records; to keep the history of {name} instead, follow its error"
+        "let {name} join the cluster's history; if the peer in this command has no quorum, first follow the next step of \
+         its status; {name} keeps its old files, and exports their records; to keep the history of {name} instead, follow its error"
     )
 }
 
