@@ -16,7 +16,7 @@ use tabularaft_schema::NodeName;
 use tabularaft_store::SystemState;
 
 use super::decision::{Contact, Known, Round, ordinal};
-use super::state::KNOWN_MAX;
+use super::state::{KNOWN_MAX, OtherClusterWarning};
 use crate::node::shared::NodeShared;
 
 const ANSWER_MS: u64 = 2_000;
@@ -183,10 +183,8 @@ fn note_as_member(node: &NodeShared, replica: &Replica, theirs: &NodeProbe) {
         if !was_known {
             tracing::error!(warning, "there is another cluster of this name");
         }
-        others.insert(
-            name.clone(),
-            (warning, runtime::now() + runtime::ms(node.config.discovery.refresh_ms) * 3),
-        );
+        let until = runtime::now() + runtime::ms(node.config.discovery.refresh_ms) * 3;
+        others.insert(name.clone(), OtherClusterWarning { text: warning, until, advises_join: false });
     }
 }
 
@@ -251,16 +249,23 @@ pub(crate) fn note_foreign_dialer(
     );
 
     // A leader dials on its other lanes too, which must not replace the advice to join.
-    let shown = node.membership.formation.other_clusters.lock().get(name).cloned();
-    if may_join || shown.is_none_or(|(shown, until)| shown == warning || until <= runtime::now()) {
-        warn_of_other_cluster(node, name, warning);
+    let others = &node.membership.formation.other_clusters;
+    let advises_join =
+        others.lock().get(name).is_some_and(|shown| shown.advises_join && runtime::now() < shown.until);
+    if may_join || !advises_join {
+        show_warning(node, name, warning, may_join);
     }
 }
 
 /// Shows a warning about this peer in the status, for some seconds.
 pub(crate) fn warn_of_other_cluster(node: &NodeShared, name: &NodeName, warning: String) {
+    show_warning(node, name, warning, false);
+}
+
+fn show_warning(node: &NodeShared, name: &NodeName, text: String, advises_join: bool) {
     let mut others = node.membership.formation.other_clusters.lock();
     if others.len() < KNOWN_MAX || others.contains_key(name) {
-        others.insert(name.clone(), (warning, runtime::now() + runtime::ms(FOREIGN_DIALER_MS)));
+        let until = runtime::now() + runtime::ms(FOREIGN_DIALER_MS);
+        others.insert(name.clone(), OtherClusterWarning { text, until, advises_join });
     }
 }

@@ -47,7 +47,7 @@ pub(crate) struct Formation {
     pub(crate) dial_backs: DialBacks,
     pub(super) known: Mutex<Known>,
     /// For each node of another cluster with our name: the warning, and until when it is shown.
-    pub(super) other_clusters: Mutex<LiteMap<NodeName, (String, Instant)>>,
+    pub(super) other_clusters: Mutex<LiteMap<NodeName, OtherClusterWarning>>,
 }
 
 /// What an operator has said last.
@@ -57,6 +57,14 @@ pub(super) enum Control {
     Pause,
     /// Resume, at a node that had left.
     JoinAgain,
+}
+
+/// What the status says about a node of another cluster, and for how long.
+pub(super) struct OtherClusterWarning {
+    pub(super) text: String,
+    pub(super) until: Instant,
+    /// Whether the text advises to give up this node's cluster.
+    pub(super) advises_join: bool,
 }
 
 impl Formation {
@@ -196,7 +204,7 @@ impl Formation {
     /// A sentence for each node of another cluster with our name that was met lately.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let mut others = self.other_clusters.lock();
-        others.retain(|_, (_, until)| runtime::now() < *until);
-        others.values().map(|(warning, _)| warning.clone()).collect()
+        others.retain(|_, warning| runtime::now() < warning.until);
+        others.values().map(|warning| warning.text.clone()).collect()
     }
 }
