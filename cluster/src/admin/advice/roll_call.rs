@@ -18,9 +18,9 @@ use tabularaft_store::{Member, MemberStatus, Position, View};
 
 use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
 use crate::membership::changes::join_peer::JoinPeer;
+use crate::membership::roster::advice_report::AdviceReport;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::placement;
-use crate::membership::roster::standing::Standing;
 use crate::membership::roster::status_details::NodeDetails;
 use crate::membership::rules::cluster_facts::{
     Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
@@ -97,7 +97,7 @@ impl<'a> RollCall<'a> {
         self.reports.iter().find(|report| report.details.name == *name)
     }
 
-    pub(super) fn standing(&self, node: NodeId) -> Option<&Standing> {
+    pub(super) fn standing(&self, node: NodeId) -> Option<&AdviceReport> {
         self.report(node)?.standing.as_ref()
     }
 

@@ -7,7 +7,7 @@ use tabularaft_schema::NodeId;
 
 use super::member_report::MemberReport;
 use super::roll_call::RollCall;
-use crate::membership::roster::standing::LEADERLESS_MS;
+use crate::membership::roster::advice_report::LEADERLESS_MS;
 use crate::membership::rules::cluster_facts::{Attendance, ClusterFacts, MemberFacts, MemberFault};
 
 impl RollCall<'_> {

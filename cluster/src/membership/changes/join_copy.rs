@@ -18,7 +18,7 @@ use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LogIndex, Staging, StoreError};
 
-use crate::membership::roster::standing::absolute;
+use crate::membership::roster::advice_report::absolute;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::room_for_copies::MadeRoom;
 use crate::node::shared::NodeShared;

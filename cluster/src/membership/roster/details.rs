@@ -18,7 +18,7 @@ use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeName, TableName};
 use tabularaft_store::{Incarnation, View, feature_level};
 
-use super::standing::{Standing, absolute, standing};
+use super::advice_report::{AdviceReport, absolute, advice_report};
 use crate::membership::changes::held_tables;
 use crate::membership::roster::index_memory;
 use crate::membership::roster::needed_functions::Functions;
@@ -88,7 +88,7 @@ pub(crate) struct Reported {
     /// Its `hold_only` list, as long as its cluster stores no such lists.
     pub(crate) hold_only: Option<BTreeSet<TableName>>,
     /// `None` from releases up to 0.1.3.
-    pub(crate) standing: Option<Standing>,
+    pub(crate) standing: Option<AdviceReport>,
 }
 
 /// The functions of the members that have answered.
@@ -171,7 +171,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
     let verdict = health::of(node);
     let own = NodeStanding::with(node, replica);
     let last = replica.and_then(Replica::last_position);
-    let (standing, last_error) = standing(node, replica, verdict.disk.clone());
+    let (standing, last_error) = advice_report(node, replica, verdict.disk.clone());
     let details = NodeDetails {
         version: Some(env!("CARGO_PKG_VERSION").to_owned()),
         feature_level_max: Some(node.transport.feature_level.into()),

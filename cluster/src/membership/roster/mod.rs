@@ -5,6 +5,7 @@
 //! A leader that lacks a needed function gives way to a voter that has the function. No two voters pass the
 //! leadership back and forth (`succession.rs`, `needed_functions.rs`; decision 0029).
 
+pub(crate) mod advice_report;
 mod api;
 pub(crate) mod autopilot;
 pub(crate) mod clocks;
@@ -16,7 +17,6 @@ pub(crate) mod needed_functions;
 pub(crate) mod own_status;
 pub(crate) mod placement;
 pub(crate) mod settings_drift;
-pub(crate) mod standing;
 pub(crate) mod status_advice;
 pub(crate) mod status_details;
 pub(crate) mod subscription;

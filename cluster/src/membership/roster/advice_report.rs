@@ -23,7 +23,7 @@ const ROOM_WARNINGS_MAX: usize = 10;
 /// What the advice of the status needs to know about a member.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Standing {
+pub(crate) struct AdviceReport {
     /// The leader that it hears, if a majority follows that leader. It names itself only once it has committed an entry.
     pub(crate) leader: Option<NodeId>,
     pub(crate) applied: Option<Position>,
@@ -59,12 +59,12 @@ pub(crate) struct Standing {
     pub(crate) awaits_disk: bool,
 }
 
-/// The standing of this node, and its last error.
-pub(super) fn standing(
+/// The report of this node, and its last error.
+pub(super) fn advice_report(
     node: &NodeShared,
     replica: Option<&Replica>,
     disk_error: Option<String>,
-) -> (Standing, Option<String>) {
+) -> (AdviceReport, Option<String>) {
     let own = NodeStanding::with(node, replica);
     let disk_error = own.reopening_failure.clone().or(disk_error);
     let is_in_raft = own.has_started_raft() && replica.is_some_and(|replica| replica.own_status().is_some());
@@ -76,7 +76,7 @@ pub(super) fn standing(
     let view = replica.map(|replica| replica.store.view());
     let copies: Vec<_> = view.iter().flat_map(|view| view.tables()).collect();
 
-    let standing = Standing {
+    let standing = AdviceReport {
         had_leader: raft.is_some_and(|raft| {
             matches!(
                 raft.hearing(node.config.patience_ms(LEADERLESS_MS)),
