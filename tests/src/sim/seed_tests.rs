@@ -41,7 +41,7 @@ fn a_random_operator_breaks_no_promise() {
     // In seed 28010059, the advised restore meets a member whose snapshot waits for the replaced table.
     // In seed 60000373, the advised restore brings back a write with an unknown outcome, which the voters had lost.
     // In seed 62000853, the diskless voter stops while another voter keeps an outdated last copy.
-    // In seed 88100441, a learner also has that table, and has applied an entry that the voters lost.
+    // In seed 88100441, a learner also has that table, and has applied an entry that no voter has applied.
     let reports: Vec<Report> =
         (0..9).chain([28_010_059, 60_000_373, 62_000_853, 88_100_441]).map(run).collect();
     let checked: u64 =

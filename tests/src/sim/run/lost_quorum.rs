@@ -39,10 +39,12 @@ impl Run {
             })
     }
 
-    /// Limit: a learner without an entry of the newest leader may have entries that the voters have lost (decision 0010).
+    /// Limit: a learner without an entry of the newest leader may have entries that the voters have lost (decision 0010). And
+    /// the copy of a learner that has applied more than the voters serves only after a further commit.
     fn may_give_copies(&self, machine: &Machine) -> bool {
         self.stage.known.voters.contains(&machine.number)
-            || last_term(machine) >= self.voters().filter_map(last_term).max()
+            || (last_term(machine) >= self.voters().filter_map(last_term).max()
+                && applied(machine) <= self.voters().filter_map(applied).max())
     }
 }
 
@@ -50,6 +52,10 @@ impl Run {
 fn log_range(machine: &Machine) -> Option<(u64, u64)> {
     let standing = machine.node()?.standing()?;
     Some((standing.purged, standing.last))
+}
+
+fn applied(machine: &Machine) -> Option<u64> {
+    Some(machine.node()?.standing()?.applied)
 }
 
 fn last_term(machine: &Machine) -> Option<u64> {
