@@ -125,9 +125,11 @@ fn a_learner_outside_raft_gives_no_copy_with_entries_that_the_voters_have_lost()
     let outcomes: Vec<_> = (0..6).map(|seed| restarts_empty_after_a_failed_sync(seed, None)).collect();
     assert!(outcomes.contains(&Some(true)) && !outcomes.contains(&Some(false)), "{outcomes:?}");
 
+    // Any change of the messages changes which seeds meet the bug.
     let bug = Some(Mutation::SourceHistoryUnchecked);
-    let is_found = (0..6).any(|seed| restarts_empty_after_a_failed_sync(seed, bug) == Some(false));
-    assert!(is_found, "the test finds nothing");
+    let found = (0..40).find(|seed| restarts_empty_after_a_failed_sync(*seed, bug) == Some(false));
+    let seed = found.expect("the test finds the bug");
+    assert_eq!(restarts_empty_after_a_failed_sync(seed, None), Some(true), "seed {seed}");
 }
 
 #[test]
