@@ -116,15 +116,14 @@ impl StallWatch {
     fn counters(&self, stage: Stage, metrics: &Metrics) -> Option<Counters> {
         let applied = self.store.read().applied_index().0;
         let last = metrics.last_log_index.unwrap_or(0);
-        let checkpoint_steps = self.store.checkpoint_steps();
+        // Decisions and applies pause for an overdue checkpoint, whose progress is then theirs.
+        let checkpoint_steps = if self.store.overloaded() { self.store.checkpoint_steps() } else { 0 };
 
         match stage {
             Stage::Decide => {
                 let Decisions { activity, has_queued_requests } = &self.decisions;
                 // While entries are in flight, requests may wait for those.
                 let is_due = metrics.state.is_leader() && applied >= last && has_queued_requests();
-                // Decisions pause for an overdue checkpoint, whose progress is then theirs.
-                let checkpoint_steps = if self.store.overloaded() { checkpoint_steps } else { 0 };
                 (activity.is_running() || is_due).then(|| [activity.steps(), checkpoint_steps, 0])
             }
             Stage::Sync => self.log.first_pending().map(|index| [index, 0, 0]),
@@ -139,7 +138,6 @@ impl StallWatch {
             }
             Stage::Apply => {
                 let committed = metrics.local_committed.map_or(0, |id| id.index);
-                // An apply may wait for a checkpoint. No further checkpoint follows while nothing is applied.
                 (applied < committed).then(|| [applied, self.applying.steps(), checkpoint_steps])
             }
         }
