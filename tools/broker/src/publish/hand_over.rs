@@ -1,9 +1,10 @@
 //! Passes the jobs of a member that is gone to the other members of its shared subscription.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::audience::Scope;
-use super::fan_out::{Publication, fan_out, publish_own};
+use super::fan_out::{Publication, fan_out};
 use crate::broker::Broker;
 use crate::chunks::transactions;
 use crate::clients::jobs::Job;
@@ -11,6 +12,8 @@ use crate::mqtt::reason::Reason;
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
 use crate::store::session_tables::SessionTables;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// The jobs that one durable session has in the store.
 pub(crate) struct StoredJobs {
@@ -24,12 +27,41 @@ pub(crate) struct StoredJobs {
 pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         let jobs = broker.orphans.take().await;
-        broker.status.until(Quorum::Present).await;
-        let publication =
-            |job: &Job| Publication::within(Arc::clone(&job.message), Scope::Job(Arc::clone(&job.share)));
-        publish_own(&broker, jobs.iter().map(publication).collect()).await;
+        let mut waiting: Vec<&Job> = jobs.iter().collect();
+        while !waiting.is_empty() {
+            broker.status.until(Quorum::Present).await;
+            if !offer_first(&broker, &mut waiting).await {
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+        }
+
+        // This ends the loans, so other brokers keep their copies until here.
         broker.orphans.finish(jobs);
     }
+}
+
+/// Offers the first jobs to other members, and removes those that need no further attempt. Returns false after a failure.
+///
+/// No publisher repeats these jobs, so the loss of the quorum must not end the attempt.
+async fn offer_first(broker: &Broker, waiting: &mut Vec<&Job>) -> bool {
+    let publication =
+        |job: &&Job| Publication::within(Arc::clone(&job.message), Scope::Job(Arc::clone(&job.share)));
+    let mut batch: Vec<_> = waiting.iter().map(publication).collect();
+
+    let routed = fan_out(broker, &mut batch, true, None, None).await;
+    let count = routed.unwrap_or(batch.len());
+    let writes: Vec<_> = batch.drain(..count).flat_map(|publication| publication.writes).collect();
+    let committed = messages::commit_until_outcome(&broker.node, &writes).await.map_err(Reason::from);
+
+    let offered: Vec<_> = waiting.drain(..count).collect();
+    let Err(reason) = routed.and(committed) else { return true };
+
+    // A member may have any of these jobs, and only QoS 1 allows a job twice.
+    let (again, lost): (Vec<_>, Vec<_>) =
+        offered.into_iter().partition(|job| reason == Reason::Unavailable && job.message.qos == 1);
+    broker.counters.messages_dropped.add(reason, lost.len());
+    waiting.splice(..0, again);
+    false
 }
 
 /// A job leaves one queue and enters another in the same transaction. `tables` are those in which the jobs were found.

@@ -6,6 +6,7 @@ use tabularaft::{Node, ReadError, ReadView, TransactionError, TransactionOptions
 
 use super::session_tables::{SessionTables, may_be_restored};
 use super::tables::{Channel, InFlight, Queued, Subscription};
+use crate::chunks::transactions;
 use crate::mqtt::message::Delivery;
 use crate::mqtt::stamp::QueuedStamp;
 
@@ -36,6 +37,15 @@ pub(crate) async fn commit(
         writes.iter().try_for_each(|write| apply(tx, write))
     })
     .await
+}
+
+/// Commits in order, and waits out the loss of a quorum.
+pub(crate) async fn commit_until_outcome(node: &Node, writes: &[Write]) -> Result<(), TransactionError> {
+    for chunk in transactions(writes) {
+        node.transaction_with(UNTIL_OUTCOME, |tx| chunk.iter().try_for_each(|write| apply(tx, write)))
+            .await?;
+    }
+    Ok(())
 }
 
 /// Commits writes that move messages out of a session: only if these are still there, in these `tables`, and the `absent`

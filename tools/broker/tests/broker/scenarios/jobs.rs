@@ -117,3 +117,27 @@ async fn the_jobs_on_a_killed_node_and_those_that_follow_go_to_a_member_elsewher
     publish_jobs(&cluster[0], ExactlyOnce).await;
     assert_gets(&mut worker, 0).await;
 }
+
+#[tokio::test]
+#[ignore = "`cargo xtask broker` runs it"]
+async fn the_jobs_of_a_member_that_goes_while_its_broker_loses_the_quorum_move_afterwards() {
+    let Some(cluster) = Cluster::start_on_machines(SETTINGS).await else { return };
+    for (qos, first) in [(AtLeastOnce, 0), (ExactlyOnce, IN_FLIGHT)] {
+        // The next leader discards what this leader has taken into its log alone.
+        let lone = leader(&cluster).await;
+        let (broker, other) = (&cluster[lone], &cluster[(lone + 1) % 3]);
+        let hung = hung_member(Options::transient("hung"), broker, broker, qos).await;
+        let mut worker = member(Options::durable("worker"), other).await;
+        let mut witness = broker.client("witness").await;
+
+        cluster.machines().isolate(lone as u8).unwrap();
+        drop(hung);
+        witness.closed().await;
+        cluster.machines().restore_links().unwrap();
+        cluster.ready().await;
+
+        assert_gets(&mut worker, first).await;
+        worker.disconnect().await;
+        other.client("worker").await.disconnect().await;
+    }
+}
