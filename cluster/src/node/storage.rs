@@ -78,6 +78,10 @@ impl NodeStorage {
         seams: StorageSeams,
     ) -> Result<Self, StartError> {
         let dir = dir.map(|dir| DataDir::open_on(dir, Arc::clone(&seams.disk))).transpose()?;
+        // These files keep the directory's owner.
+        let seams =
+            StorageSeams { disk: dir.as_ref().map_or(seams.disk, |dir| Arc::clone(dir.files())), ..seams };
+
         dir.iter().for_each(|dir| super::ballast::adjust(dir, &config));
         if let Some(dir) = &dir
             && let Some(retired) = dir.pending_retirement()?
@@ -118,6 +122,11 @@ impl NodeStorage {
     /// The folder for exports. `None` on a diskless node: records must not go to a directory that others share.
     pub(crate) fn exports_dir(&self) -> Option<PathBuf> {
         self.dir().map(|dir| dir.exports_dir())
+    }
+
+    /// What creates the files in the data directory.
+    pub(crate) fn files(&self) -> Arc<dyn FileSystem> {
+        Arc::clone(&self.seams.disk)
     }
 
     pub(crate) fn is_diskless(&self) -> bool {

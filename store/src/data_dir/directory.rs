@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 
 use super::error::DataDirError;
 use crate::os::files::{DiskFile, FileKind, FileSystem, Opening, OsFiles};
-use crate::os::page_cache;
+use crate::os::{ownership, page_cache};
 
 // Persistent: add, never change or reuse.
 pub(super) const LOCK: &str = "LOCK";
@@ -38,8 +38,11 @@ impl DataDir {
     /// Opens a data directory, created with mode 0700 if need be, and takes its lock. A retirement or restoration that a
     /// crash interrupted is resolved: an unfinished retirement is taken back, an unfinished restoration is finished.
     ///
+    /// What root creates through [`files`](Self::files) belongs to the user whose node has the directory.
+    ///
     /// # Errors
-    /// [`DataDirError::InUse`] if another process, or another handle of this one, has it open.
+    /// [`DataDirError::InUse`] if another process, or another handle of this one, has it open. [`DataDirError::Io`] if the
+    /// directory is another user's, and this process cannot give files to that user; nothing has changed then.
     pub fn open(path: impl AsRef<Path>) -> Result<Self, DataDirError> {
         Self::open_on(path, Arc::new(OsFiles))
     }
@@ -50,11 +53,28 @@ impl DataDir {
     /// As [`open`](Self::open).
     pub fn open_on(path: impl AsRef<Path>, files: Arc<dyn FileSystem>) -> Result<Self, DataDirError> {
         let path = path.as_ref().to_owned();
-        files.ensure_dir(&path).map_err(|error| DataDirError::io(&path, "create", error))?;
+        let fail =
+            |doing, error| DataDirError::io(&path, doing, ownership::explain_denial(error, &path, &path));
+        files.ensure_dir(&path).map_err(|error| fail("create", error))?;
+
+        // Before the lock, which is the first file that is written.
+        let files = files
+            .for_data_dir(&path, &[IDENTITY, LOCK])
+            .map_err(|error| fail("use", error))?
+            .unwrap_or(files);
+
         let lock = take_lock(&path, files.as_ref())?;
         let dir = Self { path, files, saved_identity: Mutex::default(), _lock: lock };
         dir.resolve_interrupted_retirement()?;
         Ok(dir)
+    }
+
+    /// Creates a directory that takes the place of another, if it is missing. If root does so, the new directory gets the
+    /// owner of the file or folder `model`.
+    #[doc(hidden)]
+    pub fn create_like(path: &Path, model: &Path) -> Result<(), DataDirError> {
+        ownership::create_dir_like(path, model)
+            .map_err(|error| DataDirError::io(path, "create", ownership::explain_denial(error, path, path)))
     }
 
     /// The directory itself.
@@ -63,7 +83,7 @@ impl DataDir {
         &self.path
     }
 
-    /// The file system it was opened in.
+    /// The file system it was opened in. Every file in the directory must be created through this.
     #[must_use]
     pub fn files(&self) -> &Arc<dyn FileSystem> {
         &self.files

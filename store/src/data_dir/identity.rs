@@ -9,6 +9,7 @@ use crate::data_dir::incarnation::Incarnation;
 use crate::data_dir::{self, DataDir, IDENTITY, REBUILD};
 use crate::os::atomic_file::{SmallFile, SmallFileError};
 use crate::os::files::{FileSystem, OsFiles};
+use crate::os::ownership::explain_denial;
 use crate::replicated::feature_level;
 
 const FILE: SmallFile =
@@ -161,7 +162,13 @@ impl Identity {
     /// # Errors
     /// [`IdentityError::Missing`], [`IdentityError::File`].
     pub fn load(data_dir: &Path) -> Result<Option<Self>, IdentityError> {
-        Self::load_from(data_dir, &OsFiles)
+        Self::load_from(data_dir, &OsFiles).map_err(|error| match error {
+            IdentityError::File(SmallFileError::Io { path, doing, source }) => {
+                let source = explain_denial(source, &path, data_dir);
+                SmallFileError::Io { path, doing, source }.into()
+            }
+            other => other,
+        })
     }
 
     /// The same, in a data directory that is locked.

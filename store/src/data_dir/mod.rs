@@ -16,6 +16,7 @@
 //! retirement     a retirement that is not decided yet
 //! retired-<n>/   log, checkpoint and identity of an earlier incarnation
 //! discarded-<t>/ the same, with records that a join has discarded at the Unix time <t>, in milliseconds
+//! .new-<p>-<n>   for a moment, what root creates for the directory's owner
 //! join-peer      the `--join` of the last start
 //! advertise      the `--advertise` of the last start, if it had one
 //! ```

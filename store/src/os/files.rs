@@ -1,7 +1,5 @@
 //! Files and directories, as the store uses them. In production they are the operating system's; a simulation
 //! provides its own disk, which loses what was not synced when the power fails.
-//!
-//! Exports are written for operators, to any place they choose, and do not use this interface.
 
 use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -10,7 +8,7 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use super::file_watch::{FileFault, FileWatch};
-use super::system;
+use super::{ownership, system};
 
 /// How a file is opened. It is always open for reading and for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -155,6 +153,13 @@ pub trait FileSystem: fmt::Debug + Send + Sync + 'static {
         file.read_exact_at(&mut bytes, 0)?;
         Ok(bytes)
     }
+
+    /// The files to use in a data directory instead of these, so that the directory keeps its owner. `node_files` are
+    /// the names that show whose node this is. Fails if this process would lock that node out.
+    #[doc(hidden)]
+    fn for_data_dir(&self, _dir: &Path, _node_files: &[&str]) -> io::Result<Option<Arc<dyn FileSystem>>> {
+        Ok(None)
+    }
 }
 
 /// An open file. It can be used after its name is gone.
@@ -251,14 +256,11 @@ impl FileSystem for OsFiles {
             .create(opening != Opening::Existing)
             .truncate(opening == Opening::Emptied)
             .open(path)?;
-        Ok(Arc::new(OsFile::new(file)))
+        Ok(OsFile::shared(file))
     }
 
     fn lock(&self, path: &Path) -> Result<Arc<dyn DiskFile>, TryLockError> {
-        let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path);
-        let file = opened.map_err(TryLockError::Error)?;
-        file.try_lock()?;
-        Ok(Arc::new(OsFile::new(file)))
+        OsFile::locked(OsFile::open_for_lock(path))
     }
 
     fn names(&self, dir: &Path) -> io::Result<Vec<OsString>> {
@@ -306,10 +308,14 @@ impl FileSystem for OsFiles {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         super::directory_sync::sync_dir(dir)
     }
+
+    fn for_data_dir(&self, dir: &Path, node_files: &[&str]) -> io::Result<Option<Arc<dyn FileSystem>>> {
+        ownership::files_of(dir, node_files).map(Some)
+    }
 }
 
 #[derive(Debug)]
-struct OsFile {
+pub(super) struct OsFile {
     file: File,
     watch: FileWatch,
 }
@@ -317,6 +323,20 @@ struct OsFile {
 impl OsFile {
     fn new(file: File) -> Self {
         Self { watch: FileWatch::of(&file), file }
+    }
+
+    pub(super) fn shared(file: File) -> Arc<dyn DiskFile> {
+        Arc::new(Self::new(file))
+    }
+
+    pub(super) fn open_for_lock(path: &Path) -> io::Result<File> {
+        OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
+    }
+
+    pub(super) fn locked(opened: io::Result<File>) -> Result<Arc<dyn DiskFile>, TryLockError> {
+        let file = opened.map_err(TryLockError::Error)?;
+        file.try_lock()?;
+        Ok(Self::shared(file))
     }
 }
 

@@ -15,6 +15,7 @@ pub mod faulty_disk;
 pub mod file_watch;
 pub mod files;
 pub(crate) mod overlay;
+pub(crate) mod ownership;
 pub(crate) mod page_cache;
 #[doc(hidden)]
 pub mod system;

@@ -14,6 +14,7 @@ use litemap::LiteMap;
 use parking_lot::Mutex;
 
 use super::files::{DiskFile, FileKind, FileSystem, Opening};
+use super::ownership::explain_denial;
 use super::system;
 
 const PAGE_BYTES: u64 = 4096;
@@ -43,13 +44,13 @@ impl OverlayFiles {
     /// Shows those entries of the folder that are wanted, with everything below them.
     pub(crate) fn over(folder: &Path, is_wanted: fn(&OsStr) -> bool) -> io::Result<Self> {
         let overlay = Self(Mutex::default());
-        overlay.add_folder(folder, is_wanted)?;
+        overlay.add_folder(folder, is_wanted, folder)?;
         Ok(overlay)
     }
 
-    fn add_folder(&self, folder: &Path, is_wanted: fn(&OsStr) -> bool) -> io::Result<()> {
+    fn add_folder(&self, folder: &Path, is_wanted: fn(&OsStr) -> bool, top: &Path) -> io::Result<()> {
         self.create_dir_all(folder)?;
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(folder).map_err(|error| explain_denial(error, folder, top))? {
             let name = entry?.file_name();
             // The log may have a volume of its own.
             if !is_wanted(&name) || name == "lost+found" {
@@ -57,13 +58,14 @@ impl OverlayFiles {
             }
 
             let path = folder.join(name);
-            let metadata = fs::metadata(&path)?;
+            let explained = |error| explain_denial(error, &path, top);
+            let metadata = fs::metadata(&path).map_err(explained)?;
             if metadata.is_dir() {
-                self.add_folder(&path, |_| true)?;
+                self.add_folder(&path, |_| true, top)?;
             } else {
                 let length = metadata.len();
                 let changes = Mutex::new(FileChanges { length, real_length: length, pages: BTreeMap::new() });
-                let file = OverlayFile { real: Some(File::open(&path)?), changes };
+                let file = OverlayFile { real: Some(File::open(&path).map_err(explained)?), changes };
                 self.0.lock().insert(path, Some(Arc::new(file)));
             }
         }

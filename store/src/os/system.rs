@@ -1,4 +1,4 @@
-//! All that differs between Linux, macOS and Windows. No other module of the store asks which system it runs on.
+//! All that differs between Linux, macOS and Windows. Besides this module, only `ownership` asks which system it runs on.
 
 use std::fs::{DirBuilder, File, OpenOptions};
 use std::io;

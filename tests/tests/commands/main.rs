@@ -7,6 +7,8 @@ mod binary;
 mod conveniences;
 mod http;
 mod last_copies;
+#[cfg(target_os = "linux")]
+mod owners;
 mod s3;
 mod scheduled_backups;
 mod service_commands;

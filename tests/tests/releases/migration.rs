@@ -45,6 +45,34 @@ fn directories_and_a_backup_are_migrated_whole_and_the_originals_stay_as_they_ar
 }
 
 #[test]
+#[cfg(unix)]
+#[ignore = "`cargo xtask compat` runs it"]
+fn each_directory_that_root_migrates_keeps_its_owner() {
+    use std::os::unix::fs::{MetadataExt as _, chown};
+
+    let samples = Samples::of(&archive(BEFORE_THE_FIRST, "stored"));
+    let users = [("n1", 61_001), ("n2", 61_002), ("n3", 61_003)];
+    let sources = users.map(|(name, _)| samples.path(&format!("three/{name}")));
+    for (source, (_, user)) in sources.iter().zip(users) {
+        if chown(source.join("identity"), Some(user), Some(user)).is_err() {
+            return tabularaft_processes::skipped_without("right to give files away (root has it)");
+        }
+    }
+
+    let operator = NodeProcess::new(0);
+    let into = operator.dir().join("new");
+    operator.done(&line(&sources, &into));
+
+    assert_eq!(into.metadata().unwrap().uid(), 61_001);
+    for (name, user) in users {
+        let dir = into.join(name);
+        for path in files(&dir).into_keys().chain([dir.join("log"), dir]) {
+            assert_eq!(path.metadata().unwrap().uid(), user, "{}", path.display());
+        }
+    }
+}
+
+#[test]
 #[ignore = "`cargo xtask compat` runs it"]
 fn what_cannot_be_migrated_whole_is_refused_and_leaves_nothing() {
     let samples = Samples::of(&archive(BEFORE_THE_FIRST, "stored"));

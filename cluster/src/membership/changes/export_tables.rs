@@ -1,14 +1,13 @@
 //! Local records, and what becomes of them when their node joins a cluster.
 
 use std::error::Error;
-use std::fs::{self, File};
-use std::io::{BufWriter, Write};
+use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use tabularaft_schema::TableName;
-use tabularaft_store::os::files::{FileSystem as _, OsFiles};
-use tabularaft_store::os::system::private_file;
-use tabularaft_store::{TableView, View};
+use tabularaft_store::os::files::FileSystem;
+use tabularaft_store::{BackupFile, TableView, View};
 
 /// What happens to records that a node has when it joins a cluster. Records of `owned` tables are always discarded.
 ///
@@ -38,22 +37,22 @@ fn has_data(copy: &TableView) -> bool {
 
 /// Writes every table of [`holdings`], and its definition, to files of their own. Only their owner can read them, and
 /// they are synced before this returns.
-pub(crate) fn write(view: &View, dir: &Path) -> Result<Vec<PathBuf>, (PathBuf, String)> {
+pub(crate) fn write(
+    view: &View,
+    dir: &Path,
+    disk: &Arc<dyn FileSystem>,
+) -> Result<Vec<PathBuf>, (PathBuf, String)> {
     let failed = |path: &Path, error: &dyn std::fmt::Display| (path.to_owned(), error.to_string());
-    fs::create_dir_all(dir).map_err(|error| failed(dir, &error))?;
+    disk.ensure_dir(dir).map_err(|error| failed(dir, &error))?;
     let mut files = Vec::new();
     for copy in view.tables().filter(|copy| has_data(copy)) {
         let [definition, records] =
             free_paths(dir, copy.def().name.as_str()).map_err(|error| failed(dir, &error))?;
         let json = serde_json::to_string_pretty(&copy.layout().with_definition(copy.def()))
             .map_err(|error| failed(&definition, &error))?;
-        write_file(&definition, |out| Ok(writeln!(out, "{json}")?))?;
-        write_file(&records, |out| write_records(copy, out))?;
+        write_file(&definition, disk, |out| Ok(writeln!(out, "{json}")?))?;
+        write_file(&records, disk, |out| write_records(copy, out))?;
         files.extend([definition, records]);
-    }
-    // A file survives a power loss only with its name, and so does a directory that was just created.
-    for dir in dir.ancestors().take(2) {
-        OsFiles.sync_dir(dir).map_err(|error| failed(dir, &error))?;
     }
     Ok(files)
 }
@@ -69,12 +68,13 @@ fn write_records(copy: &TableView, out: &mut impl Write) -> Result<(), Box<dyn E
 
 fn write_file(
     path: &Path,
-    write: impl FnOnce(&mut BufWriter<File>) -> Result<(), Box<dyn Error>>,
+    disk: &Arc<dyn FileSystem>,
+    write: impl FnOnce(&mut BackupFile) -> Result<(), Box<dyn Error>>,
 ) -> Result<(), (PathBuf, String)> {
     let written = || -> Result<(), Box<dyn Error>> {
-        let mut out = BufWriter::new(private_file().create_new(true).open(path)?);
+        let mut out = BackupFile::create_on(path, Arc::clone(disk))?;
         write(&mut out)?;
-        Ok(out.into_inner()?.sync_all()?)
+        Ok(out.finish()?)
     };
     written().map_err(|why| (path.to_owned(), why.to_string()))
 }

@@ -24,6 +24,8 @@ impl DamagedNode {
     /// # Errors
     /// [`RecoverError`] if the node runs, or its name is not known.
     pub fn open(data_dir: &Path, name: Option<NodeName>) -> Result<Self, RecoverError> {
+        // If the directory is lost as a whole, only the folder above still shows whose node this was.
+        DataDir::create_like(data_dir, Path::new(".").join(data_dir).parent().unwrap_or(data_dir))?;
         let dir = DataDir::open(data_dir)?;
         settle_interrupted_change(&dir)?;
         let identity = Identity::load(data_dir).unwrap_or_else(|error| {

@@ -11,7 +11,7 @@ use tabularaft_engine::error::StartError;
 use tabularaft_engine::raft::{self, Peer};
 use tabularaft_engine::replica::Opened;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange};
-use tabularaft_store::os::files::{FileSystem, Opening};
+use tabularaft_store::os::files::Opening;
 use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery};
 
 use super::plan::{Draft, Known};
@@ -26,7 +26,6 @@ const INSPECTION_CHECKPOINT_BYTES: u64 = 1 << 30;
 /// [`recover_and_report`](Self::recover_and_report) write to the data directory.
 pub struct Survivor {
     path: PathBuf,
-    disk: Arc<dyn FileSystem>,
     storage: NodeStorage,
     /// Whether `disk` keeps all changes in memory. Opening a log or a database writes to it.
     is_inspection: bool,
@@ -61,7 +60,7 @@ impl Survivor {
     #[doc(hidden)]
     pub fn open_on(
         data_dir: &Path,
-        disk: Arc<dyn FileSystem>,
+        disk: Arc<dyn tabularaft_store::os::files::FileSystem>,
         threads: Arc<dyn tabularaft_store::os::threads::Threads>,
         boot_id: String,
     ) -> Result<Self, RecoverError> {
@@ -75,7 +74,6 @@ impl Survivor {
         config: NodeConfig,
         seams: StorageSeams,
     ) -> Result<Self, RecoverError> {
-        let disk = Arc::clone(&seams.disk);
         let config = NodeConfig { cluster_name: identity.cluster.clone(), ..config };
         let storage = NodeStorage::open(identity.node.clone(), config, Some(data_dir), seams)?;
         // Each start changes the identity, so this shows a node that has run since the identity was read.
@@ -90,7 +88,7 @@ impl Survivor {
             table.digest().map_err(StartError::Store)?;
         }
         let voters = remembered.voters.into_keys().collect();
-        Ok(Self { path: data_dir.to_owned(), disk, storage, is_inspection: false, identity, opened, voters })
+        Ok(Self { path: data_dir.to_owned(), storage, is_inspection: false, identity, opened, voters })
     }
 
     /// Opens the real files in place of an inspection.
@@ -244,7 +242,7 @@ impl Survivor {
             "consequences": consequences,
         });
 
-        let file = self.disk.open(&path, Opening::Emptied)?;
+        let file = self.storage.files().open(&path, Opening::Emptied)?;
         file.write_all_at(format!("{text:#}\n").as_bytes(), 0)?;
         file.sync_all()
     }

@@ -3,9 +3,11 @@
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tabularaft_store::BackupFile;
+use tabularaft_store::os::files::{FileSystem, OsFiles};
 
 use super::storage::{BackupStorage, Done, Pieces};
 use crate::admin::backup::BackupFailure;
@@ -26,6 +28,33 @@ impl Folder {
             BackupFailure::Location(format!("cannot {verb} the folder {}: {error}", self.0.display()))
         };
         blocking(move || work(folder)).await?.map_err(failed)
+    }
+
+    /// Writes to a folder of a data directory, with the `files` that keep that directory's owner.
+    pub(super) async fn write_on(
+        &self,
+        name: &str,
+        pieces: Pieces<'_>,
+        files: Arc<dyn FileSystem>,
+    ) -> Result<(), BackupFailure> {
+        let creator = Arc::clone(&files);
+        self.with("create", move |folder| creator.ensure_dir(&folder)).await?;
+        self.write_file(name, pieces, files).await
+    }
+
+    async fn write_file(
+        &self,
+        name: &str,
+        mut pieces: Pieces<'_>,
+        files: Arc<dyn FileSystem>,
+    ) -> Result<(), BackupFailure> {
+        let path = self.0.join(name);
+        let mut file = blocking(move || BackupFile::create_on(&path, files)).await??;
+
+        while let Some(piece) = pieces.try_next().await? {
+            file = self.with("write to", move |_| file.write_all(&piece).map(|()| file)).await?;
+        }
+        Ok(blocking(move || file.finish()).await??)
     }
 }
 
@@ -52,15 +81,10 @@ impl BackupStorage for Folder {
         }))
     }
 
-    fn write<'a>(&'a self, name: &'a str, mut pieces: Pieces<'a>) -> Done<'a> {
+    fn write<'a>(&'a self, name: &'a str, pieces: Pieces<'a>) -> Done<'a> {
         Box::pin(async move {
             self.with("create", fs::create_dir_all).await?;
-            let path = self.0.join(name);
-            let mut file = blocking(move || BackupFile::create(&path)).await??;
-            while let Some(piece) = pieces.try_next().await? {
-                file = self.with("write to", move |_| file.write_all(&piece).map(|()| file)).await?;
-            }
-            Ok(blocking(move || file.finish()).await??)
+            self.write_file(name, pieces, Arc::new(OsFiles)).await
         })
     }
 

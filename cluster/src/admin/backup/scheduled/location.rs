@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use litemap::LiteMap;
 use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_store::os::files::FileSystem;
 
 use super::contents::BackupContents;
 use super::folder::Folder;
@@ -172,6 +173,19 @@ impl BackupLocation {
     /// No file is left if the future is dropped.
     pub async fn fetch(&self, backup: &StoredBackup, folder: &Path) -> Result<PathBuf, BackupFailure> {
         Folder(folder.to_owned()).write(&backup.name, self.storage.read(&backup.name).await?).await?;
+        Ok(folder.join(&backup.name))
+    }
+
+    /// As [`fetch`](Self::fetch), into a data directory that has these `files`.
+    pub(crate) async fn fetch_on(
+        &self,
+        backup: &StoredBackup,
+        folder: &Path,
+        files: Arc<dyn FileSystem>,
+    ) -> Result<PathBuf, BackupFailure> {
+        Folder(folder.to_owned())
+            .write_on(&backup.name, self.storage.read(&backup.name).await?, files)
+            .await?;
         Ok(folder.join(&backup.name))
     }
 

@@ -17,6 +17,7 @@ use old_cluster::OldCluster;
 use old_directory::OldDirectory;
 use old_program::OldProgram;
 use tabularaft::store::os::directory_sync::sync_dir;
+use tabularaft::store::{DataDir, DataDirError};
 use tabularaft::{BackupError, BackupReader};
 use tempfile::TempDir;
 
@@ -78,9 +79,21 @@ async fn directories(program: &OldProgram, sources: &[PathBuf], work: &Path, mad
         None => PathBuf::from(dir.identity.node.as_str()),
     };
     let targets: Vec<PathBuf> = old.members.iter().map(|member| made.join(name(&member.dir))).collect();
+    create_like_originals(&old, made, &targets).map_err(|error| Failure::of(&error))?;
     NewCluster::make(&old, &targets, program.secret_file()).await?;
     let lines =
         old.members.iter().map(|member| format!("{} in {}", member.name(), name(&member.dir).display()));
     let absent = old.absent.iter().map(|name| format!("{name} was not given, and must join again"));
     Ok(lines.chain(absent).collect::<Vec<_>>().join("; "))
+}
+
+/// Gives each new directory the owner of its old node, and the folder around them the owner of the first node. The nodes
+/// that fill the directories keep those owners.
+fn create_like_originals(old: &OldCluster, made: &Path, targets: &[PathBuf]) -> Result<(), DataDirError> {
+    for (member, target) in old.members.iter().zip(targets) {
+        let model = member.dir.original.join("identity");
+        DataDir::create_like(made, &model)?;
+        DataDir::create_like(target, &model)?;
+    }
+    Ok(())
 }
