@@ -33,7 +33,7 @@ pub(crate) struct NodeStorage {
     diskless: bool,
     /// Released when the node stops, so that another process or node can open the directory.
     dir: ArcSwapOption<DataDir>,
-    pub(super) seams: StorageSeams,
+    pub(crate) seams: StorageSeams,
     boot_id: String,
     pub(crate) keep_discarded_days: u32,
     /// As of the last sweep; see `discarded_data`.
@@ -78,7 +78,7 @@ impl NodeStorage {
         seams: StorageSeams,
     ) -> Result<Self, StartError> {
         let dir = dir.map(|dir| DataDir::open_on(dir, Arc::clone(&seams.disk))).transpose()?;
-        // These files keep the directory's owner.
+        // Only these files keep the directory's owner.
         let seams =
             StorageSeams { disk: dir.as_ref().map_or(seams.disk, |dir| Arc::clone(dir.files())), ..seams };
 
@@ -122,11 +122,6 @@ impl NodeStorage {
     /// The folder for exports. `None` on a diskless node: records must not go to a directory that others share.
     pub(crate) fn exports_dir(&self) -> Option<PathBuf> {
         self.dir().map(|dir| dir.exports_dir())
-    }
-
-    /// What creates the files in the data directory.
-    pub(crate) fn files(&self) -> Arc<dyn FileSystem> {
-        Arc::clone(&self.seams.disk)
     }
 
     pub(crate) fn is_diskless(&self) -> bool {

@@ -58,10 +58,10 @@ impl DataDir {
         files.ensure_dir(&path).map_err(|error| fail("create", error))?;
 
         // Before the lock, which is the first file that is written.
-        let files = files
-            .for_data_dir(&path, &[IDENTITY, LOCK])
-            .map_err(|error| fail("use", error))?
-            .unwrap_or(files);
+        let files = match files.is_plain_os() {
+            true => ownership::files_of(&path, &[IDENTITY, LOCK]).map_err(|error| fail("use", error))?,
+            false => files,
+        };
 
         let lock = take_lock(&path, files.as_ref())?;
         let dir = Self { path, files, saved_identity: Mutex::default(), _lock: lock };

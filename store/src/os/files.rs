@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use super::file_watch::{FileFault, FileWatch};
-use super::{ownership, system};
+use super::system;
 
 /// How a file is opened. It is always open for reading and for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -154,11 +154,11 @@ pub trait FileSystem: fmt::Debug + Send + Sync + 'static {
         Ok(bytes)
     }
 
-    /// The files to use in a data directory instead of these, so that the directory keeps its owner. `node_files` are
-    /// the names that show whose node this is. Fails if this process would lock that node out.
+    /// Whether these are the operating system's files as they are. A data directory replaces those with files that keep
+    /// its owner.
     #[doc(hidden)]
-    fn for_data_dir(&self, _dir: &Path, _node_files: &[&str]) -> io::Result<Option<Arc<dyn FileSystem>>> {
-        Ok(None)
+    fn is_plain_os(&self) -> bool {
+        false
     }
 }
 
@@ -309,8 +309,8 @@ impl FileSystem for OsFiles {
         super::directory_sync::sync_dir(dir)
     }
 
-    fn for_data_dir(&self, dir: &Path, node_files: &[&str]) -> io::Result<Option<Arc<dyn FileSystem>>> {
-        ownership::files_of(dir, node_files).map(Some)
+    fn is_plain_os(&self) -> bool {
+        true
     }
 }
 

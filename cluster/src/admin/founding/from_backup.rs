@@ -214,7 +214,9 @@ impl Founding {
         };
         tracing::info!(name = chosen.backup.name, "this node forms a cluster from a backup");
         let file = match self.node.storage.download_dir().filter(|_| self.is_remote()) {
-            Some(folder) => location.fetch_on(&chosen.backup, &folder, self.node.storage.files()).await?,
+            Some(folder) => {
+                location.fetch_on(&chosen.backup, &folder, self.node.storage.seams.disk.clone()).await?
+            }
             None => Path::new(&self.options.location).join(&chosen.backup.name),
         };
 

@@ -52,7 +52,7 @@ pub(super) async fn give_up(node: &NodeShared, local_data: LocalData) -> Result<
     if let Some(dir) =
         node.storage.exports_dir().filter(|_| local_data == LocalData::Export && !tables.is_empty())
     {
-        let disk = node.storage.files();
+        let disk = node.storage.seams.disk.clone();
         exported = runtime::blocking(move || export_tables::write(&view, &dir, &disk))
             .await
             .unwrap_or_else(|error| Err((PathBuf::new(), error.to_string())))

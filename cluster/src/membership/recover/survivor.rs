@@ -242,7 +242,7 @@ impl Survivor {
             "consequences": consequences,
         });
 
-        let file = self.storage.files().open(&path, Opening::Emptied)?;
+        let file = self.storage.seams.disk.open(&path, Opening::Emptied)?;
         file.write_all_at(format!("{text:#}\n").as_bytes(), 0)?;
         file.sync_all()
     }
