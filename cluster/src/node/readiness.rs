@@ -8,9 +8,9 @@ use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::{NotReady, ReadError};
 use tabularaft_engine::raft::Hearing;
 use tabularaft_engine::replica::{Replica, waiting};
-use tabularaft_engine::transport::Lane;
+use tabularaft_engine::rpc::client::Callee;
 use tabularaft_engine::voters::{Tally, Voters};
-use tabularaft_schema::{NodeName, TableName};
+use tabularaft_schema::{NodeId, NodeName, TableName};
 use tabularaft_store::{TableView, View};
 
 use crate::node::health::indexes::{self, AwaitedIndex};
@@ -185,7 +185,7 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
     let voters = tabularaft_engine::raft::voters_of(&view);
     let looked = voters.iter().map(|(id, address)| {
         let address = replica.peers.address_of(*id).unwrap_or_else(|| address.clone());
-        async move { *id == replica.node() || is_reachable(replica, &address).await }
+        async move { *id == replica.node() || is_reachable(replica, *id, &address).await }
     });
     let present: Vec<bool> = join_all(looked).await;
     let name = |id: &u64| view.system().members.get(id).map(|member| member.name.clone());
@@ -198,7 +198,8 @@ pub(crate) async fn presence(replica: &Arc<Replica>) -> VoterCount {
     VoterCount { need, have, missing: missing.collect() }
 }
 
-pub(crate) async fn is_reachable(replica: &Replica, address: &str) -> bool {
-    let connected = replica.peers.connect(address, Lane::Calls, None);
+async fn is_reachable(replica: &Replica, voter: NodeId, address: &str) -> bool {
+    let member = replica.peers.member(voter);
+    let connected = replica.peers.connect_for_calls(member.as_ref().map_or(address.into(), Callee::from));
     matches!(runtime::within(runtime::ms(replica.config.patience_ms(PROBE_MS)), connected).await, Some(Ok(_)))
 }

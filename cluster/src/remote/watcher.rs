@@ -51,7 +51,7 @@ struct Watched {
 impl Watcher {
     pub(super) fn new(seeds: Vec<Arc<str>>, config: TransportConfig, seen: SharedSeen) -> Self {
         let level = config.feature_level;
-        let pool = Pool::new(config.clone(), Arc::new(move |_, _| hello(level)), Arc::new(|_, _| ()));
+        let pool = Pool::new(config.clone(), Arc::new(move |_, _| hello(level)), Arc::new(|_, _, _| ()));
 
         let home = runtime::random_u64() as usize;
         let idle_ms = IDLE_PAUSE_MS.start + runtime::random_u64() % (IDLE_PAUSE_MS.end - IDLE_PAUSE_MS.start);

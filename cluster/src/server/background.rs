@@ -19,6 +19,7 @@ use crate::membership::changes::address_exchange::AddressExchange;
 use crate::membership::changes::admissions::Admissions;
 use crate::membership::changes::deleted_records::DeletedRecords;
 use crate::membership::changes::departure_check::DiskSurvey;
+use crate::membership::changes::disposal::Disposal;
 use crate::membership::changes::held_tables::HeldTables;
 use crate::membership::changes::incarnation::run_again;
 use crate::membership::changes::remove::MemberChanges;
@@ -44,7 +45,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 40] = [
+const TASKS: [(&str, When, Run); 41] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica)),
     ("log purge", When::Raft, |_, replica| background::log_purge(replica)),
     ("unsaved copies", When::Raft, |_, replica| background::unsaved_copies(replica)),
@@ -84,6 +85,7 @@ const TASKS: [(&str, When, Run); 40] = [
     ("declarations", When::Member, |node, replica| run(Renewal::new(node), replica)),
     ("events", When::Member, |node, replica| run(Observer::new(node), replica)),
     ("autopilot", When::Leading, |node, replica| run(Autopilot::new(node), replica)),
+    ("disposal", When::Leading, |_, replica| run(Disposal, replica)),
     ("full volumes", When::Leading, |_, replica| run(FullVolumes::default(), replica)),
     ("file check", When::Member, |node, replica| run(FileCheck::new(node), replica)),
     ("disk failure", When::Member, |node, replica| disk_recovery::watch(node, replica).boxed()),

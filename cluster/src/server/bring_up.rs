@@ -34,6 +34,10 @@ impl NodeBuilder {
                 inner.membership.formation.has_served.store(false, Ordering::Relaxed);
                 Ok(())
             }
+            (None, None) if self.is_disposable => Err(StartError::Configuration(
+                "a disposable node forms no cluster; give the node a discovery, or a member to join"
+                    .to_owned(),
+            )),
             (None, None) if !self.config.voter => Err(StartError::Configuration(
                 "a node that founds a cluster is its first voter; `voter = false` is for nodes that join"
                     .to_owned(),

@@ -9,7 +9,6 @@ use parking_lot::Mutex;
 use tabularaft_discovery::{Discovery, Form, Lease};
 use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_engine::base::runtime;
-use tabularaft_engine::base::runtimes::Runtimes;
 use tabularaft_engine::config::downing::DowningStrategy;
 use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::StartError;
@@ -33,9 +32,6 @@ use crate::node::shared::NodeShared;
 use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
-use crate::server::contained::Contained;
-
-const WORKER_THREADS_MAX: usize = 256;
 
 /// A node that is being started. If it is dropped before it is up, it shuts the node down: a join under way holds
 /// the data directory and the listener.
@@ -55,6 +51,7 @@ pub struct NodeBuilder {
     name: String,
     data_dir: Option<PathBuf>,
     diskless: bool,
+    pub(super) is_disposable: bool,
     pub(super) listen: String,
     pub(super) advertise: Option<String>,
     pub(super) config: NodeConfig,
@@ -70,10 +67,10 @@ pub struct NodeBuilder {
     pub(super) join_checks: Vec<JoinCheck>,
     pub(super) held_tables: Option<BTreeSet<TableName>>,
     form: Option<Form>,
-    lease: Option<Arc<dyn Lease>>,
+    pub(super) lease: Option<Arc<dyn Lease>>,
     shutdown_hooks: Vec<ShutdownHook>,
     app_ready: Mutex<Option<AppReady>>,
-    worker_threads: Option<usize>,
+    pub(super) worker_threads: Option<usize>,
     pub(super) waits_for_indexes: bool,
     pub(super) backups: Option<BackupSchedule>,
 }
@@ -92,6 +89,7 @@ impl NodeBuilder {
             name,
             data_dir: None,
             diskless: false,
+            is_disposable: false,
             listen: "127.0.0.1:7100".to_owned(),
             advertise: None,
             config: NodeConfig::default(),
@@ -141,6 +139,20 @@ impl NodeBuilder {
     pub fn diskless(mut self) -> Self {
         self.diskless = true;
         self
+    }
+
+    /// The node is a [`diskless`](Self::diskless) learner that may come and go, as the pods of a service that scales do. The node
+    /// never votes, and forms no cluster. Once the node is down, the leader removes it. If the node still runs then, it joins
+    /// again by itself. The join needs feature level 6.
+    ///
+    #[doc = example!(
+        r#"let edge = Node::builder("edge@localhost").disposable().listen("127.0.0.1:0");"#
+        "let edge = edge.join(node.listen_address().to_string()).start().await?;"
+        "edge.shutdown().await;"
+    )]
+    pub fn disposable(mut self) -> Self {
+        self.is_disposable = true;
+        self.diskless()
     }
 
     /// The address to listen on, `IP:PORT`; port 0 takes a free one. Default `127.0.0.1:7100`.
@@ -361,35 +373,9 @@ impl NodeBuilder {
         })
     }
 
-    /// Starts the node's threads, and keeps the code of the application off them.
-    fn start_runtimes(&mut self) -> Result<Runtimes, String> {
-        tabularaft_engine::base::text::in_range(
-            "worker_threads",
-            self.worker_threads.unwrap_or(0),
-            0,
-            WORKER_THREADS_MAX,
-        )?;
-        if tokio::runtime::Handle::try_current().is_err() {
-            return Err(
-                "a node is started on a tokio runtime; create one, and call its `block_on`".to_owned()
-            );
-        }
-        let runtimes = Runtimes::start(self.worker_threads).map_err(|error| {
-            format!("the threads of the node cannot be started: {error}; raise the limits of the process")
-        })?;
-        let application = || runtimes.application.clone();
-        self.discovery =
-            self.discovery.take().map(|inner| Arc::new(Contained { inner, application: application() }) as _);
-        self.lease =
-            self.lease.take().map(|inner| Arc::new(Contained { inner, application: application() }) as _);
-        self.lifecycle.application = application();
-        self.transport.runtimes = runtimes.clone();
-        Ok(runtimes)
-    }
-
     async fn open(mut self) -> Result<Starting, StartError> {
         self.config.discovery.form = self.form.or(self.config.discovery.form);
-        self.config.voter &= self.held_tables.is_none();
+        self.config.voter &= self.held_tables.is_none() && !self.is_disposable;
         self.config.validate()?;
 
         if self.lease.is_none() && self.config.downing.strategy == DowningStrategy::LeaseMajority {

@@ -69,6 +69,7 @@ pub(crate) async fn listen(
         wiring: &WIRING,
         membership: MembershipState {
             is_rebuild: builder.is_rebuild,
+            is_disposable: builder.is_disposable,
             ..MembershipState::new(formation, join_checks, builder.held_tables.clone())
         },
         coordination,
@@ -228,6 +229,9 @@ impl SessionFactory for PeerAdmission {
         };
         if let Some(replica) = replica().filter(|_| peer.role == Role::Member) {
             replica.peers.learn_from(&peer.identity);
+            if peer.cluster_id == replica.peers.cluster_id() {
+                replica.peers.note_connection(&peer.identity, peer.remote.ip());
+            }
         }
         let faults = PeerFaults::new(peer.label(), &self.faults);
         match peer.lane {

@@ -16,3 +16,4 @@ pub(crate) mod stop;
 mod stored_role;
 #[cfg(any(test, feature = "test-hooks"))]
 pub(crate) mod testing;
+mod threads;

@@ -142,11 +142,8 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::BeginLeave(of) => as_leader(changes::begin_leave(&replica, of, node.is_stopping()).await),
         Call::TransferLeader { term, to } => leadership::answer(&replica, term, to).await,
         Call::Reach { name, address } => changes::presence::answer_reach(&replica, &name, &address).await,
-        Call::JoinAdmit { name, address, may_vote, copies } => {
-            as_leader(changes::admit(&replica, name, address, may_vote, copies, None).await)
-        }
-        Call::JoinAdmitHolding { name, address, copies, hold_only } => {
-            as_leader(changes::admit(&replica, name, address, false, copies, Some(hold_only)).await)
+        Call::JoinAdmit { .. } | Call::JoinAdmitHolding { .. } | Call::JoinAdmitDisposable { .. } => {
+            as_leader(changes::admit(&replica, call).await)
         }
         Call::JoinFinish { node } => as_leader(changes::finish(&replica, node).await),
         Call::JoinVote { node } => as_leader(changes::consider(&replica, node).await),
@@ -210,6 +207,7 @@ fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {
         // These calls are for the leader: the caller continues with the next node.
         Call::JoinAdmit { .. }
         | Call::JoinAdmitHolding { .. }
+        | Call::JoinAdmitDisposable { .. }
         | Call::JoinFinish { .. }
         | Call::JoinVote { .. }
         | Call::MayVote { .. }
@@ -246,6 +244,9 @@ fn may_rejoin(replica: &Replica, node: NodeId, name: &NodeName, address: &str, a
     if let Some((_, member)) = view.system().member_named(name) {
         // A member that has not started yet may do so at another address.
         return Answer::MayRejoin(member.address == address || member.start == 0);
+    }
+    if view.system().was_disposed_of(node) {
+        return Answer::MayRejoin(true);
     }
     let mut removed = view.system().removed.values().filter(|removed| removed.name == *name);
     let last = removed

@@ -144,6 +144,7 @@ impl Effect {
             Effect::Member(MemberChange::RaiseLevel { level, .. }) => *level,
             Effect::Member(MemberChange::RaiseEpoch { .. }) => feature_level::EPOCHS,
             Effect::Member(MemberChange::HoldOnly { .. }) => feature_level::HOLD_ONLY,
+            Effect::Member(MemberChange::Disposable { .. }) => feature_level::DISPOSABLE_MEMBERS,
             _ => feature_level::FIRST,
         }
     }

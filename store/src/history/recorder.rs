@@ -107,7 +107,10 @@ impl Recorder {
     pub(crate) fn member(&mut self, change: &MemberChange, before: &SystemState, after: &SystemState) {
         let is_internal = matches!(
             change,
-            MemberChange::RaiseLevel { .. } | MemberChange::RaiseEpoch { .. } | MemberChange::HoldOnly { .. }
+            MemberChange::RaiseLevel { .. }
+                | MemberChange::RaiseEpoch { .. }
+                | MemberChange::HoldOnly { .. }
+                | MemberChange::Disposable { .. }
         );
         if !self.on || before == after || is_internal {
             return;

@@ -10,6 +10,7 @@ use crate::entry::position::{LogIndex, Position};
 use crate::entry::request::{Decided, RequestId, Seen};
 use crate::os::checksummed::{self, SealError};
 use crate::replicated::dedup_window::Windows;
+use crate::replicated::disposable_members::DisposableMembers;
 use crate::replicated::feature_level;
 use crate::replicated::membership::{Epochs, FormerStarts, HoldOnlyLists, SystemState};
 use crate::replicated::version_clock::VersionClock;
@@ -17,6 +18,8 @@ use crate::replicated::version_clock::VersionClock;
 /// More versions than there are in one segment of the log, which has 64 MiB and is synced before the next one begins: an
 /// effect with a version takes ten bytes.
 const VERSIONS_UNSYNCED_MAX: u64 = 1 << 24;
+
+type PartsOfLevel5 = ((ClusterState, Epochs, HoldOnlyLists), FormerStarts);
 
 /// The replicated state without the records. Cloning shares everything.
 ///
@@ -94,9 +97,12 @@ impl ClusterState {
 
     /// The bytes of this state, sealed with its feature level as the format version.
     pub(crate) fn seal(&self) -> Vec<u8> {
-        let SystemState { epochs, hold_only, former_starts, .. } = &*self.system;
+        let SystemState { epochs, hold_only, former_starts, disposable, .. } = &*self.system;
         match self.system.feature_level() {
-            level @ feature_level::FORMER_STARTS.. => {
+            level @ feature_level::DISPOSABLE_MEMBERS.. => {
+                checksummed::seal(level, &(((self, epochs, hold_only), former_starts), disposable))
+            }
+            level @ feature_level::FORMER_STARTS => {
                 checksummed::seal(level, &((self, epochs, hold_only), former_starts))
             }
             level @ feature_level::EPOCHS => checksummed::seal(level, &(self, epochs, hold_only)),
@@ -106,22 +112,30 @@ impl ClusterState {
 
     pub(crate) fn unseal(bytes: &[u8]) -> Result<Self, SealError> {
         let known = bytes.first().copied().filter(|level| feature_level::is_known(*level));
-        let ((mut state, epochs, hold_only), former_starts): ((Self, Epochs, HoldOnlyLists), FormerStarts) =
-            match known.unwrap_or(feature_level::NEWEST) {
-                level @ feature_level::FORMER_STARTS.. => checksummed::unseal(level, bytes)?,
-                level @ feature_level::EPOCHS => (checksummed::unseal(level, bytes)?, FormerStarts::new()),
-                level => (
-                    (checksummed::unseal(level, bytes)?, Epochs::default(), HoldOnlyLists::new()),
-                    FormerStarts::new(),
-                ),
-            };
+        let level = known.unwrap_or(feature_level::NEWEST);
+        let (((mut state, epochs, hold_only), former_starts), disposable) = match level {
+            feature_level::DISPOSABLE_MEMBERS.. => checksummed::unseal(level, bytes)?,
+            _ => (Self::unseal_below_level_6(level, bytes)?, DisposableMembers::default()),
+        };
 
         let system = Arc::make_mut(&mut state.system);
         system.raised_to = known.filter(|level| *level > feature_level::FIRST);
         system.epochs = epochs;
         system.hold_only = hold_only;
         system.former_starts = former_starts;
+        system.disposable = disposable;
         Ok(state)
+    }
+
+    fn unseal_below_level_6(level: u8, bytes: &[u8]) -> Result<PartsOfLevel5, SealError> {
+        Ok(match level {
+            feature_level::FORMER_STARTS => checksummed::unseal(level, bytes)?,
+            feature_level::EPOCHS => (checksummed::unseal(level, bytes)?, FormerStarts::new()),
+            _ => (
+                (checksummed::unseal(level, bytes)?, Epochs::default(), HoldOnlyLists::new()),
+                FormerStarts::new(),
+            ),
+        })
     }
 }
 

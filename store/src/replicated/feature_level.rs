@@ -33,8 +33,11 @@ pub const FORMER_STARTS: u8 = 5;
 /// The leader keeps the order of each client's writes. This came with the same level as [`FORMER_STARTS`].
 pub const WRITE_ORDER: u8 = FORMER_STARTS;
 
+/// Members may be disposable.
+pub const DISPOSABLE_MEMBERS: u8 = 6;
+
 /// The newest level that this build understands. New clusters start at it.
-pub const NEWEST: u8 = FORMER_STARTS;
+pub const NEWEST: u8 = DISPOSABLE_MEMBERS;
 
 /// A level that no release has, with which tests raise the level of a cluster.
 #[cfg(feature = "test-hooks")]

@@ -137,7 +137,7 @@ pub enum RemovalReason {
     Left,
     /// An operator or the application removed it.
     Operator,
-    /// It was dead for longer than `autoclean_ms`.
+    /// It was dead for longer than `autoclean_ms`, or it was disposable and down.
     Autoclean,
     /// A node of the same name joined under a new id.
     Replaced,

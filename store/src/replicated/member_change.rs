@@ -122,6 +122,11 @@ pub enum MemberChange {
         /// Its list from now on; `None`: it has no list.
         tables: Option<BTreeSet<TableName>>,
     },
+    /// A member is disposable. This follows its admission, in the same entry. Since feature level 6.
+    Disposable {
+        /// Which node.
+        node: NodeId,
+    },
 }
 
 impl MemberChange {
@@ -139,6 +144,7 @@ impl MemberChange {
             | Self::MayVote { node, .. }
             | Self::Purged { node, .. }
             | Self::HoldOnly { node, .. }
+            | Self::Disposable { node }
             | Self::Override { node, .. } => Some(*node),
         }
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName, TableName};
 
+use super::disposable_members::DisposableMembers;
 use super::feature_level::{self, LevelTooLow};
 use super::member::{LabelOverride, Labels, Member, MemberStatus, RemovalReason};
 use super::member_change::MemberChange;
@@ -83,6 +84,9 @@ pub struct SystemState {
     /// Stored behind `hold_only`, and only from feature level 5.
     #[serde(skip)]
     pub(super) former_starts: FormerStarts,
+    /// Stored behind `former_starts`, and only from feature level 6.
+    #[serde(skip)]
+    pub(super) disposable: DisposableMembers,
 }
 
 /// Why a change of members does not apply. The state is unchanged then, on every node.
@@ -201,6 +205,7 @@ impl SystemState {
                 next.raise_epoch(*at_least, *at_unix_ms, at)?
             }
             MemberChange::HoldOnly { node, tables } => next.set_hold_only(*node, tables.as_ref())?,
+            MemberChange::Disposable { node } => next.make_disposable(*node)?,
         }
         Ok(next)
     }
@@ -361,7 +366,7 @@ impl SystemState {
         Ok(member)
     }
 
-    fn member_mut(&mut self, node: NodeId) -> Result<&mut Member, MemberError> {
+    pub(super) fn member_mut(&mut self, node: NodeId) -> Result<&mut Member, MemberError> {
         self.refuse_removed(node)?;
         self.members.get_mut(&node).ok_or(MemberError::Unknown { node })
     }
@@ -377,6 +382,7 @@ impl SystemState {
         }
         let member = self.members.remove(&node).ok_or(MemberError::Unknown { node })?;
         self.hold_only.remove(&node);
+        self.disposable.note_removal(node, reason);
         self.removed.insert(node, RemovedMember { name: member.name, at, last_start: member.start, reason });
         while self.removed.len() > REMOVED_KEPT
             && let Some(oldest) = self.removed.iter().min_by_key(|(id, removed)| (removed.at, **id))

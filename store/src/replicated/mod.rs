@@ -7,6 +7,7 @@
 
 pub(crate) mod cluster_state;
 pub(crate) mod dedup_window;
+mod disposable_members;
 mod epoch;
 pub mod feature_level;
 mod former_starts;

@@ -43,14 +43,26 @@ pub(crate) struct Config {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NodeSettings {
-    pub(crate) name: NodeName,
-    pub(crate) data_dir: PathBuf,
+    /// The command line may give it instead.
+    pub(crate) name: Option<NodeName>,
+    /// A disposable broker needs no data directory, and ignores this key.
+    pub(crate) data_dir: Option<PathBuf>,
+    #[serde(default)]
+    pub(crate) disposable: bool,
     /// For other nodes, `broker ctl` and `store-admin`.
     pub(crate) listen: String,
     pub(crate) advertise: Option<String>,
     pub(crate) secret_file: Option<PathBuf>,
     /// Where other brokers send their clients when they drain. Default: the host of `name`, with the first listener's port.
     pub(crate) server_reference: Option<String>,
+}
+
+impl NodeSettings {
+    pub(crate) fn name(&self) -> Result<&NodeName, &'static str> {
+        self.name
+            .as_ref()
+            .ok_or("the broker has no name: set `name` under [node], --name, or STORE_NODE_NAME")
+    }
 }
 
 #[derive(Debug, Clone, Deserialize)]

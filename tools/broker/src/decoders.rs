@@ -108,7 +108,7 @@ pub fn connection(bytes: &[u8]) {
 
 async fn start() -> Result<Arc<Broker>, Box<dyn std::error::Error>> {
     let config = Config::parse(SETTINGS)?;
-    let node = Node::builder(config.node.name.as_str())
+    let node = Node::builder(config.node.name()?.as_str())
         .diskless()
         .config(config.store.clone())
         .listen(&config.node.listen)

@@ -10,7 +10,9 @@ use tabularaft::Node;
 use tabularaft_http::Server;
 use tokio::signal::unix::Signal;
 
-pub use crate::args::{ClusterCommand, DiscoveryCommand, GlobalArgs, RemoveArgs, VERSION, wrap_long_help};
+pub use crate::args::{
+    ClusterCommand, DiscoveryCommand, GlobalArgs, PodArgs, RemoveArgs, VERSION, wrap_long_help,
+};
 use crate::commands;
 pub use crate::commands::attend::check_backups;
 pub use crate::commands::demo::{NodeProcess, Steps, interrupted, log_tail, until};

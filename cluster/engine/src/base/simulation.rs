@@ -135,6 +135,10 @@ pub enum Mutation {
     SourceHistoryUnchecked,
     /// A process whose machine has returned to a snapshot with its memory continues as if nothing had happened.
     RollbacksUnnoticed,
+    /// The failed dial of a former member also pauses the dials of the member that has its address now.
+    AddressesTakenForNodes,
+    /// A member is dialed only where its host name leads.
+    NamesTrusted,
 }
 
 struct Simulation {

@@ -27,18 +27,19 @@ impl RaftHandle {
         offer: SnapshotOffer,
     ) -> Boxed<'a, SnapshotAnswer> {
         runtime::boxed(async move {
-            let (term, source) = (Vote::from(offer.vote).leader_id.term, offer.address.clone());
+            let (leader, source) = (Vote::from(offer.vote).leader_id, offer.address.clone());
             let taken = tokio::select! {
                 // Both arms may be dropped: a copy that is not handed to Raft leaves nothing behind.
                 biased;
-                Ok(newer) = vote_after(&self.raft, term) => return SnapshotAnswer::Answered(newer.into()),
+                Ok(newer) = vote_after(&self.raft, leader.term) => return SnapshotAnswer::Answered(newer.into()),
                 taken = self.try_take_snapshot(store, peers, offer) => taken,
             };
             match taken {
                 Ok(vote) => SnapshotAnswer::Answered(vote.into()),
                 Err(why) => {
-                    if let Some(Report { times, .. }) = peers.faults.note(&source, "snapshot not taken") {
-                        let peer = peers.name_at(&source);
+                    let peer =
+                        peers.member(leader.voted_for).map(|it| it.name.to_string()).unwrap_or_default();
+                    if let Some(Report { times, .. }) = peers.faults.note(&peer, "snapshot not taken") {
                         logging::warn!(peer, address = source, times, why, "a snapshot was not taken");
                     }
                     SnapshotAnswer::Failed(why)

@@ -159,7 +159,7 @@ impl CopyLoader {
                 continue;
             };
             if let Some((failed, Report { times, .. })) =
-                run.front().zip(replica.peers.faults.note(&member.address, "copy not loaded"))
+                run.front().zip(replica.peers.faults.note(member.name.as_str(), "copy not loaded"))
             {
                 logging::warn!(
                     table = %failed.wanted.table.def.name, peer = %member.name, address = member.address, times, %error,

@@ -250,6 +250,6 @@ async fn indexing_of_older_release(
 }
 
 async fn call(replica: &Replica, member: &KnownMember, call: &Call) -> Result<Answer, String> {
-    let answer = replica.peers.call_within(&member.address, call, replica.config.patience_ms(ANSWER_MS));
+    let answer = replica.peers.call_within(member, call, replica.config.patience_ms(ANSWER_MS));
     answer.await.map_err(|error| error.to_string())
 }

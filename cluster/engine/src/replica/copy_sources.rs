@@ -24,11 +24,10 @@ impl Source {
     pub fn ask(replica: &Replica, member: KnownMember) -> Boxed<'_, Self> {
         runtime::boxed(async move {
             let within_ms = replica.config.patience_ms(ANSWER_MS);
-            let description =
-                match replica.peers.call_within(&member.address, &Call::Describe, within_ms).await {
-                    Ok(Answer::Describe(description)) if description.name == member.name => Some(description),
-                    _ => None,
-                };
+            let description = match replica.peers.call_within(&member, &Call::Describe, within_ms).await {
+                Ok(Answer::Describe(description)) if description.name == member.name => Some(description),
+                _ => None,
+            };
             Self { member, description }
         })
     }

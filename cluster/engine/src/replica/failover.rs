@@ -147,9 +147,9 @@ async fn can_win(replica: &Weak<Replica>, voters: &Voters, leader: NodeId) -> bo
 
 /// Whether this voter would elect this node in place of the leader.
 async fn would_elect(replica: &Replica, voter: NodeId, leader: NodeId) -> bool {
-    let Some(address) = replica.peers.address_of(voter) else { return false };
+    let Some(voter) = replica.peers.member(voter) else { return false };
     let call = Call::IsGone { node: leader };
-    let asked = replica.peers.call_until(&address, &call, runtime::now() + REDIAL * 2);
+    let asked = replica.peers.call_until((&voter).into(), &call, runtime::now() + REDIAL * 2);
     match asked.await {
         Ok(Answer::IsGone { gone, last }) => gone && last <= replica.last_position(),
         _ => false,

@@ -107,8 +107,8 @@ async fn last_seen(replica: &Replica, node: NodeId, seen_at: Instant) -> Option<
     if runtime::now() < seen_at + ASK_AFTER {
         return Some(seen_at);
     }
-    let address = replica.peers.address_of(node)?;
-    match replica.peers.call_within(&address, &Call::Details, replica.config.patience_ms(ANSWER_MS)).await {
+    let member = replica.peers.member(node)?;
+    match replica.peers.call_within(&member, &Call::Details, replica.config.patience_ms(ANSWER_MS)).await {
         // A joiner has no incarnation while it copies. After a failed join the node runs under its former id.
         Ok(Answer::Details { of, .. }) => of.is_none_or(|of| of.node == node).then(runtime::now),
         Err(PeerError::Connect(error)) if error.says_process_is_gone() => None,

@@ -80,9 +80,9 @@ pub fn learn_disks<'a>(replica: &'a Replica, members: &'a [KnownMember]) -> Boxe
 }
 
 async fn learn_disk(replica: &Replica, member: &KnownMember) {
-    let presence = replica.peers.presence_at(&member.address, replica.config.patience_ms(ANSWER_MS)).await;
+    let presence = replica.peers.presence_at(member, replica.config.patience_ms(ANSWER_MS)).await;
 
-    // Another node may run at the member's address.
+    // The node may run under another id.
     if let Some(presence) = presence.filter(|presence| presence.node == member.id) {
         replica.member_disks.note(member.id, !presence.diskless);
     }

@@ -19,6 +19,7 @@
 //! - No table starts again empty while a member may have the table on disk. Only a forced removal gives that
 //!   copy up (`copy_loader.rs`, `membership/changes/last_copy.rs`; decision 0006).
 
+mod absent_members;
 pub mod awaited_holder;
 pub mod background;
 mod checked_writes;

@@ -17,7 +17,7 @@ use super::sliced_scan::{RecordOrder, SlicedScan};
 use super::task_writes::BulkWriter;
 use crate::base::{logging, runtime, simulation};
 use crate::raft::Leadership;
-use crate::rpc::client::has_said_goodbye;
+use crate::rpc::dial_log::has_said_goodbye;
 use crate::transport::fault_log::{FaultLog, Report};
 use crate::write::{Op, Request, conditional_deletions};
 

@@ -1,12 +1,13 @@
 //! Connections from this incarnation of the node to the other nodes.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
 use tabularaft_schema::{NodeId, NodeName};
-use tabularaft_store::{Incarnation, MemberStatus, Store, SystemState, View};
+use tabularaft_store::{Incarnation, Store, SystemState, View};
 use tokio::sync::watch;
 
 use crate::base::counters::Counters;
@@ -14,37 +15,31 @@ use crate::base::runtime::Boxed;
 use crate::base::runtimes::Runtimes;
 use crate::base::simulation::{self, Mutation};
 use crate::base::{logging, runtime};
+pub use crate::rpc::callee::{Callee, KnownMember};
+use crate::rpc::dial_log::observer;
 use crate::rpc::error::PeerError;
 use crate::rpc::learned_addresses::{ADDRESSES_MAX, LearnedAddresses, NodeAddress};
 use crate::rpc::message::{Answer, Call, Presence, decode};
-use crate::transport::fault_log::{FaultLog, Report};
+use crate::transport::fault_log::FaultLog;
 use crate::transport::{
-    ConnectError, Connection, Greeting, Hello, Lane, Observer, PeerIdentity, Pool, Refusal, Role,
-    TransportConfig,
+    ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Refusal, Role, TransportConfig,
+    Wanted,
 };
 
 /// How long to wait for the answer to a call without a deadline, unless a large message is still being
 /// transferred.
 const CALL_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Connections to the peers, by address, and the addresses by node id.
+/// Connections to the peers, and their addresses by node id.
 pub struct Peers {
     pool: Pool,
-    /// Decides what is logged about unreachable peers, by their addresses.
+    /// Decides what is logged about unreachable peers, by their names.
     pub(crate) faults: Arc<FaultLog>,
     config: TransportConfig,
     introduction: Introduction,
     /// Empty for a node that only asks whether it may join.
     store: Option<Arc<Store>>,
     book: LearnedAddresses,
-}
-
-/// A member, with the newest address that this node knows of.
-#[derive(Clone)]
-pub struct KnownMember {
-    pub id: NodeId,
-    pub name: NodeName,
-    pub address: String,
 }
 
 /// How this node introduces itself.
@@ -83,7 +78,7 @@ impl Peers {
         let observer = match &store {
             Some(store) => observer(Arc::clone(&faults), Arc::clone(store)),
             // A node that asks whether it may join learns of a failure from the answer.
-            None => Arc::new(|_: &str, _: Result<(), &ConnectError>| ()),
+            None => Arc::new(|_: &str, _: &Wanted, _: Result<(), &ConnectError>| ()),
         };
         let pool = Pool::new(config.clone(), greeting, observer);
         Self { pool, faults, config, introduction, store, book: LearnedAddresses::default() }
@@ -94,6 +89,12 @@ impl Peers {
     pub fn anonymous(&self, cluster_id: Option<u128>) -> Self {
         let introduction = Introduction { cluster_id, ..self.introduction.anonymous() };
         Self::new(self.config.clone(), introduction, None)
+    }
+
+    /// As [`Self::anonymous`], and a host name counts only where the name servers say that it leads.
+    pub fn anonymous_without_detours(&self) -> Self {
+        let config = TransportConfig { sightings: Arc::default(), ..self.config.clone() };
+        Self::new(config, Introduction { cluster_id: None, ..self.introduction.anonymous() }, None)
     }
 
     pub(crate) fn counters(&self) -> &Arc<Counters> {
@@ -109,9 +110,10 @@ impl Peers {
         self.introduction.cluster_id
     }
 
-    /// The name of the member at this address, or of none.
-    pub(crate) fn name_at(&self, address: &str) -> String {
-        self.store.as_ref().map_or_else(String::new, |store| name_at(store, address))
+    /// The member with this id.
+    pub fn member(&self, id: NodeId) -> Option<KnownMember> {
+        let name = self.store.as_ref()?.view().system().members.get(&id)?.name.clone();
+        Some(KnownMember { id, name, address: self.address_of(id)? })
     }
 
     /// The address of the node's newest incarnation that this node knows of.
@@ -190,6 +192,13 @@ impl Peers {
         self.learn(&NodeAddress { node: peer.node_id, start, address: peer.advertise.clone() });
     }
 
+    /// Notes from where a member of this cluster has connected, for the time in which its host name leads elsewhere.
+    pub fn note_connection(&self, peer: &PeerIdentity, ip: IpAddr) {
+        if peer.node_id != 0 && peer.node_id != self.own() && self.is_current(peer) {
+            self.config.sightings.note_connection(&peer.advertise, ip);
+        }
+    }
+
     pub async fn connect(
         &self,
         address: &str,
@@ -232,41 +241,71 @@ impl Peers {
         Ok(connection)
     }
 
-    pub fn call<'a>(&'a self, address: &'a str, call: &'a Call) -> Boxed<'a, Result<Answer, PeerError>> {
+    /// The connection for the calls to a node.
+    pub async fn connect_for_calls(&self, to: Callee<'_>) -> Result<Connection, ConnectError> {
+        self.learn_outcome(to.address, None, self.pool.get_for(to.address, Lane::Calls, to.wanted()).await)
+    }
+
+    pub fn call<'a>(
+        &'a self,
+        to: impl Into<Callee<'a>>,
+        call: &'a Call,
+    ) -> Boxed<'a, Result<Answer, PeerError>> {
+        self.call_unless_idle(to.into(), call)
+    }
+
+    fn call_unless_idle<'a>(
+        &'a self,
+        to: Callee<'a>,
+        call: &'a Call,
+    ) -> Boxed<'a, Result<Answer, PeerError>> {
         runtime::boxed(async move {
-            let connection = self.connect(address, Lane::Calls, None).await?;
+            let connection = self.connect_for_calls(to).await?;
             decode(&connection.call_unless_idle(call.encode()?, call.order(), CALL_IDLE_TIMEOUT).await?)
         })
     }
 
     pub fn call_within<'a>(
         &'a self,
-        address: &'a str,
+        to: impl Into<Callee<'a>>,
         call: &'a Call,
         ms: u64,
     ) -> Boxed<'a, Result<Answer, PeerError>> {
-        runtime::boxed(async move { self.call_until(address, call, runtime::now() + runtime::ms(ms)).await })
+        self.call_for_ms(to.into(), call, ms)
+    }
+
+    fn call_for_ms<'a>(
+        &'a self,
+        to: Callee<'a>,
+        call: &'a Call,
+        ms: u64,
+    ) -> Boxed<'a, Result<Answer, PeerError>> {
+        runtime::boxed(async move { self.call_until(to, call, runtime::now() + runtime::ms(ms)).await })
     }
 
     pub(crate) async fn call_until(
         &self,
-        address: &str,
+        to: Callee<'_>,
         call: &Call,
         deadline: Instant,
     ) -> Result<Answer, PeerError> {
         let waited = deadline.saturating_duration_since(runtime::now());
         let exchange = async {
-            let connection = self.connect(address, Lane::Calls, None).await?;
+            let connection = self.connect_for_calls(to).await?;
             let answer = connection.start(call.encode()?, call.order()).await?;
             decode(&answer.await?)
         };
         runtime::until(deadline, exchange).await.unwrap_or(Err(PeerError::TimedOut(waited)))
     }
 
-    /// What the node at this address reports about itself within `ms`, whichever node that is.
-    pub fn presence_at<'a>(&'a self, address: &'a str, ms: u64) -> Boxed<'a, Option<Presence>> {
+    /// What the node reports about itself within `ms`, under whichever id the node runs.
+    pub fn presence_at<'a>(&'a self, to: impl Into<Callee<'a>>, ms: u64) -> Boxed<'a, Option<Presence>> {
+        self.presence_of(to.into(), ms)
+    }
+
+    fn presence_of<'a>(&'a self, to: Callee<'a>, ms: u64) -> Boxed<'a, Option<Presence>> {
         runtime::boxed(async move {
-            match self.call_within(address, &Call::Presence, ms).await {
+            match self.call_for_ms(to, &Call::Presence, ms).await {
                 Ok(Answer::Presence(presence)) => Some(presence),
                 _ => None,
             }
@@ -278,49 +317,6 @@ impl Peers {
             self.pool.close_all().await;
         })
     }
-}
-
-/// Logs that a peer cannot be reached, and that it can be again.
-fn observer(faults: Arc<FaultLog>, store: Arc<Store>) -> Observer {
-    Arc::new(move |address, outcome| match outcome {
-        Ok(()) => {
-            if faults.over(address) {
-                logging::info!(peer = name_at(&store, address), address, "a peer is reachable again");
-            }
-        }
-        Err(ConnectError::Cancelled { .. }) => {}
-        Err(error) => {
-            if let Some(Report { times, .. }) = faults.note(address, error.cause()) {
-                let peer = name_at(&store, address);
-                // A restart is over before the second report, which comes a minute later.
-                if times == 1 && is_restarting(&store, address, error) {
-                    logging::info!(peer, address, "a peer has stopped, or is starting");
-                } else {
-                    logging::warn!(peer, address, times, %error, "a peer is unreachable");
-                }
-            }
-        }
-    })
-}
-
-/// Whether the peer says that it is starting, or has told the cluster that it stops.
-fn is_restarting(store: &Store, address: &str, error: &ConnectError) -> bool {
-    let view = store.view();
-    let member = view.system().members.values().find(|member| member.address == address);
-
-    matches!(error.refusal(), Some(Refusal::NotReady { .. }))
-        || member.is_some_and(|member| has_said_goodbye(member.status))
-}
-
-/// Whether a member with this status has stopped in an orderly way, or is about to.
-pub(crate) fn has_said_goodbye(status: MemberStatus) -> bool {
-    matches!(status, MemberStatus::Down | MemberStatus::ReadyForShutdown)
-}
-
-fn name_at(store: &Store, address: &str) -> String {
-    let view = store.view();
-    let member = view.system().members.values().find(|member| member.address == address);
-    member.map_or_else(String::new, |member| member.name.to_string())
 }
 
 /// Whether the node that introduces itself may be running: this view contains no incarnation that has replaced it.

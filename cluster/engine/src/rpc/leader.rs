@@ -149,7 +149,7 @@ impl LeaderClient {
         tokio::select! {
             // A dropped call may still be executed, like one whose answer is lost.
             biased;
-            answer = self.peers.call_until(address, call, deadline) => Some(answer),
+            answer = self.peers.call_until(address.into(), call, deadline) => Some(answer),
             Ok(_) = leadership.wait_for(is_replaced) => None,
         }
     }

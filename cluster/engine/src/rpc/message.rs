@@ -118,6 +118,13 @@ pub enum Call {
     History,
     /// What a new copy of this node's table takes on disk, as [`Answer::Json`]. Since release 0.1.5.
     TreeBytes { table: TableId },
+    /// As [`Call::JoinAdmit`], for a disposable member. Since feature level 6.
+    JoinAdmitDisposable {
+        name: NodeName,
+        address: String,
+        copies: Vec<(TableName, Option<CopyMode>)>,
+        hold_only: Option<BTreeSet<TableName>>,
+    },
 }
 
 /// Version of the bytes of a call.

@@ -7,7 +7,9 @@
 //! `membership/changes/address_exchange.rs`).
 
 mod answer_format;
+mod callee;
 pub mod client;
+pub(crate) mod dial_log;
 pub mod error;
 #[cfg(any(test, feature = "test-hooks"))]
 pub mod fixtures;

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft_schema::NodeName;
 use thiserror::Error;
 
 use super::Refusal;
@@ -119,6 +120,14 @@ pub enum ConnectError {
         /// The address in question.
         addr: String,
     },
+    /// A node of another name answers at the member's address.
+    #[error("another node than {wanted} runs at {addr}")]
+    OtherNode {
+        /// The address that was dialed.
+        addr: String,
+        /// The member that was expected there.
+        wanted: NodeName,
+    },
 }
 
 impl ConnectError {
@@ -144,6 +153,16 @@ impl ConnectError {
             Self::Broken { .. } => "broken",
             Self::BackingOff { last, .. } => last.cause(),
             Self::Cancelled { .. } => "cancelled",
+            Self::OtherNode { .. } => "other node",
+        }
+    }
+
+    /// Whether a node of another name has the member's address.
+    #[doc(hidden)]
+    pub fn is_other_node(&self) -> bool {
+        match self {
+            Self::BackingOff { last, .. } => last.is_other_node(),
+            other => matches!(other, Self::OtherNode { .. }),
         }
     }
 
@@ -170,7 +189,7 @@ impl ConnectError {
             | Self::Broken { .. }
             | Self::Resolve { .. }
             | Self::Cancelled { .. } => true,
-            Self::SecretRequired { .. } | Self::NotOurProtocol { .. } => false,
+            Self::SecretRequired { .. } | Self::NotOurProtocol { .. } | Self::OtherNode { .. } => false,
         }
     }
 }

@@ -61,18 +61,16 @@ impl MemberReport {
     }
 
     /// Interprets the answer, or the error, of a call to the address of this member.
-    fn by(member: &KnownMember, answer: Result<Answer, PeerError>) -> Self {
+    fn by(member: &KnownMember, is_disposable: bool, answer: Result<Answer, PeerError>) -> Self {
         match answer {
             Ok(Answer::Describe(description)) if description.incarnation.node == member.id => {
                 Self::Description(description)
             }
-            Ok(Answer::Describe(description)) if description.name == member.name => {
-                Self::OtherId(description)
-            }
-            // Another node runs at its address.
-            Ok(Answer::Describe(_)) => Self::Unreachable,
+            Ok(Answer::Describe(description)) => Self::OtherId(description),
             Ok(_) => Self::Nothing,
             Err(PeerError::Connect(error)) if error.says_process_is_gone() => Self::Gone,
+            // Any program may have the address of a disposable member by now.
+            Err(_) if is_disposable => Self::Unreachable,
             Err(PeerError::Connect(error)) => match error.refusal() {
                 None => Self::Unreachable,
                 Some(Refusal::ClusterId { ours, .. }) => Self::OtherCluster(*ours),
@@ -99,7 +97,7 @@ pub(in crate::admin) async fn describe_all(
     let mut errors = LiteMap::new();
     for (member, answer) in members.iter().zip(answers) {
         errors.extend(error_text(&answer).map(|error| (member.id, error)));
-        descriptions.insert(member.id, MemberReport::by(member, answer));
+        descriptions.insert(member.id, MemberReport::by(member, replica.is_disposable(member.id), answer));
     }
     (descriptions, errors)
 }
@@ -108,7 +106,7 @@ async fn ask(replica: &Replica, member: &KnownMember) -> Result<Answer, PeerErro
     if member.id == replica.node() {
         return Ok(Answer::Describe(Box::new(describe(replica))));
     }
-    replica.peers.call_within(&member.address, &Call::Describe, DESCRIBE_MS).await
+    replica.peers.call_within(member, &Call::Describe, DESCRIBE_MS).await
 }
 
 fn error_text(answer: &Result<Answer, PeerError>) -> Option<String> {

@@ -73,7 +73,7 @@ impl<'a> RollCall<'a> {
     async fn ask_further(&self, node: &NodeShared, member: KnownMember) -> Option<(NodeId, FurtherAnswer)> {
         let answer = match self.descriptions.get(&member.id)? {
             MemberReport::Description(_) if self.standing(member.id).is_none() => {
-                let presence = self.replica.peers.presence_at(&member.address, DESCRIBE_MS).await?;
+                let presence = self.replica.peers.presence_at(&member, DESCRIBE_MS).await?;
                 self.replica.member_disks.note(presence.node, !presence.diskless);
                 FurtherAnswer::Presence(presence)
             }
@@ -193,6 +193,7 @@ impl<'a> RollCall<'a> {
             node,
             attendance,
             may_vote: member.may_vote && placement::why_incomplete(&self.view, node).is_none(),
+            is_disposable: self.view.system().is_disposable(node),
             is_in_raft: attendance == Attendance::Running && !is_out_of_raft,
             has_disk: self.replica.member_disks.has_disk(node),
             last,
@@ -288,6 +289,10 @@ impl<'a> RollCall<'a> {
             Attendance::Running if member.draining => {
                 "it is drained; `store-admin node undrain` on that node ends the drain"
             }
+            Attendance::Running if self.view.system().is_disposable(node) => "it is disposable",
+            _ if self.view.system().is_disposable(node) => {
+                "it is disposable, so the leader removes it once it is down"
+            }
             _ if self.is_incompatible(node) => "it refuses the connections of this node",
             Attendance::Stopped | Attendance::Unreachable if member.status == MemberStatus::Down => {
                 "it is down"
@@ -317,6 +322,7 @@ impl<'a> RollCall<'a> {
         details.last_log_index = facts.last.map(|last| last.index);
         details.can_vote = facts.runs().then_some(facts.is_in_raft);
         details.has_disk = facts.has_disk;
+        details.disposable = facts.is_disposable;
         details.last_error =
             details.last_error.or_else(|| facts.fault.and_then(|_| self.last_error_with(facts.node)));
         details.held_tables = list.map(|list| list.iter().cloned().collect());

@@ -71,6 +71,8 @@ impl RollCall<'_> {
     fn is_stuck(&self, member: &MemberFacts, facts: &ClusterFacts) -> bool {
         let fails_leader = self.error_at_leader(member.node).is_some();
         match member.attendance {
+            // The process may be the member's successor, which is still joining.
+            Attendance::Starting if member.is_disposable => false,
             Attendance::Running
                 if self.standing(member.node).is_some_and(|standing| standing.why_stuck.is_some()) =>
             {

@@ -157,6 +157,7 @@ fn of_control(request: &ControlRequest) -> Action<'_> {
         ControlRequest::SetLabel(label) => format!("node set {}", serde_json::json!(label)),
         ControlRequest::SetAddress(address) => format!("node set-address {address}"),
         ControlRequest::Drain => "node drain".to_owned(),
+        ControlRequest::PrepareStop { .. } => "node prepare-stop".to_owned(),
         ControlRequest::Undrain => "node undrain".to_owned(),
         ControlRequest::Compact => "node compact".to_owned(),
     })

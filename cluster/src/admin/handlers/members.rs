@@ -84,6 +84,9 @@ pub(crate) fn control(node: &Arc<NodeShared>, request: ControlRequest) -> AdminR
             ControlRequest::Compact => node.compact().await?,
             ControlRequest::Undrain => node.undrain().await?,
             ControlRequest::AwaitSafeToStop(timeout) => node.await_safe_to_stop(timeout).await?,
+            ControlRequest::PrepareStop { serve_for, wait_at_most } => {
+                node.prepare_stop(serve_for, wait_at_most).await?
+            }
         }
         Ok(Outcome::Done)
     })

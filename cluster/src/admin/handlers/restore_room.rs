@@ -30,7 +30,7 @@ pub(super) async fn allowance(
 ) -> Result<u64, AdminError> {
     let replica = replica(node)?;
 
-    let members = replica.peers.members();
+    let members = replica.awaited_members();
     let allowances =
         join_all(members.iter().map(|member| allowance_at(&replica, member, tables, loaded_bytes))).await;
     allowances.into_iter().try_fold(ALLOWANCE_BYTES_MAX, |least, bytes| Ok(least.min(bytes?)))
@@ -47,16 +47,12 @@ async fn allowance_at(
         return Ok(u64::MAX);
     };
     if member.id != replica.node() {
-        if replica.peers.presence_at(&member.address, replica.config.patience_ms(ANSWER_MS)).await.is_none() {
+        if replica.peers.presence_at(member, replica.config.patience_ms(ANSWER_MS)).await.is_none() {
             return Ok(u64::MAX);
         }
         // A holder that lags has yet to write what was loaded so far.
         let index = replica.store.view().applied_index();
-        runtime::within(
-            replica.config.patience(SPREAD_TIMEOUT),
-            await_member(replica, &member.address, index),
-        )
-        .await;
+        runtime::within(replica.config.patience(SPREAD_TIMEOUT), await_member(replica, member, index)).await;
     }
 
     let report = CopyReport::ask(replica, member, table.id).await.unwrap_or_default();

@@ -123,7 +123,7 @@ pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Res
         let mut silent = Vec::new();
 
         let request = AdminRequest::Restore(RestoreRequest::Program(tables.clone()));
-        let mut others = replica.peers.members();
+        let mut others = replica.awaited_members();
         others.retain(|member| member.id != replica.node());
         let patience_ms = replica.config.patience_ms(SURVEY_MS);
         let answers =
@@ -136,8 +136,10 @@ pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Res
                 system.members.get(&member.id).is_none_or(|known| known.status == MemberStatus::Down);
             let program = match answer {
                 Ok(Ok(AdminReply::Json(json))) => serde_json::from_str::<Program>(&json).ok(),
-                Err(PeerError::Connect(error)) if error.says_process_is_gone() => continue,
-                Err(_) if is_down => continue,
+                Err(PeerError::Connect(error)) if error.says_process_is_gone() || error.is_other_node() => {
+                    continue;
+                }
+                Err(_) if is_down || replica.is_disposable_and_away(member.id) => continue,
                 _ => None,
             };
             let Some(mut program) = program else {
@@ -270,7 +272,7 @@ async fn ask_member(
     request: &AdminRequest,
     patience_ms: u64,
 ) -> Result<AdminResult, PeerError> {
-    match replica.peers.call_within(&member.address, &Call::Admin(request.encode()), patience_ms).await? {
+    match replica.peers.call_within(member, &Call::Admin(request.encode()), patience_ms).await? {
         Answer::Admin(reply) => Ok(AdminReply::decode(&reply)),
         _ => Ok(Err(AdminError::not_ready(format!("{} takes no administrative request", member.name)))),
     }

@@ -37,7 +37,7 @@ pub(crate) async fn page(
     let call = Call::Watch { request, integers: form.integers };
     for member in replica.peers.members().into_iter().filter(|member| is_asked(member.id)) {
         room(node, share, 2 * Form::LARGE.bytes).await?;
-        if let Ok(Answer::Admin(reply)) = replica.peers.call_within(&member.address, &call, ANSWER_MS).await
+        if let Ok(Answer::Admin(reply)) = replica.peers.call_within(&member, &call, ANSWER_MS).await
             && let Ok(AdminReply::Watched(page)) = AdminReply::decode(&reply)
             && !page
                 .changes

@@ -76,7 +76,7 @@ async fn ask_others<T: DeserializeOwned + Send>(
     let Some(replica) = &node.replica() else { return BTreeMap::new() };
     let others = replica.peers.members().into_iter().filter(|member| member.id != replica.node());
     let asked = others.map(|member| async move {
-        match replica.peers.call_within(&member.address, call, REPORT_MS).await {
+        match replica.peers.call_within(&member, call, REPORT_MS).await {
             Ok(Answer::Json(json)) => (member.name, serde_json::from_str(&json).ok()),
             _ => (member.name, None),
         }

@@ -41,6 +41,13 @@ pub enum ControlRequest {
     FormClusterFrom(FoundingOptions),
     /// The same with [`FoundingOptions::no_expiry`].
     FormClusterWithoutExpiry(FoundingOptions),
+    /// Prepares a planned stop of the node.
+    PrepareStop {
+        /// For how long the node serves on after it has reported that it is not ready.
+        serve_for: Duration,
+        /// For how long the node waits at most while its stop would end a working quorum.
+        wait_at_most: Duration,
+    },
 }
 
 /// The backup from which a node forms a cluster; see [`Node::form_cluster_from`](crate::Node::form_cluster_from).

@@ -373,9 +373,10 @@ impl Caller {
     }
 
     async fn connect(&self, route: &Route, link: &PeerLink) -> Result<Connection, Obstacle> {
-        let connecting = self.destination.origin.connections.connect(&route.address, link);
+        let connecting =
+            self.destination.origin.connections.connect(&route.address, route.member.as_ref(), link);
         match (connecting.await, &route.member) {
-            (Ok(connection), Some(member)) if connection.peer().name != route.member => {
+            (Err(error), Some(member)) if error.is_other_node() => {
                 Err(Obstacle::Transient(CallError::NodeDown(member.to_string())))
             }
             (Ok(connection), _) => Ok(connection),

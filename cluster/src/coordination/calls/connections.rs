@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::transport::{
-    ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig,
+    ConnectError, Connection, Greeting, Hello, Lane, PeerIdentity, Pool, Role, TransportConfig, Wanted,
 };
 use tabularaft_schema::NodeName;
 use tokio::sync::watch;
@@ -87,7 +87,7 @@ impl ServiceConnections {
         });
         Self {
             book: AddressBook(watch::Sender::default()),
-            pool: Pool::new(config.for_services(), greeting, Arc::new(|_, _| ())),
+            pool: Pool::new(config.for_services(), greeting, Arc::new(|_, _, _| ())),
             executor: config.runtimes.application,
             links: Mutex::default(),
         }
@@ -113,16 +113,25 @@ impl ServiceConnections {
         self.links.lock().get(address).map_or(0, |link| link.info.lock().in_flight)
     }
 
-    /// Cancel-safe: the attempt continues.
-    pub(super) async fn connect(&self, address: &str, link: &PeerLink) -> Result<Connection, ConnectError> {
-        if let Some(connection) = link.open() {
+    /// Connects to the `member`, or to whichever node is at the address. Cancel-safe: the attempt continues.
+    pub(super) async fn connect(
+        &self,
+        address: &str,
+        member: Option<&NodeName>,
+        link: &PeerLink,
+    ) -> Result<Connection, ConnectError> {
+        let is_wanted = |open: &Connection| member.is_none() || open.peer().name.as_ref() == member;
+        if let Some(connection) = link.open().filter(is_wanted) {
             return Ok(connection);
         }
+
         let _connecting = Connecting::new(link);
+        let wanted = member.cloned().map_or(Wanted::Any, Wanted::Name);
         // Boxed, so that the future of each call is small.
-        let connected = Box::pin(self.pool.get(address, Lane::Services, None)).await;
-        *link.connection.lock() = connected.as_ref().ok().cloned();
-        connected.inspect(|connection| link.info.lock().node.clone_from(&connection.peer().name))
+        let connection = Box::pin(self.pool.get_for(address, Lane::Services, wanted)).await?;
+        *link.connection.lock() = Some(connection.clone());
+        link.info.lock().node.clone_from(&connection.peer().name);
+        Ok(connection)
     }
 
     pub(super) fn peers(&self) -> Vec<PeerInfo> {

@@ -7,7 +7,7 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::client::{Callee, KnownMember};
 use tabularaft_engine::rpc::message::{Answer, Call, DigestOf};
 use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::__private::LeanCollect;
@@ -48,7 +48,7 @@ pub(super) async fn barrier(replica: &Arc<Replica>) -> Result<(u64, LogIndex), W
     Ok((token, replica.write(Request::one(Op::Barrier { token }), deadline).await?.index))
 }
 
-/// The digests of all members at one log index.
+/// The digests of all members at one log index. A disposable member that gives no digests is left out.
 pub(crate) async fn collect(
     node: &NodeShared,
     of: DigestOf,
@@ -57,23 +57,29 @@ pub(crate) async fn collect(
     let (token, at) = barrier(&replica).await?;
     let patience_ms = reading_ms(&replica.store.view());
     let replica = &replica;
-    let asked = replica.peers.members().into_iter().map(|KnownMember { id, name, address }| async move {
+    let asked = replica.awaited_members().into_iter().map(|KnownMember { id, name, address }| async move {
+        // Before the call, during which the member may be removed.
+        let is_disposable = id != replica.node() && replica.is_disposable(id);
         let answer = if id == replica.node() {
             answer_for_all(replica, token, of).await
         } else {
-            let answer = replica.peers.call_within(&address, &Call::Digests { token, of }, patience_ms).await;
+            let answer = replica
+                .peers
+                .call_within(Callee::member(&name, &address), &Call::Digests { token, of }, patience_ms)
+                .await;
             answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
         };
         let tables = match answer {
             Answer::Digests(tables) => Some(tables.into_iter().lean_collect()),
+            _ if is_disposable => return None,
             other => {
                 tracing::warn!(node = %name, ?other, "a member gave no digests");
                 None
             }
         };
-        MemberDigests { name, tables }
+        Some(MemberDigests { name, tables })
     });
-    Ok((at.0, join_all(asked).await))
+    Ok((at.0, join_all(asked).await.into_iter().flatten().collect()))
 }
 
 /// This node's digests of all tables at the barrier.

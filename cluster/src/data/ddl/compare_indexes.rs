@@ -43,16 +43,17 @@ pub(crate) async fn collect(replica: &Arc<Replica>, skipped: &[NodeName]) -> Vec
     drop(view);
 
     let mut members = replica.peers.members();
-    members.retain(|member| !skipped.contains(&member.name));
+    // A disposable member has no disk, and so no stored index.
+    members.retain(|member| !skipped.contains(&member.name) && !replica.is_disposable(member.id));
     join_all(members.into_iter().map(|member| ask(replica, member, patience_ms))).await
 }
 
 async fn ask(replica: &Arc<Replica>, member: KnownMember, patience_ms: u64) -> MemberIndexes {
-    let KnownMember { id, name, address } = member;
-    let answered = match id == replica.node() {
+    let answered = match member.id == replica.node() {
         true => Ok(answer(replica).await),
-        false => replica.peers.call_within(&address, &Call::CompareIndexes, patience_ms).await,
+        false => replica.peers.call_within(&member, &Call::CompareIndexes, patience_ms).await,
     };
+    let name = member.name;
     let wrong = match answered {
         Ok(Answer::Json(json)) => serde_json::from_str(&json).ok(),
         other => {

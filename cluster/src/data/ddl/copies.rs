@@ -137,7 +137,7 @@ pub(crate) fn carry_out<'a>(
             // Before the change of the schema, at which the target begins.
             let told = replica
                 .peers
-                .call(&member.address, &Call::PreferSource { table: table.id, from: from.clone() })
+                .call(&member, &Call::PreferSource { table: table.id, from: from.clone() })
                 .await;
             told.map_err(|error| TableError::Copy(format!("{}: {error}", member.name)))?;
         }

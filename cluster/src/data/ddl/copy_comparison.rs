@@ -86,8 +86,7 @@ impl CopyTarget<'_> {
             if holders.iter().chain([&self.member]).all(|asked| asked.name != member.name) {
                 let peers = Arc::clone(&self.replica.peers);
                 self.replica.peers.runtimes().own.spawn(async move {
-                    let _ =
-                        peers.call(&member.address, &Call::TableDigests { token, tables: Vec::new() }).await;
+                    let _ = peers.call(&member, &Call::TableDigests { token, tables: Vec::new() }).await;
                 });
             }
         }

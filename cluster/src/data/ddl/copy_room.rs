@@ -220,7 +220,7 @@ pub(super) fn stored_indexes_set_by(options: &[TableOption]) -> Option<bool> {
 }
 
 pub(crate) fn holders_of(replica: &Replica, table: &Table) -> Vec<KnownMember> {
-    let mut holders = replica.peers.members();
+    let mut holders = replica.awaited_members();
     holders.retain(|member| table.mode_on(&member.name).is_some());
     holders
 }

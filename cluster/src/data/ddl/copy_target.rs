@@ -183,7 +183,7 @@ impl<'a> CopyTarget<'a> {
         call: &Call,
         within_ms: u64,
     ) -> Result<Answer, String> {
-        let answer = self.replica.peers.call_within(&member.address, call, within_ms);
+        let answer = self.replica.peers.call_within(member, call, within_ms);
         let answer = runtime::unless(self.silence_of(member), answer).await.ok_or("it does not answer")?;
         answer.map_err(|error| error.to_string())
     }
@@ -192,7 +192,7 @@ impl<'a> CopyTarget<'a> {
         let within_ms = self.replica.config.patience_ms(PROBE_MS);
         loop {
             runtime::sleep(runtime::ms(PROBE_EVERY_MS)).await;
-            if self.replica.peers.call_within(&member.address, &Call::Time, within_ms).await.is_err() {
+            if self.replica.peers.call_within(member, &Call::Time, within_ms).await.is_err() {
                 return;
             }
         }

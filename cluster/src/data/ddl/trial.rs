@@ -96,10 +96,7 @@ pub(super) async fn try_elsewhere(
         replica.store.view().schema().mode_on(change.table().as_str(), &reader.name).is_none()
     });
     for reader in readers {
-        let why = match replica
-            .peers
-            .call_within(&reader.address, &Call::TryChange(change.clone()), READING_MS)
-            .await
+        let why = match replica.peers.call_within(&reader, &Call::TryChange(change.clone()), READING_MS).await
         {
             Ok(Answer::Obstacle(None)) => break,
             Ok(Answer::Obstacle(Some(why))) => why,

@@ -7,7 +7,7 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::runtime::Boxed;
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::client::{Callee, KnownMember};
 use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::__private::LeanSort;
@@ -65,7 +65,7 @@ pub(crate) fn of_members<'a>(
                     replica
                         .peers
                         .call_within(
-                            &address,
+                            Callee::member(&name, &address),
                             &Call::RecordTypes { table: table.clone() },
                             replica.config.patience_ms(ANSWER_MS),
                         )
@@ -85,14 +85,16 @@ pub(crate) fn of_members<'a>(
                 Ok(Answer::RecordTypes(all)) => {
                     Some(all.into_iter().filter(|layout| present.fit(layout).is_ok()).collect())
                 }
-                Err(PeerError::Connect(error)) if error.says_process_is_gone() => return None,
-                Err(_) if is_down() => return None,
+                Err(PeerError::Connect(error)) if error.says_process_is_gone() || error.is_other_node() => {
+                    return None;
+                }
+                Err(_) if is_down() || replica.is_disposable_and_away(id) => return None,
                 _ => None,
             };
             Some(MemberVersions { node: name, layouts })
         };
         let mut members: Vec<_> =
-            join_all(replica.peers.members().into_iter().map(ask)).await.into_iter().flatten().collect();
+            join_all(replica.awaited_members().into_iter().map(ask)).await.into_iter().flatten().collect();
         members.lean_sort_by(|a, b| a.node.cmp(&b.node));
         Ok(members)
     })

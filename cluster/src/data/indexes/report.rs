@@ -56,25 +56,25 @@ pub(super) async fn of_members(
 ) -> Vec<(NodeName, ReportedState)> {
     let view = replica.store.view();
     let Some(known) = view.schema().table_by_id(table) else { return Vec::new() };
-    let mut holders = replica.peers.members();
+    let mut holders = replica.awaited_members();
     holders.retain(|member| known.mode_on(&member.name).is_some());
     drop(view);
-    let asked = holders.into_iter().map(|KnownMember { id, name, address }| async move {
-        let reports = match id == replica.node() {
+    let asked = holders.into_iter().map(|member| async move {
+        let reports = match member.id == replica.node() {
             true => reports(replica, table),
-            false => ask(replica, &address, table).await,
+            false => ask(replica, &member, table).await,
         };
         let report = reports.into_iter().find(|report| report.name == index)?;
-        Some((name, report.state))
+        Some((member.name, report.state))
     });
     join_all(asked).await.into_iter().flatten().collect()
 }
 
 /// The [`reports`] of another member; none if it does not answer.
-pub(crate) async fn ask(replica: &Replica, address: &str, table: TableId) -> Vec<IndexReport> {
+pub(crate) async fn ask(replica: &Replica, member: &KnownMember, table: TableId) -> Vec<IndexReport> {
     match replica
         .peers
-        .call_within(address, &Call::Indexes { table }, replica.config.patience_ms(ANSWER_MS))
+        .call_within(member, &Call::Indexes { table }, replica.config.patience_ms(ANSWER_MS))
         .await
     {
         Ok(Answer::Indexes(reports)) => reports,

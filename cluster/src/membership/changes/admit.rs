@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::raft::{Peer, RaftError, RaftHandle};
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::rpc::message::Answer;
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::write::Op;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
@@ -19,17 +19,54 @@ const CATCH_UP_MS: u64 = 120_000;
 /// How long the leader tries to reach a joiner.
 const REACH_MS: u64 = 3_000;
 
+/// A node that asks for its admission.
+pub(super) struct Applicant {
+    pub(super) name: NodeName,
+    pub(super) address: String,
+    pub(super) may_vote: bool,
+    pub(super) is_disposable: bool,
+    pub(super) copies: Vec<(TableName, Option<CopyMode>)>,
+    pub(super) hold_only: Option<BTreeSet<TableName>>,
+}
+
+impl Applicant {
+    fn of(call: Call) -> Option<Self> {
+        Some(match call {
+            Call::JoinAdmit { name, address, may_vote, copies } => {
+                Self { name, address, may_vote, is_disposable: false, copies, hold_only: None }
+            }
+            Call::JoinAdmitHolding { name, address, copies, hold_only } => Self {
+                name,
+                address,
+                may_vote: false,
+                is_disposable: false,
+                copies,
+                hold_only: Some(hold_only),
+            },
+            Call::JoinAdmitDisposable { name, address, copies, hold_only } => {
+                Self { name, address, may_vote: false, is_disposable: true, copies, hold_only }
+            }
+            _ => return None,
+        })
+    }
+
+    /// The oldest call that says it all, which the leader of an older release may understand.
+    pub(super) fn into_call(self) -> Call {
+        let Self { name, address, may_vote, is_disposable, copies, hold_only } = self;
+        match hold_only {
+            hold_only if is_disposable => Call::JoinAdmitDisposable { name, address, copies, hold_only },
+            Some(hold_only) => Call::JoinAdmitHolding { name, address, copies, hold_only },
+            None => Call::JoinAdmit { name, address, may_vote, copies },
+        }
+    }
+}
+
 /// Gives a joining node an id. It replaces a dead member of the same name, which has lost its data, or it would not
 /// join again. What an operator has set for that name is kept: its copy modes, its labels, and whether it may
 /// vote. The copy hooks of the joiner's program apply only to a new name.
-pub(crate) async fn admit(
-    replica: &Replica,
-    name: NodeName,
-    address: String,
-    may_vote: bool,
-    mut copies: Vec<(TableName, Option<CopyMode>)>,
-    hold_only: Option<BTreeSet<TableName>>,
-) -> Result<Answer, RaftError> {
+pub(crate) async fn admit(replica: &Replica, call: Call) -> Result<Answer, RaftError> {
+    let Applicant { name, address, may_vote, is_disposable, mut copies, hold_only } =
+        Applicant::of(call).expect("the caller has matched a call for an admission");
     if !replica.is_leading() {
         return Err(RaftError::NotLeader);
     }
@@ -61,9 +98,12 @@ pub(crate) async fn admit(
         }
         ops.push(Op::Member(MemberChange::Remove { node: *former, reason: RemovalReason::Replaced }));
     }
-    let may_vote = may_vote && former.as_ref().is_none_or(|(_, member)| member.may_vote);
+    let is_demoted =
+        former.as_ref().is_some_and(|(id, member)| !member.may_vote && !replica.is_disposable(*id));
+    let may_vote = may_vote && !is_demoted;
     let node = replica.store.view().system().free_node_id();
     ops.push(Op::Member(MemberChange::Admit { node, name: name.clone(), address, may_vote }));
+    ops.extend(is_disposable.then_some(Op::Member(MemberChange::Disposable { node })));
     if hold_only.is_some() {
         ops.push(Op::Member(MemberChange::HoldOnly { node, tables: hold_only }));
     }

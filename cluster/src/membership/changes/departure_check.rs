@@ -288,6 +288,11 @@ impl Reconcile for DiskSurvey {
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         replica.member_disks.forget_former_members(replica.node(), replica.store.view().system());
 
+        // A disposable member may die before this node has asked that member.
+        for member in replica.peers.members().iter().filter(|member| replica.is_disposable(member.id)) {
+            replica.member_disks.note(member.id, false);
+        }
+
         let voters = replica.raft().map(|raft| raft.membership().voters).unwrap_or_default();
         if voters.contains(&replica.node()) {
             let mut members = replica.peers.members();

@@ -19,6 +19,7 @@ use tabularaft_engine::transport::Lane;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
+use super::admit::Applicant;
 use super::copy_hooks::{self, Copies, WantedCopies};
 use super::export_tables::LocalData;
 use super::former_state::Former;
@@ -117,6 +118,7 @@ pub(crate) fn join_cluster<'a>(
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
             return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
         }
+        super::disposal::check_level(node, peer).await?;
         let (rejoin, copies) = tokio::join!(
             check_own_data(node, peer, reason, local_data),
             wanted_copies(node, &welcome.leader, peer, declared)
@@ -377,12 +379,15 @@ async fn unless_stopping<T>(
 /// Also returns the members from which the tables can be copied.
 async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<(Answer, Vec<String>), JoinError> {
     let leader = LeaderClient::of_joiner(node.peers_without_id(Some(joining.welcome.cluster_id)));
-    let copies = joining.copies.at_admission.clone().into_iter().collect();
-    let (name, address, may_vote) = (node.name.clone(), node.advertise(), node.config.voter);
-    let call = match joining.copies.hold_only.clone() {
-        Some(hold_only) => Call::JoinAdmitHolding { name, address, copies, hold_only },
-        None => Call::JoinAdmit { name, address, may_vote, copies },
+    let applicant = Applicant {
+        name: node.name.clone(),
+        address: node.advertise(),
+        may_vote: node.config.voter,
+        is_disposable: node.membership.is_disposable,
+        copies: joining.copies.at_admission.clone().into_iter().collect(),
+        hold_only: joining.copies.hold_only.clone(),
     };
+    let call = applicant.into_call();
     let admission = async {
         let members = joining.members();
         let admitting = leader.call(&call, &members, ADMISSION_TIMEOUT);

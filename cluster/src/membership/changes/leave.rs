@@ -31,6 +31,11 @@ const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Leaves the cluster: the leader removes this node, which then founds a new, empty cluster of its own.
 pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), MembershipError>> {
     Box::pin(async move {
+        if node.membership.is_disposable {
+            let why =
+                "a disposable node founds no cluster of its own; stop the node, which ends its membership";
+            return Err(MembershipError::Refused(why.to_owned()));
+        }
         let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned() else { return Err(MembershipError::Busy) };
         let replica = node.replica().filter(|_| !node.is_stopping()).ok_or(MembershipError::NotInCluster)?;
         // A node whose removal has taken effect may find only the other member in its log.
@@ -195,7 +200,7 @@ pub(crate) async fn give_vote_back(replica: &Replica) -> bool {
 /// Ends the membership of a diskless node that has given its vote back, unless something is set for its name that the
 /// next node of that name would take over.
 pub(crate) async fn withdraw_diskless(replica: &Replica) {
-    if has_operator_settings(replica) {
+    if has_operator_settings(replica) && !replica.is_disposable(replica.node()) {
         return;
     }
     let options = RemoveOptions { live: true, force: false };

@@ -28,6 +28,7 @@ pub(crate) mod compatibility;
 mod copy_hooks;
 pub(crate) mod deleted_records;
 pub(crate) mod departure_check;
+pub(crate) mod disposal;
 pub(crate) mod export_tables;
 pub(crate) mod former_state;
 pub(crate) mod held_tables;

@@ -55,7 +55,8 @@ pub(super) async fn reach(
     within_ms: u64,
 ) -> Result<Option<NodeId>, NotReached> {
     // The joiner may have a cluster of its own, which rejects members of other clusters.
-    let peers = replica.peers.anonymous(None);
+    // A detour could lead to a clone, which would then replace an original that is only down.
+    let peers = replica.peers.anonymous_without_detours();
     let deadline = runtime::now() + runtime::ms(within_ms);
     let mut why = NotReached::Other(format!("no answer within {within_ms} ms"));
     let reached = async {

@@ -269,6 +269,12 @@ pub(crate) async fn set_may_vote(
     if !replica.store.view().system().members.contains_key(&node) {
         return Ok(Answer::Failed(format!("node id {node} is not a member of the cluster")));
     }
+    if may_vote && replica.is_disposable(node) {
+        let name = replica.name_of(node);
+        return Ok(Answer::Failed(format!(
+            "{name} is disposable, and never votes; start the node without that setting, and with a data directory"
+        )));
+    }
     if may_vote {
         check_tables(replica, node)?;
     }

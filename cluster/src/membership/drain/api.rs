@@ -1,15 +1,16 @@
 //! The methods of a node that prepare its stop.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft_engine::base::host::Host;
 use tabularaft_engine::base::{runtime, system};
 use tabularaft_engine::error::MembershipError;
-use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus, View};
+use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus};
 
-use super::safety;
+use super::{planned_stop, safety};
 use crate::membership::roster::{details, leadership};
 use crate::node::handle::Node;
 use crate::node::reason::{Reason, StopCause};
@@ -69,6 +70,28 @@ impl Node {
         await_safe_to_stop(&self.inner, timeout).await.map_err(MembershipError::NotSafeToStop)
     }
 
+    /// Everything that comes before a planned stop behind a load balancer, such as the stop of a pod. Call [`Node::shutdown`] afterwards.
+    ///
+    /// 1. The node reports that it is not ready, and serves on for `serve_for`, while the load balancer learns of that.
+    /// 2. The node [drains](Node::drain).
+    /// 3. The node waits as long as its stop would end a working quorum. So a node without a vote does not wait, and neither does a
+    ///    node that has had no quorum for 10 s. Once all voters that run have called this method, none of them waits.
+    ///
+    /// # Errors
+    ///
+    /// [`MembershipError::NotSafeToStop`] if the third step takes longer than `wait_at_most`.
+    ///
+    /// # Cancel safety
+    ///
+    /// Once polled, the first two steps complete in the background.
+    pub async fn prepare_stop(
+        &self,
+        serve_for: Duration,
+        wait_at_most: Duration,
+    ) -> Result<(), MembershipError> {
+        planned_stop::prepare(Arc::clone(&self.inner), serve_for, wait_at_most).await
+    }
+
     /// Prepares the stop of the whole cluster. Until it restarts, each member admits, downs and replaces no node.
     ///
     /// # Durability
@@ -92,12 +115,12 @@ impl Node {
         safety::check_all(&self.inner, &replica).await.map_err(MembershipError::Refused)?;
         let mut changes = Vec::new();
         for (&node, Member { name, start, status, .. }) in &system.members {
-            if *status == MemberStatus::WeaklyUp || status.is_leaving() {
+            if (*status == MemberStatus::WeaklyUp || status.is_leaving()) && !system.is_disposable(node) {
                 return Err(MembershipError::Refused(format!(
                     "{name} is not up; wait for it, or stop it first"
                 )));
             }
-            if *status == MemberStatus::Up {
+            if *status == MemberStatus::Up && !replica.is_disposable_and_away(node) {
                 let of = Incarnation { node, start: *start };
                 changes.push(MemberChange::Status { of, status: MemberStatus::PreparingForShutdown });
             }
@@ -105,10 +128,11 @@ impl Node {
         if !changes.is_empty() {
             replica.change_members(changes).await?;
         }
-        if replica.wait_until(PREPARE_TIMEOUT, |view| unprepared(view).is_empty()).await {
+        replica.wait_until(PREPARE_TIMEOUT, |_| safety::unprepared(&replica).is_empty()).await;
+        let names = tabularaft_engine::base::text::joined(safety::unprepared(&replica), ", ");
+        if names.is_empty() {
             return Ok(());
         }
-        let names = unprepared(&replica.store.view());
         Err(MembershipError::NotDone(format!(
             "not ready for the shutdown: {names}; the others stay prepared until they restart"
         )))
@@ -143,21 +167,12 @@ impl Node {
     }
 }
 
-fn unprepared(view: &View) -> String {
-    let is_unprepared =
-        |member: &&Member| member.status.is_active() && member.status != MemberStatus::ReadyForShutdown;
-    tabularaft_engine::base::text::joined(
-        view.system().members.values().filter(is_unprepared).map(|member| &member.name),
-        ", ",
-    )
-}
-
 fn await_safe_to_stop(node: &NodeShared, timeout: Duration) -> BoxFuture<'_, Result<(), String>> {
     let deadline = runtime::after(timeout);
     Box::pin(runtime::retry_until(deadline, CHECK_PAUSE, |_| true, || safety::check(node)))
 }
 
-fn set_draining(
+pub(super) fn set_draining(
     node: Arc<NodeShared>,
     draining: bool,
 ) -> BoxFuture<'static, Result<Vec<HookFailed>, MembershipError>> {
@@ -166,21 +181,14 @@ fn set_draining(
         if node.is_stopping() {
             return Err(MembershipError::Refused("this node is stopping".to_owned()));
         }
-        if let Some(replica) = node.replica().filter(|_| !node.lifecycle.is_draining()) {
-            *replica.drained_at.lock() = None;
-        }
-        if node.lifecycle.set_draining(draining) && !draining {
-            node.lifecycle.rebooted(Reason::Drain).await;
-        }
-        // The members should stop sending work first. But neither the hooks nor the lock wait long for a quorum.
-        let reported = runtime::within(node.config.patience(REPORT_TIMEOUT), report_draining(&node)).await;
+        let reported = mark(&node, draining).await;
         let failed = if draining { node.lifecycle.stop_services(Reason::Drain).await } else { Vec::new() };
         drop(cycle);
         // The last nodes of a cluster that shuts down have no quorum, and need none.
         if node.replica().is_some_and(|replica| replica.is_shutting_down()) {
             return Ok(failed);
         }
-        if !matches!(reported, Some(Ok(()))) {
+        if !reported {
             report_draining(&node).await?;
         }
         if let Some(replica) = node.replica().filter(|replica| draining && replica.is_leading())
@@ -191,6 +199,22 @@ fn set_draining(
         Ok(failed)
     });
     Box::pin(async { change.await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string()))) })
+}
+
+/// Changes the readiness, and tells the members, who should stop sending work before any hook runs. Returns whether the log has
+/// the change. The caller holds the node's cycle, so nothing here waits long for a quorum.
+pub(super) async fn mark(node: &NodeShared, draining: bool) -> bool {
+    if let Some(replica) = node.replica().filter(|_| !node.lifecycle.is_draining()) {
+        *replica.drained_at.lock() = None;
+    }
+    if !draining {
+        node.membership.prepares_stop.store(false, Ordering::Relaxed);
+    }
+    if node.lifecycle.set_draining(draining) && !draining {
+        node.lifecycle.rebooted(Reason::Drain).await;
+    }
+
+    matches!(runtime::within(node.config.patience(REPORT_TIMEOUT), report_draining(node)).await, Some(Ok(())))
 }
 
 async fn report_draining(node: &NodeShared) -> Result<(), MembershipError> {

@@ -8,10 +8,10 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::WITHOUT_QUORUM;
 use tabularaft_engine::raft::RaftHandle;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::rpc::client::KnownMember;
+use tabularaft_engine::rpc::client::{Callee, KnownMember};
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::voters::majority_of;
-use tabularaft_schema::NodeId;
+use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{LogIndex, Member, MemberStatus};
 
 use super::unsaved_tables;
@@ -35,20 +35,49 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
     if let Some(why) = node.why_files_missing() {
         return Err(format!("{why}; `store-admin cluster status` names the next step"));
     }
-    let system = Arc::clone(replica.store.view().system());
-    let mut active = system.members.values().filter(|member| member.status.is_active());
-    if system.members.len() <= 1 && replica.raft().is_some_and(RaftHandle::is_alone) {
+    if needs_no_quorum(&replica) {
         return Ok(());
     }
-    if replica.is_shutting_down() && active.all(|member| member.status == MemberStatus::ReadyForShutdown) {
-        return Ok(());
-    }
-    // After a linearizable read, of two nodes that were drained together at least one sees the other's drain.
     let index = replica.catch_up().await.ok_or("this node has no contact with a quorum")?;
+    check_other_voters(node, &replica, index).await
+}
+
+/// Whether this node is the only member, or the whole cluster is ready for its shutdown.
+pub(super) fn needs_no_quorum(replica: &Replica) -> bool {
+    let is_alone =
+        replica.store.view().system().members.len() <= 1 && replica.raft().is_some_and(RaftHandle::is_alone);
+    is_alone || (replica.is_shutting_down() && unprepared(replica).is_empty())
+}
+
+/// The active members that are not ready for the shutdown of the cluster.
+pub(super) fn unprepared(replica: &Replica) -> Vec<NodeName> {
+    let active = active_members(replica).into_iter();
+    active
+        .filter(|(_, member)| member.status != MemberStatus::ReadyForShutdown)
+        .map(|(_, it)| it.name)
+        .collect()
+}
+
+fn active_members(replica: &Replica) -> Vec<(NodeId, Member)> {
     let system = Arc::clone(replica.store.view().system());
-    let own_order = (drain_order(node, &replica).unwrap_or(u64::MAX), replica.node());
+    let active = system.members.iter().filter(|(_, member)| member.status.is_active());
+    let awaited = active.filter(|(id, _)| !replica.is_disposable_and_away(**id));
+    awaited.map(|(id, member)| (*id, member.clone())).collect()
+}
+
+/// Whether the other voters are a quorum without this node.
+///
+/// `index` comes from a linearizable read. After such a read, of two nodes that were drained together at least one sees the
+/// other's drain.
+pub(super) async fn check_other_voters(
+    node: &NodeShared,
+    replica: &Replica,
+    index: LogIndex,
+) -> Result<(), String> {
+    let system = Arc::clone(replica.store.view().system());
+    let own_order = (drain_order(node, replica).unwrap_or(u64::MAX), replica.node());
     let offers_vote = node.storage.is_diskless() || node.config.membership.leave_on_shutdown;
-    let gives_up_vote = offers_vote && departure_check::may_give_up_vote(&replica);
+    let gives_up_vote = offers_vote && departure_check::may_give_up_vote(replica);
     for voters in replica.electorate().sets {
         let others: Vec<_> = system
             .members
@@ -56,7 +85,7 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
             .filter(|(id, _)| **id != replica.node() && voters.contains_key(id))
             .collect();
         let asked: Vec<_> =
-            others.iter().map(|(id, member)| why_unfit(&replica, **id, member, index, own_order)).collect();
+            others.iter().map(|(id, member)| why_unfit(replica, **id, member, index, own_order)).collect();
         let mut fit = Vec::new();
         let mut unfit = Vec::new();
         for ((id, _), why) in others.iter().zip(join_all(asked).await) {
@@ -74,7 +103,7 @@ pub(super) async fn check(node: &NodeShared) -> Result<(), String> {
         let need = majority_of(voters_then);
         if have < need {
             let why = match others.len() < need {
-                true => ways_to_stop(&replica),
+                true => ways_to_stop(replica),
                 false => unfit.join(", "),
             };
             return Err(format!("without this node {have} of the {need} voters needed are left: {why}"));
@@ -93,16 +122,16 @@ fn ways_to_stop(replica: &Replica) -> String {
 /// Whether all active members can prepare for a shutdown, and the voters can return from it.
 pub(super) fn check_all<'a>(node: &'a NodeShared, replica: &'a Replica) -> BoxFuture<'a, Result<(), String>> {
     Box::pin(async move {
-        let (system, voters) = (Arc::clone(replica.store.view().system()), replica.electorate().sets);
+        let voters = replica.electorate().sets;
         let (mut diskless_voter, mut has_disk) = (None, false);
-        for (id, Member { name, address, .. }) in
-            system.members.iter().filter(|(_, member)| member.status.is_active())
+        let members = active_members(replica);
+        for (id, Member { name, address, .. }) in members.iter().filter(|(id, _)| !replica.is_disposable(*id))
         {
             let is_diskless = match *id == replica.node() {
                 true => Some(node.storage.is_diskless()),
                 false => replica
                     .peers
-                    .presence_at(address, 5 * replica.config.patience_ms(ANSWER_MS))
+                    .presence_at(Callee::member(name, address), 5 * replica.config.patience_ms(ANSWER_MS))
                     .await
                     .map(|its| its.diskless),
             };
@@ -146,7 +175,11 @@ async fn why_unfit(
             Ok(its) if member.draining && its.drained_at.is_none_or(|at| (at, id) < own_order) => "drains",
             Ok(its) => match replica
                 .peers
-                .call_within(&member.address, &Call::Describe, replica.config.patience_ms(ANSWER_MS))
+                .call_within(
+                    Callee::member(&member.name, &member.address),
+                    &Call::Describe,
+                    replica.config.patience_ms(ANSWER_MS),
+                )
                 .await
             {
                 Ok(Answer::Describe(held)) if its.is_fit(&held) => return None,

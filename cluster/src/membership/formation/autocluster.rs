@@ -132,6 +132,9 @@ pub(crate) fn check_founder(node: &NodeShared) -> Result<(), String> {
     if !node.storage.is_new() {
         return Err("this node is or was a member of a cluster, and forms no other one".to_owned());
     }
+    if node.membership.is_disposable {
+        return Err("this node is disposable, and forms no cluster".to_owned());
+    }
     if !node.config.voter {
         return Err("this node has voter = false, and a founder must vote".to_owned());
     }

@@ -77,9 +77,12 @@ impl Round {
                     return Err(format!("the node at {address} is named {name} too; rename one"));
                 }
                 ProbedState::NoCluster { .. } => drop(unformed.insert(name)),
-                ProbedState::Singleton => {}
+                ProbedState::Singleton | ProbedState::Disposable => {}
                 _ => return Err(format!("{name} is or was in a cluster, and cannot be joined now")),
             }
+        }
+        if self.own.state == ProbedState::Disposable {
+            return Err("no cluster was found, and a disposable node forms no cluster".to_owned());
         }
         match form {
             Form::Alone => return Ok(()),
@@ -121,7 +124,7 @@ impl Round {
         let has_no_cluster = |address| {
             matches!(
                 self.contacts.get(address),
-                Some(Ok(NodeProbe { state: ProbedState::NoCluster { .. }, .. }))
+                Some(Ok(NodeProbe { state: ProbedState::NoCluster { .. } | ProbedState::Disposable, .. }))
             )
         };
         match self.listed.iter().find(|address| !self.is_own(address) && !has_no_cluster(*address)) {

@@ -1,6 +1,7 @@
 //! Sends and answers the probes with which nodes look for a cluster.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use tabularaft_discovery::Form;
 use tabularaft_engine::base::concurrent::join_all;
@@ -52,7 +53,8 @@ pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
     let contacts = join_all(probes).await;
     let round = Round { own, listed, contacts: addresses.into_iter().zip(contacts).lean_collect() };
     node.membership.formation.known.lock().is_first_seed = round.is_first_seed();
-    for (_, theirs) in round.others() {
+    for (place, theirs) in round.others() {
+        note_sighting(node, place, theirs);
         note(node, theirs);
     }
     let shown =
@@ -87,6 +89,7 @@ fn summary(own: &NodeProbe, contact: &Contact) -> String {
             ProbedState::NoCluster { .. } => format!("{name}, in no cluster"),
             ProbedState::Unavailable => format!("{name}, which joins, restarts or has left"),
             ProbedState::Singleton => format!("{name}, a singleton"),
+            ProbedState::Disposable => format!("{name}, disposable and in no cluster"),
             ProbedState::Member { cluster_id, .. } => format!(
                 "{name}, one of {} in cluster {cluster_id:032x}, feature level {feature_level}",
                 peers.len()
@@ -123,6 +126,9 @@ fn state(node: &NodeShared) -> ProbedState {
     }
     // A join and a founding hold the lock until the node has its identity.
     if node.storage.is_new() && node.cycle.try_lock().is_ok() && node.storage.is_new() {
+        if node.membership.is_disposable {
+            return ProbedState::Disposable;
+        }
         let may_form = match node.membership.formation.form {
             Form::Never => false,
             Form::FirstSeed => node.membership.formation.known.lock().is_first_seed,
@@ -133,6 +139,19 @@ fn state(node: &NodeShared) -> ProbedState {
         return ProbedState::NoCluster { is_candidate };
     }
     ProbedState::Unavailable
+}
+
+/// The discovery may list a member's new IP address before the member's host name leads there.
+fn note_sighting(node: &NodeShared, place: &str, theirs: &NodeProbe) {
+    let ProbedState::Member { cluster_id, incarnation, .. } = theirs.state else { return };
+    let is_current_member = |replica: Arc<Replica>| {
+        replica.peers.cluster_id() == Some(cluster_id)
+            && replica.store.view().system().may_write(&incarnation)
+    };
+
+    if node.replica().is_none_or(is_current_member) {
+        node.transport.sightings.note(&theirs.address, place);
+    }
 }
 
 /// Learns from another node's description. Returns whether it named a node that was not known.
@@ -151,7 +170,7 @@ fn note(node: &NodeShared, theirs: &NodeProbe) -> bool {
         *lower_candidate = Some(theirs.name.clone());
     }
     let before = known.len();
-    if theirs.state != ProbedState::Singleton {
+    if !matches!(theirs.state, ProbedState::Singleton | ProbedState::Disposable) {
         // A node knows its own address best.
         known.remove(&theirs.name);
         for (name, address) in [(&theirs.name, &theirs.address)].into_iter().chain(&theirs.peers) {

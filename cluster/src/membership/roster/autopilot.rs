@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use litemap::LiteMap;
 use tabularaft_engine::base::{runtime, simulation};
@@ -83,11 +83,15 @@ impl Autopilot {
     }
 
     /// Removes the nodes that died while they joined. Neither Raft nor the failure detector watches them.
-    async fn clean_joiners(&mut self, replica: &Replica, after: Duration) {
+    async fn clean_joiners(&mut self, replica: &Replica) {
         let (system, before) = (Arc::clone(replica.store.view().system()), std::mem::take(&mut self.joiners));
         for (&node, Member { name, address, .. }) in
             system.members.iter().filter(|(_, member)| member.start == 0)
         {
+            let as_disposable = system.is_disposable(node).then(|| replica.config.down_after_ms());
+            let limits_ms = as_disposable.into_iter().chain(replica.config.membership.autoclean_ms);
+            let Some(after) = limits_ms.min().map(runtime::ms) else { continue };
+
             let mut since = before.get(&node).copied().unwrap_or_else(runtime::now);
             if runtime::now() - since >= after {
                 if !matches!(changes::presence::answer_reach(replica, name, address).await, Answer::Done) {
@@ -152,8 +156,8 @@ impl Reconcile for Autopilot {
             for dead in &self.silent(raft, ms) & &unreachable {
                 autoclean(replica, dead).await;
             }
-            self.clean_joiners(replica, runtime::ms(ms)).await;
         }
+        self.clean_joiners(replica).await;
         if runtime::now() - self.leads_since >= TENURE_MIN {
             self.give_way(replica, &stable).await;
         }
@@ -181,11 +185,15 @@ async fn mark_down(replica: &Replica, dead: BTreeSet<NodeId>) {
 }
 
 /// The removal is an operator's without `--force`: it is refused unless a majority of the remaining voters answers.
-async fn autoclean(replica: &Replica, node: NodeId) {
+pub(crate) async fn autoclean(replica: &Replica, node: NodeId) {
     let system = Arc::clone(replica.store.view().system());
     let Some(member) = system.members.get(&node) else { return };
     let removed = changes::remove(replica, node, RemoveOptions::default(), RemovalReason::Autoclean).await;
     match answer_of(replica, removed) {
+        Answer::Done if system.is_disposable(node) => {
+            tracing::info!(member = %member.name, "a disposable member is down, and was removed");
+            simulation::mark!("disposable member that the leader removed");
+        }
         Answer::Done => {
             tracing::warn!(member = %member.name, "autoclean has removed a dead member");
             simulation::mark!("member that autoclean removed");

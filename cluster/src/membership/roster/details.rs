@@ -1,6 +1,7 @@
 //! What each member reports about itself beyond its description.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
@@ -49,6 +50,9 @@ pub(crate) struct Reported {
     pub(crate) settings: Option<BTreeMap<String, String>>,
     /// See [`drain_order`].
     pub(crate) drained_at: Option<u64>,
+    /// Whether it is about to be stopped.
+    #[serde(default)]
+    pub(crate) prepares_stop: bool,
     /// The index of the first entry that waits for its disk.
     pub(crate) first_pending: Option<u64>,
     #[serde(default)]
@@ -147,6 +151,7 @@ impl Reported {
             of: None,
             settings: None,
             drained_at: None,
+            prepares_stop: false,
             first_pending: None,
             is_nearly_full: false,
             unix_ms: None,
@@ -205,6 +210,7 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         standing: Some(standing),
         settings: Some(node.membership.join_checks.values()),
         drained_at: replica.and_then(|replica| drain_order(node, replica)),
+        prepares_stop: node.membership.prepares_stop.load(Ordering::Relaxed),
         first_pending: replica.and_then(|replica| replica.log.first_pending()),
         is_nearly_full: replica.is_some_and(Replica::is_nearly_full),
         unix_ms: Some(runtime::unix_ms()),
@@ -297,10 +303,10 @@ pub(crate) async fn of_all(node: &NodeShared, replica: &Replica, within_ms: u64)
 
 pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -> Boxed<'_, Reported> {
     runtime::boxed(async move {
-        let unknown = NodeDetails::unknown(member.name);
+        let unknown = NodeDetails::unknown(member.name.clone());
         let asked_unix_ms = runtime::unix_ms();
-        match replica.peers.call_within(&member.address, &Call::Details, within_ms).await {
-            // Another node may run at the member's address.
+        match replica.peers.call_within(&member, &Call::Details, within_ms).await {
+            // The node may run under another id.
             Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => {
                 let reported = Reported::decode(&json).unwrap_or_else(|| Reported::only(unknown));
                 // Releases up to 0.1.2 may leave out whether they have a disk.

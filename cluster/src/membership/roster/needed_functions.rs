@@ -73,7 +73,7 @@ impl Functions {
                 if !indexes.iter().any(|index| matches!(index.on, IndexOn::Function(_))) {
                     continue;
                 }
-                let reports = report::ask(replica, &member.address, table.id).await;
+                let reports = report::ask(replica, &member, table.id).await;
                 for index in indexes {
                     let state = &reports.iter().find(|report| report.name == index.name)?.state;
                     if matches!(state, ReportedState::Unavailable { .. }) {

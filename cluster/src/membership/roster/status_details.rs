@@ -92,6 +92,9 @@ pub struct NodeDetails {
     /// has restarted empty, unless another member could give its copy. The list is empty again after a restart.
     #[serde(default)]
     pub emptied_by_rejoin: Vec<TableName>,
+    /// Whether it is [disposable](crate::NodeBuilder::disposable).
+    #[serde(default)]
+    pub disposable: bool,
 }
 
 impl StatusDetails {
@@ -129,6 +132,7 @@ impl NodeDetails {
             held_tables: None,
             discarded: Vec::new(),
             emptied_by_rejoin: Vec::new(),
+            disposable: false,
         }
     }
 }

@@ -27,8 +27,8 @@ pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
     }
 
     // A node that runs without its data takes its former place by itself.
-    let missing =
-        facts.members.iter().filter(|it| it.is_missing() && it.attendance != Attendance::WithoutData);
+    let needs_operator = |it: &&MemberFacts| it.attendance != Attendance::WithoutData && !it.is_disposable;
+    let missing = facts.members.iter().filter(|it| it.is_missing()).filter(needs_operator);
     // A silent leader comes first, because only its report tells whether the other members are missing.
     let missing = missing.min_by_key(|member| {
         (facts.is_stuck(member.node), facts.leader != Some(member.node), !facts.votes(member.node))

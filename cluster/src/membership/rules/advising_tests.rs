@@ -13,6 +13,7 @@ fn sound_cluster() -> ClusterFacts {
         node,
         attendance: Attendance::Running,
         may_vote: node < 3,
+        is_disposable: false,
         is_in_raft: true,
         has_disk: Some(true),
         last: None,

@@ -63,6 +63,8 @@ pub(crate) struct MemberFacts {
     pub(crate) attendance: Attendance,
     /// Whether its settings and its copies allow the member a vote.
     pub(crate) may_vote: bool,
+    /// Nobody has to start such a member again, or to remove it.
+    pub(crate) is_disposable: bool,
     /// Whether the member takes part in Raft now. It does not after a crash of its machine.
     pub(crate) is_in_raft: bool,
     pub(crate) has_disk: Option<bool>,

@@ -55,7 +55,7 @@ pub(crate) async fn check(
     }
     let member = replica.store.view().system().members.get(&asking.node).cloned();
     let Some(Member { start: newest, address, .. }) = member else { return IncarnationStatus::Current };
-    if newest != asking.start && is_another_at_work(replica, asking, &address).await {
+    if newest != asking.start && is_another_at_work(replica, asking, newest, &address).await {
         return IncarnationStatus::Duplicate { at: address };
     }
     let acknowledged = replica.raft().and_then(|raft| raft.acknowledged_by(asking.node));
@@ -66,12 +66,16 @@ pub(crate) async fn check(
 }
 
 /// Whether another incarnation of the node answers at the address that the log has for the node.
-async fn is_another_at_work(replica: &Replica, asking: Incarnation, address: &str) -> bool {
+async fn is_another_at_work(replica: &Replica, asking: Incarnation, announced: u64, address: &str) -> bool {
     let asked = async {
-        let connection = replica.peers.connect(address, Lane::Calls, Some(asking.node)).await.ok()?;
+        // The probes have a connection to a running original. A new dial could take a detour to the clone that asks.
+        let connection = replica.peers.connect(address, Lane::Probes, Some(asking.node)).await.ok()?;
         let call = Call::Describe.encode().ok()?;
         connection.start(call, Order::Any).await.ok()?.await.ok()?;
-        Some(connection.peer().incarnation != asking)
+
+        // A detour may lead to a clone that waits for its rejoin, and the original must not be refused for that clone.
+        let found = connection.peer().incarnation;
+        Some(found != asking && (found.start == announced || !connection.is_detour()))
     };
     runtime::until(runtime::now() + runtime::ms(LOOK_MS), asked).await.flatten().unwrap_or(false)
 }

@@ -13,7 +13,7 @@
 //! | The machine has returned to a snapshot with its memory. | A peer knows more of this incarnation than the incarnation itself (`engine/rollback/`). | The node ends the incarnation. A sole voter stops for its old files, and any other node continues as on an older copy (`rollback.rs`). |
 //! | The files are a copy, and the original runs. | A member reaches the original (`incarnation_check.rs`). | The node is refused, and keeps the files (`not_member.rs`). |
 //! | The node has applied entries that all voters have lost. | A leader's entries contradict the applied entries (`engine/raft/divergence.rs`). | The node takes no entries, and rejoins under a new id (`diverged_copy.rs`). The node keeps the files if they may have a lost disk write (`old_files.rs`). |
-//! | The cluster has removed the node. | The node's own log or a member says so (`removal_watch.rs`). | The node rejoins if the cluster knows the node under a later id, or with autoheal. Otherwise the node only serves reads. |
+//! | The cluster has removed the node. | The node's own log or a member says so (`removal_watch.rs`). | The node rejoins if the cluster knows the node under a later id, with autoheal, or if the node is disposable and the leader has removed it by itself. Otherwise the node only serves reads. |
 //!
 //! # Invariants
 //!

@@ -84,7 +84,8 @@ pub(crate) async fn accept_removal(
 
 /// What becomes of a node whose id the cluster has removed.
 enum Fate {
-    /// The cluster knows the node under another id, which the node got for a rejoin and could not use. Or autoheal applies.
+    /// The cluster knows the node under another id, which the node got for a rejoin and could not use. Or autoheal applies,
+    /// or the node is disposable.
     Rejoins,
     StaysRemoved,
     /// The peer does not answer, or has not applied the removal.

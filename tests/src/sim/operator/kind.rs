@@ -116,6 +116,7 @@ fn of_control(request: &ControlRequest) -> Result<NodeKind, &'static str> {
         Ask::FormClusterFrom(_) | Ask::FormClusterWithoutExpiry(_) => {
             return Err("it needs a node that is in no cluster");
         }
+        Ask::PrepareStop { .. } => return Err("it is a drain and a wait; the trial `pods` runs it"),
         Ask::AwaitSafeToStop(_) => return Err(READS),
     })
 }

@@ -1,10 +1,11 @@
 //! The commands of `broker`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
-use store_admin::toolkit::{LogFormat, VERSION, wrap_long_help};
+use store_admin::toolkit::{LogFormat, PodArgs, VERSION, wrap_long_help};
+use tabularaft::NodeName;
 
 use super::{ctl, demo};
 use crate::config::Config;
@@ -26,6 +27,11 @@ enum Command {
         /// tools/broker/broker.toml lists every setting, and works without changes.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
+        /// The node's name, such as n1@10.0.0.1, in place of `node.name` in the settings
+        #[arg(long, value_name = "NAME@HOST", env = "STORE_NODE_NAME")]
+        name: Option<NodeName>,
+        #[command(flatten)]
+        pod: PodArgs,
         /// The format of the log on stderr
         #[arg(long, value_enum, default_value_t)]
         log_format: LogFormat,
@@ -52,12 +58,21 @@ pub async fn main() -> ExitCode {
     let outcome = match command {
         Command::Demo => return store_admin::toolkit::exit_code(demo::run().await),
         Command::Ctl(args) => return ctl::run(*args).await,
-        Command::Run { config, log_format } => {
-            async { server::run(Config::read(&config)?, log_format).await }.await
+        Command::Run { config, name, pod, log_format } => {
+            async { server::run(settings(&config, name, &pod)?, log_format).await }.await
         }
     };
     store_admin::toolkit::end_log(
         &outcome.as_ref().err().map(|error| format!("error: {error}\n")).unwrap_or_default(),
     );
     if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+/// A flag or a variable overrides the file.
+fn settings(file: &Path, name: Option<NodeName>, pod: &PodArgs) -> Result<Config, String> {
+    let mut config = Config::read(file)?;
+    config.node.name = name.or(config.node.name);
+    config.node.disposable |= pod.disposable;
+    pod.apply_to(&mut config.store);
+    Ok(config)
 }

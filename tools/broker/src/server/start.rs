@@ -116,9 +116,13 @@ fn warn_if_nobody_can_connect(broker: &Broker) {
 }
 
 fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Error>> {
-    let NodeSettings { name, data_dir, listen, advertise, secret_file, .. } = &config.node;
-    let mut builder =
-        Node::builder(name.as_str()).data_dir(data_dir).listen(listen).config(config.store.clone());
+    let NodeSettings { data_dir, disposable, listen, advertise, secret_file, .. } = &config.node;
+    let mut builder = Node::builder(config.node.name()?.as_str()).listen(listen).config(config.store.clone());
+    builder = match data_dir {
+        _ if *disposable => builder.disposable(),
+        Some(dir) => builder.data_dir(dir),
+        None => return Err("the broker has no data directory: set `data_dir` under [node]".into()),
+    };
     // No task of the broker blocks, so the node can share its runtime. That spares each write two changes of threads.
     builder = builder.worker_threads(0);
     // The probes are answered while indexes are built. The listeners wait for the tables in any case.

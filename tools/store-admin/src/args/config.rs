@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use super::JsonFlag;
 use super::backup::CredentialsFlag;
 use super::values::span;
+use super::{JsonFlag, PodArgs};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
@@ -60,6 +60,8 @@ pub(crate) struct SettingsArgs {
     /// existing cluster or for `cluster form`, and is the default with a discovery.
     #[arg(long, value_name = "RULE")]
     pub(crate) form: Option<tabularaft::discovery::Form>,
+    #[command(flatten)]
+    pub(crate) pod: PodArgs,
     /// How many clients the node serves at once [default: 10000].
     ///
     /// The limit counts the connections of typed clients and of service clients. Members and administrative

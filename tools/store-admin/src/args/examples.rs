@@ -13,6 +13,7 @@ const EXAMPLES: &[&str] = &[
     "node drain --node 10.0.0.2:7100",
     "node undrain --node 10.0.0.2:7100",
     "node await-safe-to-stop --node 10.0.0.2:7100 --timeout 60",
+    "node prepare-stop --serve-for 10",
     "config check node.toml",
     "config show node.toml --discovery static:a:7100,b:7100",
     "secret new cluster.secret",

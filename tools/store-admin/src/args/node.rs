@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use tabularaft::TableName;
 use tabularaft::schema::NodeName;
 
-use super::values::{address, http_address, join_peer, listen_address, seconds};
+use super::values::{address, http_address, join_peer, listen_address, seconds, seconds_or_zero};
 use super::{LocalDataChoice, SettingsArgs};
 use crate::log_output::LogFormat;
 
@@ -98,15 +98,31 @@ pub(crate) enum NodeCommand {
     /// The only member of a cluster may always stop. One of two voters is never safe to stop if it keeps its
     /// vote while it is down; run `cluster demote` first.
     AwaitSafeToStop,
+    /// Does all that should come before a planned stop, as a pod's preStop hook.
+    ///
+    /// First the node reports that it is not ready, and serves on while load balancers learn of that. Then
+    /// the node drains. Finally the command waits as long as the node's stop would end a working quorum.
+    ///
+    /// So the command does not wait for a node without a vote, or for a node that has had no quorum for 10
+    /// seconds. Once all voters that run have got this command, none of them waits. After --wait-at-most, the
+    /// exit code is 1, and the error names the missing voters.
+    PrepareStop {
+        /// For how long the node serves on after it has reported that it is not ready
+        #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds_or_zero)]
+        serve_for: Duration,
+        /// For how long the command waits at most for the other voters
+        #[arg(long, value_name = "SECONDS", default_value = "3600", value_parser = seconds_or_zero)]
+        wait_at_most: Duration,
+    },
 }
 
 #[derive(Debug, Args)]
-#[command(group(clap::ArgGroup::new("storage").required(true).args(["data_dir", "diskless"])))]
+#[command(group(clap::ArgGroup::new("storage").args(["data_dir", "diskless"])))]
 pub(crate) struct RunArgs {
     /// The node's name, such as n1@10.0.0.1.
     ///
     /// The name must be unique in the cluster, and the same at every start.
-    #[arg(long, value_name = "NAME@HOST")]
+    #[arg(long, value_name = "NAME@HOST", env = "STORE_NODE_NAME")]
     pub(crate) name: NodeName,
     /// The address to listen on, for other nodes and for `store-admin`.
     ///

@@ -88,3 +88,7 @@ pub(super) fn end(text: &str) -> Result<u64, String> {
     let from_now = span(text).ok().and_then(|span| u64::try_from(now.checked_add(span)?.as_millis()).ok());
     from_now.map_or_else(|| until(text), Ok).map_err(|why| format!("{why}, or a duration such as 30days"))
 }
+
+pub(super) fn seconds_or_zero(text: &str) -> Result<Duration, String> {
+    if text.parse() == Ok(0.0) { Ok(Duration::ZERO) } else { seconds(text) }
+}

@@ -40,7 +40,8 @@ fn read(file: Option<&Path>) -> Outcome<NodeFile> {
 }
 
 fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
-    let NodeFile { mut config, clients_max, keep_discarded_days, mut backup } = file;
+    let NodeFile { mut config, clients_max, keep_discarded_days, disposable, mut backup } = file;
+    flags.pod.apply_to(&mut config);
     if let Some(flag) = &flags.discovery {
         config.discovery.set_strategy(flag).map_err(Failure::usage)?;
     }
@@ -61,6 +62,7 @@ fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
         config,
         clients_max: flags.clients_max.or(clients_max),
         keep_discarded_days: flags.keep_discarded_days.or(keep_discarded_days),
+        disposable: disposable || flags.pod.disposable,
         backup,
     })
 }
@@ -81,7 +83,7 @@ pub(super) fn run(command: &ConfigCommand) -> Outcome {
 }
 
 fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String, Setting>> {
-    let NodeFile { config, clients_max, keep_discarded_days, backup } = of(file, flags)?;
+    let NodeFile { config, clients_max, keep_discarded_days, disposable, backup } = of(file, flags)?;
     config.validate().map_err(|error| Failure::of(&error))?;
     let text = file.map(text_file::read).transpose()?.unwrap_or_default();
     let written = flattened(toml::from_str(&text).map_err(Failure::new)?);
@@ -103,7 +105,8 @@ fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String
     };
     let clients_max = clients_max.or(Some(NodeBuilder::CLIENTS_MAX_DEFAULT));
     let keep_discarded_days = keep_discarded_days.or(Some(NodeBuilder::KEEP_DISCARDED_DAYS_DEFAULT));
-    let effective = NodeFile { config: config.effective(), clients_max, keep_discarded_days, backup };
+    let effective =
+        NodeFile { config: config.effective(), clients_max, keep_discarded_days, disposable, backup };
     Ok(flattened(json!(effective)).into_iter().map(setting).collect())
 }
 

@@ -27,6 +27,9 @@ pub(super) async fn run(global: &GlobalArgs, command: NodeCommand) -> Outcome {
         NodeCommand::Drain => (ControlRequest::Drain, "is drained"),
         NodeCommand::Undrain => (ControlRequest::Undrain, "no longer drains"),
         NodeCommand::AwaitSafeToStop => (ControlRequest::AwaitSafeToStop(global.timeout), "is safe to stop"),
+        NodeCommand::PrepareStop { serve_for, wait_at_most } => {
+            (ControlRequest::PrepareStop { serve_for, wait_at_most }, "is drained, and may stop")
+        }
     };
     control(global, request, done).await
 }

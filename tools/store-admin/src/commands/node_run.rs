@@ -36,6 +36,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
     let settings = config::of(args.config.as_deref(), &args.settings)?;
+    check_storage(&args, settings.disposable)?;
     check_backups(settings.backup.as_ref())?;
     raise_open_files_limit();
     let hangups = signal(SignalKind::hangup()).context("cannot listen for signals")?;
@@ -60,6 +61,19 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
 fn raise_open_files_limit() {
     let maximum = getrlimit(Resource::Nofile).maximum;
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+}
+
+/// The settings file may make the node disposable, so the command line alone cannot tell what is missing.
+fn check_storage(args: &RunArgs, is_disposable: bool) -> Outcome {
+    match &args.data_dir {
+        Some(_) if is_disposable => Err(Failure::usage(
+            "a disposable node keeps nothing on disk: leave out --data-dir, or `disposable`",
+        )),
+        None if !is_disposable && !args.diskless => {
+            Err(Failure::usage("give the node --data-dir <DIR>, --diskless or --disposable"))
+        }
+        _ => Ok(()),
+    }
 }
 
 async fn bind_http(args: &HttpArgs) -> Outcome<Option<Server>> {
@@ -155,6 +169,7 @@ fn builder(global: &GlobalArgs, args: &RunArgs, settings: &NodeFile) -> Outcome<
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),
+        None if settings.disposable => builder.disposable(),
         None => builder.diskless(),
     };
     if let Some(backup) = &settings.backup {

@@ -1,6 +1,6 @@
 //! The settings file of `node run --config`.
 //!
-//! Its keys are `clients_max`, `keep_discarded_days`, the table `[backup]` and the fields of [`NodeConfig`], so the one
+//! Its keys are `clients_max`, `keep_discarded_days`, `disposable`, the table `[backup]` and the fields of [`NodeConfig`], so the one
 //! table of defaults serves programs and this command.
 //! An unknown key is an error: a setting that is misspelt and silently ignored is worse than a node that does
 //! not start.
@@ -21,6 +21,7 @@ pub(crate) struct NodeFile {
     pub(crate) config: NodeConfig,
     pub(crate) clients_max: Option<u32>,
     pub(crate) keep_discarded_days: Option<u32>,
+    pub(crate) disposable: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<BackupSchedule>,
 }
@@ -48,8 +49,10 @@ fn split(text: &str) -> Result<NodeFile, toml::de::Error> {
         table.get_mut().remove("backup").map(|it| BackupSchedule::deserialize(it.into_deserializer()));
     let clients_max = take_number(table.get_mut(), "clients_max")?;
     let keep_discarded_days = take_number(table.get_mut(), "keep_discarded_days")?;
+    let disposable = table.get_mut().remove("disposable").map(|it| bool::deserialize(it.into_deserializer()));
+    let disposable = disposable.transpose()?.unwrap_or(false);
     let config = NodeConfig::deserialize(table.into_deserializer())?;
-    Ok(NodeFile { config, clients_max, keep_discarded_days, backup: backup.transpose()? })
+    Ok(NodeFile { config, clients_max, keep_discarded_days, disposable, backup: backup.transpose()? })
 }
 
 fn take_number(table: &mut DeTable<'_>, key: &str) -> Result<Option<u32>, toml::de::Error> {

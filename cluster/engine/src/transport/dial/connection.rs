@@ -3,14 +3,15 @@
 use std::fmt;
 use std::future::Future;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tokio::sync::Mutex as FairMutex;
 use tracing::Instrument;
 
+use super::detour::{self, DetourTaken};
 use super::pending::{self, Calls, PendingCall};
 use crate::base::handover::chained;
 use crate::base::runtime::Boxed;
@@ -41,6 +42,8 @@ struct Link {
     reader: OwnedTask,
     calls: Arc<Calls>,
     peer: Accepted,
+    /// Set if the peer was not reached where its host name leads.
+    detour: OnceLock<DetourTaken>,
     message_bytes_max: usize,
     /// Callers that wait for room: with requests that keep their order, and with those that need not.
     in_order: Waiters,
@@ -71,18 +74,28 @@ impl Connection {
         hello: Hello,
         config: &'a TransportConfig,
     ) -> Boxed<'a, Result<Self, ConnectError>> {
+        runtime::boxed(async move { detour::open(addr, &hello, config).await })
+    }
+
+    /// Connects to one of the `targets`, which stand for `addr`.
+    pub(super) fn open_at<'a>(
+        addr: &'a str,
+        targets: &'a [SocketAddr],
+        hello: &'a Hello,
+        config: &'a TransportConfig,
+    ) -> Boxed<'a, Result<Self, ConnectError>> {
         runtime::boxed(async move {
-            let (targets, secret) = (resolve(addr, config).await?, config.secret.get());
+            let secret = config.secret.get();
             let mut secrets = secret.iter().flat_map(|secret| secret.each()).collect::<Vec<_>>().into_iter();
             let timed_out = |stage, after| ConnectError::TimedOut { addr: addr.to_owned(), stage, after };
             loop {
-                let stream = runtime::within(config.connect_timeout, connect(addr, &targets, &hello, config))
+                let stream = runtime::within(config.connect_timeout, connect(addr, targets, hello, config))
                     .await
                     .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
-                let dialing = steps::dial(addr, stream, &hello, secrets.next(), config);
+                let dialing = steps::dial(addr, stream, hello, secrets.next(), config);
                 match runtime::within(config.handshake_timeout, dialing).await {
                     Some(Ok((halves, accepted))) => {
-                        return Ok(Self::start_tasks(addr, halves, &hello, accepted, config));
+                        return Ok(Self::start_tasks(addr, halves, hello, accepted, config));
                     }
                     // During a rotation the peer may have only the former secret.
                     Some(Err(ConnectError::Refused { refusal: Refusal::WrongSecret, .. }))
@@ -114,6 +127,7 @@ impl Connection {
             reader: config.runtimes.own.spawn_owned(reading.instrument(span.clone())),
             calls,
             peer,
+            detour: OnceLock::new(),
             message_bytes_max: config.message_bytes_max,
             in_order: Waiters::default(),
             in_any_order: Waiters::default(),
@@ -300,6 +314,15 @@ impl Connection {
         self.link.peer.feature_level
     }
 
+    /// Whether the peer was reached at the place of its last sighting. Such a peer may be the clone of a member.
+    pub fn is_detour(&self) -> bool {
+        self.detour().get().is_some()
+    }
+
+    pub(super) fn detour(&self) -> &OnceLock<DetourTaken> {
+        &self.link.detour
+    }
+
     /// The address that was dialed.
     pub(crate) fn addr(&self) -> &str {
         self.link.calls.addr()
@@ -351,8 +374,11 @@ impl Drop for Link {
     }
 }
 
-async fn resolve(addr: &str, config: &TransportConfig) -> Result<Vec<SocketAddr>, ConnectError> {
-    let resolved = config.resolutions.resolve(addr, socket::resolve(addr.to_owned())).await;
+pub(super) async fn resolve(addr: &str, config: &TransportConfig) -> Result<Vec<SocketAddr>, ConnectError> {
+    let resolved = match config.network.as_ref().and_then(|network| network.resolve(addr)) {
+        Some(simulated) => simulated.map_err(Arc::new),
+        None => config.resolutions.resolve(addr, socket::resolve(addr.to_owned())).await,
+    };
     let mut targets = resolved.map_err(|error| ConnectError::Resolve { addr: addr.to_owned(), error })?;
     if config.secret.is_none() {
         targets.retain(|target| target.ip().to_canonical().is_loopback());

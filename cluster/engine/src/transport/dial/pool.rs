@@ -10,19 +10,22 @@ use tracing::Instrument;
 
 use crate::base::concurrent::join_all;
 use crate::base::runtime::Boxed;
+use crate::base::simulation::{self, Mutation};
 use crate::base::task::OwnedTask;
 use crate::base::{logging, runtime};
-use crate::transport::{ConnectError, Connection, Hello, Lane, TransportConfig};
+use crate::transport::{ConnectError, Connection, Hello, Lane, TransportConfig, Wanted};
 
 /// Makes the hello for a new connection on this lane to the node with this id. Called for each dial, since the
 /// local node's identity may have changed.
 pub type Greeting = Arc<dyn Fn(Lane, Option<u64>) -> Hello + Send + Sync>;
 
-/// Called with the outcome of each attempt to connect to an address.
-pub(crate) type Observer = Arc<dyn Fn(&str, Result<(), &ConnectError>) + Send + Sync>;
+/// Called with the outcome of each attempt to connect to a node at an address.
+pub(crate) type Observer = Arc<dyn Fn(&str, &Wanted, Result<(), &ConnectError>) + Send + Sync>;
 
-/// One connection per address and lane. Concurrent callers share one dial, and after a failure the address is not
+/// One connection per node, address and lane. Concurrent callers share one dial, and after a failure the node is not
 /// dialed again before a growing pause has passed. A peer whose address changes is dialed at the new one.
+///
+/// The failures of a node never concern another node, which may have the same address by now.
 #[derive(Clone)]
 pub struct Pool {
     shared: Arc<Shared>,
@@ -38,7 +41,7 @@ struct Shared {
 /// A connection for calls, copies or probes that nobody has asked for is closed after once to twice this time.
 const IDLE: Duration = Duration::from_secs(60);
 
-type Key = (String, Lane);
+type Key = (String, Lane, Wanted);
 type Outcome = Result<Connection, ConnectError>;
 
 #[derive(Default)]
@@ -87,21 +90,25 @@ impl Pool {
     ///
     /// Safe: the dial continues for other callers that wait for it.
     pub async fn get(&self, addr: &str, lane: Lane, wants: Option<u64>) -> Outcome {
-        loop {
-            let mut outcome = match self.step(addr, lane, wants) {
-                Step::Done(outcome) => return outcome,
-                Step::Wait(outcome) => outcome,
-            };
-            let decided = outcome.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
-            match decided {
-                // Another caller may have dialed for another node, or for any node.
-                Some(Ok(connection)) if !is_wanted(&connection, wants) => {}
-                Some(outcome) => return outcome,
-                None => {
-                    return Err(ConnectError::Cancelled { addr: addr.to_owned() });
-                }
-            }
-        }
+        self.get_for(addr, lane, wants.into()).await
+    }
+
+    /// As [`Self::get`], for any way to name the node.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::get`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe.
+    pub async fn get_for(&self, addr: &str, lane: Lane, wanted: Wanted) -> Outcome {
+        let mut outcome = match self.step((addr.to_owned(), lane, wanted)) {
+            Step::Done(outcome) => return outcome,
+            Step::Wait(outcome) => outcome,
+        };
+        let decided = outcome.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone());
+        decided.unwrap_or_else(|| Err(ConnectError::Cancelled { addr: addr.to_owned() }))
     }
 
     /// As [`Self::get`], but tries again until `deadline` as long as that may help.
@@ -140,13 +147,13 @@ impl Pool {
     /// Forgets the failed attempts at this address, so that the next caller dials at once.
     pub fn end_backoff(&self, addr: &str) {
         let mut slots = self.shared.slots.lock();
-        slots.by_key.retain(|(of, _), slot| of != addr || !matches!(slot.state, State::Failed { .. }));
+        slots.by_key.retain(|(of, ..), slot| of != addr || !matches!(slot.state, State::Failed { .. }));
     }
 
     /// Makes the next caller dial this address again. A connection stays open for the callers that hold it.
     pub fn forget_connections(&self, addr: &str) {
         let mut slots = self.shared.slots.lock();
-        slots.by_key.retain(|(of, _), slot| of != addr || !matches!(slot.state, State::Connected(_)));
+        slots.by_key.retain(|(of, ..), slot| of != addr || !matches!(slot.state, State::Connected(_)));
     }
 
     /// Closes all connections, also those in use, and cancels all attempts. New ones may be made.
@@ -167,19 +174,25 @@ impl Pool {
         })
     }
 
-    /// Looks at the slot of the address and lane, and starts to dial if there is no connection or attempt.
-    fn step(&self, addr: &str, lane: Lane, wants: Option<u64>) -> Step {
-        let key = (addr.to_owned(), lane);
+    /// Looks at the slot, and starts to dial if there is no connection or attempt.
+    fn step(&self, key: Key) -> Step {
+        let (addr, lane, _) = &key;
         let mut slots = self.shared.slots.lock();
-        let mut failures = 0;
         slots.sweep(runtime::now());
+        if simulation::has(Mutation::AddressesTakenForNodes)
+            && let Some(error) = slots.failure_of_other_node(&key)
+        {
+            return Step::Done(Err(error));
+        }
+        if let Some(connection) = slots.connection_for(&key, &self.shared.config) {
+            return Step::Done(Ok(connection));
+        }
+
+        let mut failures = 0;
         if let Some(slot) = slots.by_key.get_mut(&key) {
             slot.is_used = true;
             failures = slot.failures;
             match &slot.state {
-                State::Connected(connection) if !connection.is_closed() && is_wanted(connection, wants) => {
-                    return Step::Done(Ok(connection.clone()));
-                }
                 // An attempt ends without an outcome if its runtime does.
                 State::Dialing { outcome, .. } if outcome.has_changed().is_ok() => {
                     return Step::Wait(outcome.clone());
@@ -190,11 +203,12 @@ impl Pool {
                 State::Connected(_) | State::Dialing { .. } | State::Failed { .. } => {}
             }
         }
+
         slots.forget_unwanted(runtime::now(), self.shared.config.backoff_max);
         slots.last_attempt += 1;
         let attempt = slots.last_attempt;
         let (sender, outcome) = watch::channel(None);
-        let dialing = dial(Arc::clone(&self.shared), key.clone(), attempt, wants, sender);
+        let dialing = dial(Arc::clone(&self.shared), key.clone(), attempt, sender);
         let task = self
             .shared
             .config
@@ -208,13 +222,48 @@ impl Pool {
 }
 
 impl Slots {
+    /// The slot's own connection, so that requests keep their order. Otherwise the slot adopts a connection that another
+    /// caller has made to the same node, unless callers wait for its own dial.
+    fn connection_for(&mut self, key: &Key, config: &TransportConfig) -> Option<Connection> {
+        let (addr, lane, _) = key;
+        let usable = |slot: &Slot| match &slot.state {
+            State::Connected(connection) if is_usable(connection, key, config) => Some(connection.clone()),
+            _ => None,
+        };
+        if let Some(slot) = self.by_key.get_mut(key) {
+            slot.is_used = true;
+            if matches!(slot.state, State::Dialing { .. }) {
+                return None;
+            }
+            if let Some(own) = usable(slot) {
+                return Some(own);
+            }
+        }
+
+        let mut siblings = self.by_key.iter().filter(|((at, on, _), _)| at == addr && on == lane);
+        let adopted = siblings.find_map(|(_, slot)| usable(slot))?;
+        let slot = Slot { state: State::Connected(adopted.clone()), failures: 0, is_used: true };
+        self.by_key.insert(key.clone(), slot);
+        Some(adopted)
+    }
+
+    /// The last failure of another node at the key's address.
+    fn failure_of_other_node(&self, (addr, lane, wanted): &Key) -> Option<ConnectError> {
+        self.by_key.iter().find_map(|((at, on, other), slot)| match &slot.state {
+            State::Failed { until, last } if at == addr && on == lane && other != wanted => {
+                Some(backing_off(addr, *until, last))
+            }
+            _ => None,
+        })
+    }
+
     /// A connection stays open for a caller that holds it.
     fn sweep(&mut self, now: Instant) {
         if self.sweep_at.is_some_and(|at| now < at) {
             return;
         }
         self.sweep_at = Some(now + IDLE);
-        self.by_key.retain(|(_, lane), slot| {
+        self.by_key.retain(|(_, lane, _), slot| {
             slot.is_used || !matches!(lane, Lane::Calls | Lane::Bulk | Lane::Probes)
         });
         self.by_key.iter_mut().for_each(|(_, slot)| slot.is_used = false);
@@ -262,23 +311,24 @@ impl Shared {
 }
 
 /// One attempt. `finish_dial` drops the slot's handle of this task, which aborts it at its next await: none may follow.
-async fn dial(
-    shared: Arc<Shared>,
-    key: Key,
-    attempt: u64,
-    wants: Option<u64>,
-    sender: watch::Sender<Option<Outcome>>,
-) {
-    let (addr, lane) = &key;
-    let hello = (shared.greeting)(*lane, wants);
-    let outcome = Connection::open(addr, hello, &shared.config).await;
-    (shared.observer)(addr, outcome.as_ref().map(|_| ()));
+async fn dial(shared: Arc<Shared>, key: Key, attempt: u64, sender: watch::Sender<Option<Outcome>>) {
+    let (addr, lane, wanted) = &key;
+    let hello = (shared.greeting)(*lane, wanted.id());
+    let outcome = Connection::open(addr, hello, &shared.config).await.and_then(|made| wanted.check(made));
+    (shared.observer)(addr, wanted, outcome.as_ref().map(|_| ()));
     shared.finish_dial(&key, attempt, &outcome);
     sender.send_replace(Some(outcome));
 }
 
-fn is_wanted(connection: &Connection, wants: Option<u64>) -> bool {
-    wants.is_none_or(|wanted| connection.peer().node_id == wanted)
+fn is_usable(connection: &Connection, (addr, lane, wanted): &Key, config: &TransportConfig) -> bool {
+    let peer = connection.peer();
+    // An outdated name may have led to another node than the member that advertises the name.
+    let is_astray =
+        || *wanted == Wanted::Any && peer.advertise != *addr && config.sightings.of(addr).is_some();
+
+    let holds = connection.detour().get().is_none_or(|detour| detour.holds(addr, *lane, config));
+
+    !connection.is_closed() && wanted.is(peer) && holds && !is_astray()
 }
 
 fn backing_off(addr: &str, until: Instant, last: &ConnectError) -> ConnectError {

@@ -13,6 +13,7 @@ use crate::base::counters::Counters;
 use crate::base::runtimes::Runtimes;
 #[cfg(any(test, feature = "test-hooks"))]
 use crate::transport::Links;
+use crate::transport::dial::sightings::Sightings;
 use crate::transport::handshake::secret::SharedSecret;
 use crate::transport::listen::known_addresses::KnownAddresses;
 use crate::transport::{CLIENTS_MAX_DEFAULT, CurrentWitness, Seats};
@@ -69,6 +70,8 @@ pub struct TransportConfig {
     pub witness: Arc<CurrentWitness>,
     /// What host names have resolved to. Clones of this configuration share that.
     pub resolutions: Arc<Resolutions>,
+    /// Where members were last seen. Clones of this configuration share that.
+    pub sightings: Arc<Sightings>,
     /// Faults of links, for tests. Default: none.
     #[cfg(any(test, feature = "test-hooks"))]
     pub links: Option<Arc<Links>>,
@@ -122,6 +125,7 @@ impl Default for TransportConfig {
             known_addresses: Arc::default(),
             witness: Arc::default(),
             resolutions: Arc::default(),
+            sightings: Arc::default(),
             #[cfg(any(test, feature = "test-hooks"))]
             links: None,
             network: None,

@@ -16,6 +16,11 @@ pub trait Network: fmt::Debug + Send + Sync + 'static {
     /// Connects to `target`. If nothing answers, it stays pending until the caller gives up.
     fn connect(&self, target: SocketAddr) -> BoxFuture<'static, io::Result<Box<dyn ByteStream>>>;
 
+    /// What the network's own name server says about `HOST:PORT`. `None`: the operating system resolves the address.
+    fn resolve(&self, _address: &str) -> Option<io::Result<Vec<SocketAddr>>> {
+        None
+    }
+
     /// Listens on `address`.
     ///
     /// # Errors

@@ -183,7 +183,7 @@ async fn a_full_listener_refuses_only_clients_and_has_room_again_when_a_client_l
 
     drop(first);
     server.next_closed().await;
-    let pool = Pool::new(config, Arc::new(move |_, _| client()), Arc::new(|_, _| ()));
+    let pool = Pool::new(config, Arc::new(move |_, _| client()), Arc::new(|_, _, _| ()));
     let second = pool.get_until(&server.addr, Lane::Services, None, deadline()).await.unwrap();
     call(&second, "x").await.unwrap();
 }

@@ -3,7 +3,11 @@
 use super::*;
 
 fn pool(config: &TransportConfig) -> Pool {
-    Pool::new(config.clone(), Arc::new(|lane, wants| Hello { lane, wants, ..hello() }), Arc::new(|_, _| ()))
+    Pool::new(
+        config.clone(),
+        Arc::new(|lane, wants| Hello { lane, wants, ..hello() }),
+        Arc::new(|_, _, _| ()),
+    )
 }
 
 #[tokio::test]
@@ -102,6 +106,23 @@ async fn another_node_at_a_known_address_is_noticed() {
     pool.close_all().await;
     assert_eq!(pool.get(&server.addr, Lane::Calls, Some(3)).await.unwrap().peer().node_id, 3);
     call(&old, "x").await.unwrap();
+}
+
+#[tokio::test]
+async fn the_failures_of_a_former_node_do_not_concern_the_node_that_has_its_address() {
+    let config = TransportConfig { backoff_initial: Duration::from_secs(60), ..TransportConfig::default() };
+    let config = TransportConfig { backoff_max: Duration::from_secs(60), ..config };
+    let server = Server::echo(config.clone()).await;
+    let pool = pool(&config);
+    let named = |name: &str| pool.get_for(&server.addr, Lane::Calls, Wanted::Name(name.parse().unwrap()));
+
+    pool.get(&server.addr, Lane::Calls, Some(1)).await.unwrap_err();
+    let present = pool.get(&server.addr, Lane::Calls, Some(2)).await.unwrap();
+    assert!(named("former@127.0.0.1").await.unwrap_err().is_other_node());
+
+    call(&named(present.peer().name.as_ref().unwrap().as_str()).await.unwrap(), "x").await.unwrap();
+    call(&pool.get(&server.addr, Lane::Calls, None).await.unwrap(), "x").await.unwrap();
+    assert!(server.opened.load(Ordering::Relaxed) <= 2, "all callers of a node share its connection");
 }
 
 #[tokio::test]

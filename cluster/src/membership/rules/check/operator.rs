@@ -174,6 +174,7 @@ pub(super) fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
         node,
         attendance: if machine.runs() { Attendance::Running } else { Attendance::Stopped },
         may_vote: machine.has_disc_mode.is_some(),
+        is_disposable: false,
         is_in_raft: machine.is_in_raft(),
         has_disk: Some(machine.has_disk),
         last: machine.runs().then(|| machine.last()),

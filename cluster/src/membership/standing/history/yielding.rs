@@ -132,7 +132,7 @@ fn both_sides(replica: &Replica, peer: &PeerHistory<'_>, has_no_writes: bool) ->
 /// A follower may still name this node as its leader, and a join through that follower would hang.
 async fn leader_among<'a>(node: &NodeShared, members: &[&'a String]) -> Option<&'a String> {
     let peers = Arc::clone(&node.replica()?.peers);
-    let asked = members.iter().map(|member| peers.presence_at(member, node.config.patience_ms(ANSWER_MS)));
+    let asked = members.iter().map(|member| peers.presence_at(*member, node.config.patience_ms(ANSWER_MS)));
 
     let place = join_all(asked)
         .await

@@ -224,6 +224,32 @@ fn the_former_starts_of_level_5_are_read() {
     assert_eq!(on_disk(data.path()).view().system().starts_of(2), starts[3..]);
 }
 
+#[test]
+fn the_disposable_members_of_level_6_are_read() {
+    let mut log = log_with_epochs();
+    let understood_by = vec![Incarnation { node: 2, start: 0 }];
+    log.append(vec![Effect::Member(MemberChange::RaiseLevel { level: 6, understood_by })]);
+    for node in [3, 4] {
+        let name = format!("edge{node}@host").parse().unwrap();
+        let admit = MemberChange::Admit { node, name, address: "host:7101".into(), may_vote: false };
+        log.append(vec![Effect::Member(admit), Effect::Member(MemberChange::Disposable { node })]);
+    }
+    check_level(6, "batch.bin", &log.entries.last().unwrap().1);
+    let reason = tabularaft_store::RemovalReason::Autoclean;
+    log.append(vec![Effect::Member(MemberChange::Remove { node: 3, reason })]);
+
+    let data = tempfile::tempdir().unwrap();
+    let store = on_disk(data.path());
+    log.feed(&store);
+    check_level(6, "snapshot_meta.bin", &store.view().snapshot_meta());
+    store.close().unwrap();
+    drop(store);
+
+    let view = on_disk(data.path()).view();
+    let state = |node| (view.system().is_disposable(node), view.system().was_disposed_of(node));
+    assert_eq!([2, 3, 4].map(state), [(false, false), (false, true), (true, false)]);
+}
+
 pub(super) fn check_level_4(file: &str, bytes: &[u8]) {
     check_level(feature_level::EPOCHS, file, bytes);
 }
