@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use clap::Parser;
 use tabularaft::simulation::Mutation;
 
-use super::discovering::service_trials;
 use super::discovering::trials::{Figures, TRIALS, Trial};
+use super::discovering::{pods, service_trials};
 use super::event_counts::EventCounts;
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
@@ -20,7 +20,8 @@ use super::{durability, log_output, old_files, on_call, restores, shard_losses, 
 type TrialWithBug = fn(u64, Option<Mutation>) -> Result<Figures, String>;
 
 /// The trials that have bugs of their own to find.
-const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 7] = [
+const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 8] = [
+    (&pods::BUGS, pods::run_with),
     (&on_call::BUGS, on_call::run_with),
     (&old_files::BUGS, old_files::run_with),
     (&old_files::rollbacks::BUGS, old_files::rollbacks::run_with),

@@ -53,6 +53,7 @@ pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
         .chain(super::old_files::BUGS)
         .chain(super::old_files::rollbacks::BUGS)
         .chain(super::on_call::BUGS)
+        .chain(super::discovering::pods::BUGS)
         .chain(super::shards::BUGS)
         .chain(super::shard_losses::BUGS)
         .chain(super::restores::BUGS)

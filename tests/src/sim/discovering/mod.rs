@@ -2,6 +2,7 @@
 
 mod harness;
 mod observer;
+pub(super) mod pods;
 mod registry;
 pub(crate) mod service_trials;
 pub(crate) mod trials;

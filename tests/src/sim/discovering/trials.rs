@@ -16,7 +16,7 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 16] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 17] = [
     ("on-call", |seed| crate::sim::on_call::run_with(seed, None)),
     ("old-files", |seed| crate::sim::old_files::run_with(seed, None)),
     ("rollbacks", |seed| crate::sim::old_files::rollbacks::run_with(seed, None)),
@@ -26,6 +26,7 @@ pub(in crate::sim) const TRIALS: [(&str, Trial); 16] = [
     ("restores", crate::sim::restores::run),
     ("formation", formation),
     ("membership", membership),
+    ("pods", |seed| super::pods::run_with(seed, None)),
     ("upkeep", upkeep_trial::run),
     ("views", views_trial::run),
     ("lossy-hour", |seed| lossy(seed, 3_600_000)),

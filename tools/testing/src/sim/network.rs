@@ -4,6 +4,7 @@
 //! again; packets that a partition holds back are delivered once it is healed. Everything that happens goes into a
 //! digest.
 
+mod addresses;
 mod large_packets;
 mod rollback;
 mod sockets;
@@ -63,6 +64,7 @@ pub struct Wires {
     delivered: u64,
     /// Where each machine listens.
     addresses: BTreeMap<SocketAddr, Host>,
+    names: addresses::NameRecords,
     /// Machines without power.
     dark: BTreeSet<Host>,
     listeners: BTreeMap<SocketAddr, Listener>,
@@ -149,6 +151,7 @@ impl Wires {
             digest: 0,
             delivered: 0,
             addresses: BTreeMap::new(),
+            names: BTreeMap::new(),
             dark: BTreeSet::new(),
             listeners: BTreeMap::new(),
             connections: BTreeMap::new(),

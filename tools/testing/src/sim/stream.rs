@@ -40,6 +40,10 @@ impl Network for Socket {
         .boxed()
     }
 
+    fn resolve(&self, address: &str) -> Option<io::Result<Vec<SocketAddr>>> {
+        self.network.current().wires().resolve(address)
+    }
+
     fn listen(&self, address: SocketAddr) -> io::Result<Box<dyn Accept>> {
         self.network.current().wires().listen(address)?;
         Ok(Box::new(Listening { network: self.network.clone(), address }))

@@ -1,0 +1,177 @@
+//! Clones of a voter's volume that advertise the voter's host name, and the rules for disposable members that no trial meets.
+
+use std::time::Duration;
+
+use tabularaft::discovery::Form;
+use tabularaft::store::feature_level::FORMER_STARTS;
+use tabularaft::{MembershipError, Node};
+
+use super::checks::is_ready;
+use super::platform::{CACHED_MS, EDGES, Platform, VOTERS, host_name};
+use super::{BUGS, run_with};
+use crate::sim::discovering::harness::Fleet;
+use crate::sim::disk::DiskCopy;
+use crate::sim::network::Host;
+
+const ORIGINAL: Host = 2;
+const CLONE: Host = EDGES.start;
+
+fn formed(seed: u64) -> Platform {
+    let mut platform = Platform::new(seed);
+    platform.form().unwrap();
+    platform
+}
+
+fn start_clone(platform: &mut Platform, files: &DiskCopy) {
+    let name = platform.fleet.world.machine(ORIGINAL).name.clone();
+    let machine = platform.fleet.world.machine(CLONE);
+    machine.name = name;
+    machine.disk.put_back(files);
+
+    platform.place(CLONE, None);
+    platform.fleet.start_with(CLONE, |builder| builder.advertise(host_name(ORIGINAL)));
+}
+
+fn id_of(platform: &Platform, host: Host) -> Option<u64> {
+    Some(platform.fleet.node(host).incarnation()?.node)
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn pods_come_and_go_and_both_bugs_of_addresses_are_found() {
+    for seed in 0..4 {
+        run_with(seed, None).unwrap();
+    }
+    for bug in BUGS {
+        assert!((0..20).any(|seed| run_with(seed, Some(bug)).is_err()), "{bug:?} is not found");
+    }
+}
+
+#[test]
+fn a_clone_is_refused_although_the_name_of_its_running_original_is_outdated() {
+    for seed in 0..2 {
+        let mut platform = formed(seed);
+        platform.stop(ORIGINAL).unwrap();
+        platform.start_voter(ORIGINAL, 10 * CACHED_MS);
+        platform.await_members().unwrap();
+        let (id, files) = (id_of(&platform, ORIGINAL), platform.fleet.world.machine(ORIGINAL).disk.copy());
+
+        start_clone(&mut platform, &files);
+        platform.fleet.until("the clone is refused", |fleet| {
+            fleet.world.machines()[CLONE].with_node(Node::is_outside_cluster) == Some(true)
+        });
+        platform.fleet.pass(5_000);
+
+        platform.write(ORIGINAL).unwrap();
+        assert_eq!(id_of(&platform, ORIGINAL), id);
+    }
+}
+
+#[test]
+fn a_drill_on_older_files_does_not_take_the_place_of_an_original_that_is_down() {
+    for seed in 0..4 {
+        let mut platform = formed(seed);
+        let (id, files) = (id_of(&platform, ORIGINAL), platform.fleet.world.machine(ORIGINAL).disk.copy());
+        platform.write(ORIGINAL).unwrap();
+        if seed >= 2 {
+            platform.stop(ORIGINAL).unwrap();
+            platform.start_voter(ORIGINAL, 0);
+            platform.await_members().unwrap();
+        }
+        // A leader that stays knows what the original has acknowledged.
+        platform.fleet.run(0, async |node| node.transfer_leader(Some(node.name())).await).unwrap();
+        platform.write(ORIGINAL).unwrap();
+        platform.stop(ORIGINAL).unwrap();
+
+        start_clone(&mut platform, &files);
+        platform.fleet.pass(15_000);
+        assert!(!is_ready(&platform.fleet, CLONE), "seed {seed}");
+        platform.write(0).unwrap();
+
+        platform.start_voter(ORIGINAL, CACHED_MS);
+        platform.fleet.until("the original is ready", |fleet| is_ready(fleet, ORIGINAL));
+        platform.write(ORIGINAL).unwrap();
+        assert_eq!(id_of(&platform, ORIGINAL), id, "seed {seed}");
+
+        platform.delete(CLONE);
+        platform.check_writes().unwrap();
+    }
+}
+
+#[test]
+fn a_clone_of_the_last_files_takes_over_and_the_original_is_refused() {
+    let mut platform = formed(0);
+    platform.stop(ORIGINAL).unwrap();
+    let files = platform.fleet.world.machine(ORIGINAL).disk.copy();
+    start_clone(&mut platform, &files);
+    platform.fleet.until("the clone is ready", |fleet| is_ready(fleet, CLONE));
+    platform.write(CLONE).unwrap();
+
+    platform.start_voter(ORIGINAL, CACHED_MS);
+    platform.fleet.until("the original is refused", |fleet| {
+        fleet.world.machines()[ORIGINAL].with_node(Node::is_outside_cluster) == Some(true)
+    });
+    platform.delete(ORIGINAL);
+    platform.write(CLONE).unwrap();
+    platform.check_writes().unwrap();
+}
+
+#[test]
+fn a_disposable_member_is_not_promoted_and_founds_no_cluster() {
+    let mut platform = formed(0);
+    platform.start_edge(EDGES.start, None);
+    platform.await_members().unwrap();
+
+    let promoted = platform.fleet.run(EDGES.start, async |node| node.promote(node.name()).await);
+    let left = platform.fleet.run(EDGES.start, async |node| node.leave().await);
+    for refused in [promoted, left] {
+        assert!(
+            matches!(&refused, Err(MembershipError::Refused(why)) if why.contains("disposable")),
+            "{refused:?}"
+        );
+    }
+}
+
+#[test]
+fn disposable_members_do_not_count_towards_expect_and_a_dead_one_does_not_hold_up_the_forming() {
+    let mut platform = Platform::new(0);
+    (0..2).for_each(|host| platform.start_voter(host, 0));
+    EDGES.for_each(|host| platform.start_edge(host, None));
+    platform.fleet.until_waiting(0, "2 of the 3 expected nodes");
+
+    platform.fleet.pass(3_000);
+    platform.delete(EDGES.start);
+    platform.start_voter(2, 0);
+    platform.await_members().unwrap();
+}
+
+#[test]
+fn a_disposable_node_waits_for_feature_level_6() {
+    let mut fleet = Fleet::new(1, 2, Form::Alone);
+    fleet.start_with(0, |builder| builder.understands_level(FORMER_STARTS));
+    fleet.run(0, async |node| node.when_up().await).unwrap();
+    fleet.start_with(1, |builder| builder.disposable());
+    fleet.until_waiting(1, "`disposable` needs feature level 6");
+
+    fleet.world.machine(0).kill();
+    fleet.start(0);
+    fleet.until_up(1);
+    assert_eq!(fleet.run(0, async |node| node.upgrade_cluster().await).unwrap(), 6);
+    fleet.until_up(2);
+}
+
+#[test]
+fn a_node_that_prepares_its_stop_is_not_ready_and_serves_on_before_its_hooks_run() {
+    let (mut fleet, logs) = Fleet::formed(3, |_| {});
+    let preparing = async |node: Node| node.prepare_stop(Duration::from_secs(5), Duration::ZERO).await;
+    let hook = fleet.world.machine(1).spawn(preparing).unwrap();
+
+    fleet.pass(100);
+    assert!(!is_ready(&fleet, 1));
+    fleet.pass(4_000);
+    fleet.write(1, "meanwhile");
+    assert_eq!(logs[1].take(), "");
+
+    fleet.until("the hook has ended", |_| hook.is_finished());
+    assert_eq!(logs[1].take(), "stop Drain, prepare Drain");
+}
