@@ -1,7 +1,8 @@
 //! `store-admin`, the operator's command of the Tabularaft table store.
 //!
 //! `args` defines the command line, `commands` runs the commands over the administrative protocol (or runs a
-//! node), `files` reads and writes their files, `output` shows the result.
+//! node), `files` reads and writes their files, `output` shows the result, and `system` has what differs between Unix
+//! and Windows.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::indexing_slicing))]
 
@@ -17,6 +18,7 @@ mod node_records;
 mod output;
 mod session;
 mod sharded;
+mod system;
 #[doc(hidden)]
 pub mod toolkit;
 
@@ -27,8 +29,12 @@ use futures::future::LocalBoxFuture;
 pub use log_output::log_to_stderr;
 
 /// The whole program: reads the command line and runs the command.
+pub fn main() -> ExitCode {
+    system::run_main(run_command_line)
+}
+
 #[tokio::main]
-pub async fn main() -> ExitCode {
+async fn run_command_line() -> ExitCode {
     run(std::env::args_os().collect()).await
 }
 

@@ -8,7 +8,6 @@ use std::path::Path;
 use futures::future::{BoxFuture, LocalBoxFuture};
 use tabularaft::Node;
 use tabularaft_http::Server;
-use tokio::signal::unix::Signal;
 
 pub use crate::args::{
     ClusterCommand, DiscoveryCommand, GlobalArgs, PodArgs, RemoveArgs, VERSION, wrap_long_help,
@@ -20,6 +19,7 @@ pub use crate::failure::{Context, Failure, Outcome, exit_code};
 pub use crate::log_output::{LogFormat, end_log, log_as, say};
 pub use crate::output::{Columns, duration, print, print_json, reason_not_ready, word};
 pub use crate::session::{connect, read_secret, secret_in};
+use crate::system::Hangups;
 
 /// Runs a `cluster` command.
 pub fn cluster(global: &GlobalArgs, command: ClusterCommand) -> LocalBoxFuture<'_, Outcome> {
@@ -36,7 +36,7 @@ pub fn attend<'a>(
     node: &'a Node,
     http: Option<&'a Server>,
     secret_file: Option<&'a Path>,
-    hangups: Signal,
+    hangups: Hangups,
 ) -> BoxFuture<'a, Infallible> {
     Box::pin(commands::attend::attend(node, http, secret_file, hangups))
 }

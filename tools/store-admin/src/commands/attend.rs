@@ -5,9 +5,9 @@ use std::path::Path;
 
 use tabularaft::{BackupLocation, BackupSchedule, Node, Secret};
 use tabularaft_http::Server;
-use tokio::signal::unix::Signal;
 
 use crate::failure::{Failure, Outcome};
+use crate::system::Hangups;
 
 /// Serves HTTP, and reads the secret and the certificate again at each SIGHUP.
 ///
@@ -17,7 +17,7 @@ pub(crate) async fn attend(
     node: &Node,
     http: Option<&Server>,
     secret_file: Option<&Path>,
-    mut hangups: Signal,
+    mut hangups: Hangups,
 ) -> Infallible {
     let reloading = async {
         while hangups.recv().await.is_some() {

@@ -49,6 +49,7 @@ use crate::args::{Cli, Command, GlobalArgs, SourceArgs, SupportCommand};
 use crate::failure::{Failure, Outcome};
 use crate::files::backup_source::BackupSource;
 use crate::output::{self, Bar};
+use crate::system::{self, Signals};
 
 /// Runs the command that the command line names.
 pub(crate) async fn run(cli: Cli) -> Outcome {
@@ -81,7 +82,10 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         Command::MoveCopy(args) => copy_table::move_copy(&global, &args).await,
         Command::DelCopy(args) => copy_table::delete(&global, &args).await,
         Command::Recover(args) => recover::run(&global, args).await,
-        Command::Migrate(args) => unless_interrupted(migrate::run(&args)).await,
+        Command::Migrate(args) => {
+            system::check_old_program_runs()?;
+            unless_interrupted(migrate::run(&args)).await
+        }
         Command::Put(args) => records::put(&global, &args).await,
         Command::Get(args) => records::get(&global, &args).await,
         Command::Delete(args) => delete::run(&global, &args).await,
@@ -102,7 +106,7 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
 
 /// Drops the work at a signal, so that its unfinished files are deleted.
 async fn unless_interrupted(work: impl Future<Output = Outcome>) -> Outcome {
-    let mut signals = node_run::Signals::new()?;
+    let mut signals = Signals::new()?;
     tokio::select! {
         // The work may be dropped at any point; its unfinished files are deleted with it.
         done = work => done,
@@ -134,7 +138,7 @@ fn warn_at_interrupt(note: String) {
         if tokio::signal::ctrl_c().await.is_ok() {
             output::warn(&note);
             // A shell ends its script only if the signal itself has ended the command.
-            let _ = signal_hook::low_level::emulate_default_handler(signal_hook::consts::SIGINT);
+            system::end_as_interrupted();
         }
     });
 }

@@ -3,20 +3,18 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use sd_notify::NotifyState;
 use tabularaft::{Backoff, Node, NodeBuilder, NotReady, StartError};
 use tabularaft_http::{Server, Settings};
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::attend::{attend, check_backups};
 use super::config;
 use crate::args::{GlobalArgs, HttpArgs, RunArgs};
-use crate::failure::{Context, Failure, Outcome};
+use crate::failure::{Failure, Outcome};
 use crate::files::node_file::NodeFile;
 use crate::log_output::{log_as, say};
 use crate::output::escaped;
 use crate::session::read_secret;
+use crate::system::{self, NotifyState, Signals, tell_systemd};
 
 /// How often a node that is not ready checks what it waits for.
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
@@ -38,8 +36,8 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
     let settings = config::of(args.config.as_deref(), &args.settings)?;
     check_storage(&args, settings.disposable)?;
     check_backups(settings.backup.as_ref())?;
-    raise_open_files_limit();
-    let hangups = signal(SignalKind::hangup()).context("cannot listen for signals")?;
+    system::raise_open_files_limit();
+    let hangups = system::hangups()?;
     let (mut signals, http) = (Signals::new()?, bind_http(&args.http).await?);
     let node = tokio::select! {
         started = start(global, &args, &settings) => started?,
@@ -55,12 +53,6 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
         stopped = run_until_signal(&node, http.as_ref(), signals) => stopped,
         never = attend(&node, http.as_ref(), global.secret_file.as_deref(), hangups) => match never {},
     }
-}
-
-/// Each client takes a file descriptor, and the usual soft limit is 1,024. If the system refuses, the node serves fewer clients.
-fn raise_open_files_limit() {
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
 }
 
 /// The settings file may make the node disposable, so the command line alone cannot tell what is missing.
@@ -88,13 +80,6 @@ async fn bind_http(args: &HttpArgs) -> Outcome<Option<Server>> {
         Failure::new(format_args!("{error}; see the flags under HTTP in `store-admin node run --help`"))
     };
     Server::bind(settings).await.map(Some).map_err(unbound)
-}
-
-/// It does nothing without systemd.
-fn tell_systemd(state: NotifyState<'_>) {
-    if let Err(error) = sd_notify::notify(&[state]) {
-        tracing::warn!(%error, "systemd cannot be notified");
-    }
 }
 
 /// Loading large tables, and waiting for the peer of `--join`, may take any time.
@@ -243,26 +228,5 @@ fn waits_for(not_ready: &NotReady) -> String {
         }
         (_, [_, ..]) => format!("the tables {}: {}", tables.join(", "), not_ready.why),
         _ => format!("a leader: {}", not_ready.why),
-    }
-}
-
-/// The signals that stop a node, and a watch.
-pub(super) struct Signals {
-    terminate: tokio::signal::unix::Signal,
-    interrupt: tokio::signal::unix::Signal,
-}
-
-impl Signals {
-    pub(super) fn new() -> Outcome<Self> {
-        let of = |kind| signal(kind).context("cannot listen for signals");
-        Ok(Self { terminate: of(SignalKind::terminate())?, interrupt: of(SignalKind::interrupt())? })
-    }
-
-    /// Waits for the next signal. Cancel-safe: a signal that is not received here is received by the next call.
-    pub(super) async fn next(&mut self) -> &'static str {
-        tokio::select! {
-            _ = self.terminate.recv() => "SIGTERM",
-            _ = self.interrupt.recv() => "SIGINT",
-        }
     }
 }

@@ -1,7 +1,6 @@
 //! `secret …`
 
 use std::fs;
-use std::os::unix::fs::{MetadataExt as _, chown};
 use std::path::Path;
 
 use tabularaft::Secret;
@@ -9,7 +8,7 @@ use tabularaft::store::os::directory_sync::sync_dir;
 
 use crate::args::SecretCommand;
 use crate::failure::{Context, Failure, Outcome};
-use crate::output;
+use crate::{output, system};
 
 pub(super) fn run(command: &SecretCommand) -> Outcome {
     let failure = |error| Failure::of(&error);
@@ -52,15 +51,15 @@ fn replace(path: &Path, secret: &Secret, next_step: &str) -> Outcome {
         let scratch = tempfile::tempdir_in(folder)?;
         let next = scratch.path().join("secret");
         secret.save_new(&next)?;
-        chown(&next, Some(before.uid()), Some(before.gid()))?;
-        fs::set_permissions(&next, before.permissions())?;
+        system::copy_access(&before, &next)?;
         fs::rename(&next, &file)?;
         Ok(sync_dir(folder)?)
     };
     replaced().context(format_args!("cannot replace {}", path.display()))?;
     output::print(&format!(
-        "{} has {}; give it to every node, and send each SIGHUP{next_step}\n",
+        "{} has {}; give it to every node, and {}{next_step}\n",
         path.display(),
-        secret.fingerprints().join(" and ")
+        secret.fingerprints().join(" and "),
+        system::RELOAD_NODES
     ))
 }

@@ -6,11 +6,11 @@ use std::time::{Duration, SystemTime};
 use serde_json::json;
 use tabularaft::admin::gateway::status_json;
 
-use super::node_run::Signals;
 use crate::args::GlobalArgs;
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
+use crate::system::Signals;
 
 const CLEAR_SCREEN: &[u8] = b"\x1b[H\x1b[2J";
 

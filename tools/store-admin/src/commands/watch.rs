@@ -9,11 +9,11 @@ use tabularaft::admin::protocol::{
 };
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 
-use super::node_run::Signals;
 use crate::args::{GlobalArgs, WatchArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::{OpenTable, connect, is_url};
+use crate::system::Signals;
 
 /// How long to wait for one node before trying another one.
 const NODE_PATIENCE: Duration = Duration::from_secs(3);

@@ -1,10 +1,9 @@
 //! The file of a backup that a command reads. A restore checks all of it before it loads any, so one from a pipe or from S3 is
 //! first copied to a temporary folder.
 
-use std::fs::{File, Permissions};
+use std::fs::File;
 use std::io::{self, IsTerminal as _};
-use std::os::unix::fs::{FileTypeExt as _, PermissionsExt as _};
-use std::path::{Path, PathBuf};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use tabularaft::admin::AdminClient;
 use tabularaft::{BackupFailure, BackupLocation};
@@ -12,9 +11,7 @@ use tempfile::TempDir;
 
 use crate::args::SourceArgs;
 use crate::failure::{Context as _, Failure, Outcome};
-use crate::output;
-
-const NO_ROOM: &str = "cannot copy the backup to a temporary folder; TMPDIR names one with room for it";
+use crate::{output, system};
 
 pub(crate) struct BackupSource {
     pub(crate) file: PathBuf,
@@ -32,7 +29,7 @@ pub(crate) fn is_url(path: &Path) -> bool {
 }
 
 fn is_pipe(path: &Path) -> bool {
-    path == Path::new("-") || path.metadata().is_ok_and(|it| it.file_type().is_fifo())
+    path == Path::new("-") || system::is_named_pipe(path)
 }
 
 impl BackupSource {
@@ -41,6 +38,7 @@ impl BackupSource {
     }
 
     pub(crate) async fn open(args: &SourceArgs) -> Outcome<Self> {
+        system::check_usable(&args.file)?;
         if is_url(&args.file) || args.file.is_dir() {
             return Self::scheduled(args).await;
         }
@@ -112,7 +110,7 @@ impl BackupSource {
         }
         let folder = temporary_folder()?;
         let file = folder.path().join("the piped backup");
-        let mut out = File::create(&file).context(NO_ROOM)?;
+        let mut out = File::create(&file).context(no_room())?;
         let mut copy = move || {
             if is_stdin {
                 io::copy(&mut io::stdin(), &mut out)
@@ -123,7 +121,7 @@ impl BackupSource {
         // The runtime would wait for a blocking task at a signal, and so for the end of the pipe.
         let (done, copied) = tokio::sync::oneshot::channel();
         std::thread::spawn(move || done.send(copy()));
-        copied.await.map_err(Failure::new)?.context(NO_ROOM)?;
+        copied.await.map_err(Failure::new)?.context(no_room())?;
         Ok(Self { file, chosen: None, highest_epoch: None, newest_of: None, copy: Some(folder) })
     }
 
@@ -131,7 +129,7 @@ impl BackupSource {
     pub(crate) fn failure(&self, failure: &BackupFailure) -> Failure {
         let mut message = Failure::of(failure).message().to_owned();
         if let Some(folder) = &self.copy {
-            message = message.replace(&format!("{}/", folder.path().display()), "");
+            message = message.replace(&format!("{}{MAIN_SEPARATOR}", folder.path().display()), "");
         }
         if self.chosen.is_some()
             && matches!(failure, BackupFailure::File(_) | BackupFailure::NotInBackup { .. })
@@ -143,9 +141,12 @@ impl BackupSource {
 }
 
 fn temporary_folder() -> Outcome<TempDir> {
-    tempfile::Builder::new()
-        .prefix("store-admin-")
-        .permissions(Permissions::from_mode(0o700))
-        .tempdir()
-        .context(NO_ROOM)
+    let mut folder = tempfile::Builder::new();
+    system::make_private(&mut folder);
+    folder.prefix("store-admin-").tempdir().context(no_room())
+}
+
+fn no_room() -> String {
+    let variable = system::TEMPORARY_FOLDER_VARIABLE;
+    format!("cannot copy the backup to a temporary folder; {variable} names one with room for it")
 }

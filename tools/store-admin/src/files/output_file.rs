@@ -9,6 +9,7 @@ use tempfile::NamedTempFile;
 
 use crate::failure::{Context, Failure, Outcome};
 use crate::output::escaped;
+use crate::system;
 
 /// The destination of a command's lines.
 pub(crate) enum OutputFile {
@@ -27,6 +28,8 @@ pub(crate) enum OutputFile {
 
 /// Refuses a directory, and a file that exists unless it is to be overwritten.
 pub(crate) fn check_free(path: &Path, overwrite: bool) -> Outcome {
+    system::check_usable(path)?;
+
     let refuse = |why: &str| Err(Failure::new(format_args!("{} {why}", path.display())));
     match path.metadata() {
         Ok(metadata) if metadata.is_dir() => refuse("is a directory: name a file in it"),

@@ -19,13 +19,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::io::{BufRead, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tabularaft::schema::{Layout, TableId, TableName, read_json};
+use tabularaft::store::os::system::private_file;
 use tabularaft::{BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWriter, LogIndex};
 use tempfile::TempDir;
 
@@ -98,7 +98,7 @@ pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Out
 
 /// Converts lines to a backup. An error names the invalid line; no node is contacted yet.
 pub(crate) fn read(name: &str, input: impl BufRead, backup: &Path) -> Outcome {
-    let out = std::fs::File::options().write(true).create(true).truncate(true).mode(0o600).open(backup);
+    let out = private_file().create(true).truncate(true).open(backup);
     let out = out.context(format_args!("cannot write {}", backup.display()))?;
     let warnings = make(input, std::io::BufWriter::new(out))
         .map_err(|(line, why)| Failure::new(format_args!("{name} line {line}: {why}; nothing was loaded")))?;

@@ -4,6 +4,7 @@ use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep, NodeDetails, Nod
 
 use super::status::list;
 use super::{Columns, escaped};
+use crate::system::QUOTED_QUOTE;
 
 const TABLES_SHOWN_MAX: usize = 3;
 
@@ -45,7 +46,7 @@ fn quoted(word: &str) -> String {
     if word.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.,:/@=".contains(letter)) {
         return word.to_owned();
     }
-    format!("'{}'", word.replace('\'', r#"'"'"'"#))
+    format!("'{}'", word.replace('\'', QUOTED_QUOTE))
 }
 
 fn facts(status: &ClusterStatus, nodes: &[NodeDetails]) -> Columns {

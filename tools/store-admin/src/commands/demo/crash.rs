@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 use crate::failure::{Context, Failure, Outcome};
 use crate::output::{count, duration};
 use crate::session::OpenTable;
+use crate::system::KILLED_BY;
 
 use super::nodes::Nodes;
 use super::records::{ACCOUNT, account, encode, open};
@@ -32,7 +33,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Kills the leader during writes, restarts it, and looks for every acknowledged record.
 pub(super) async fn run(nodes: &mut Nodes, steps: &mut Steps) -> Outcome {
-    steps.begin("The leader is killed with SIGKILL while another node is written to")?;
+    steps.begin(&format!("The leader is killed with {KILLED_BY} while another node is written to"))?;
     let leader = leader(nodes, 0).await?;
     let killed = nodes.place_of(&leader)?;
     let through = nodes.places().find(|place| *place != killed).unwrap_or(0);

@@ -8,11 +8,10 @@ mod shards;
 mod steps;
 mod wait;
 
-use tokio::signal::unix::{SignalKind, signal};
-
 use crate::args::DemoArgs;
-use crate::failure::{Context, Failure, Outcome};
+use crate::failure::{Failure, Outcome};
 use crate::output;
+use crate::system::{self, Signals};
 
 use nodes::Nodes;
 pub use process::{NodeProcess, log_tail};
@@ -47,16 +46,13 @@ pub(super) async fn run(args: &DemoArgs) -> Outcome {
 
 /// Catches SIGINT, SIGTERM and SIGHUP from now on. The future ends at the first of them.
 pub fn interrupted() -> Outcome<impl Future<Output = Failure>> {
-    let of = |kind| signal(kind).context("cannot listen for signals");
-    let (mut interrupt, mut terminate, mut hangup) =
-        (of(SignalKind::interrupt())?, of(SignalKind::terminate())?, of(SignalKind::hangup())?);
+    let (mut signals, mut hangups) = (Signals::new()?, system::hangups()?);
     Ok(async move {
         // All arms only wait.
         tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            _ = hangup.recv() => {}
-        }
+                   _ = signals.next() => {}
+        _ = hangups.recv() => {}
+               }
         Failure::new("interrupted; all nodes of the demo are stopped")
     })
 }

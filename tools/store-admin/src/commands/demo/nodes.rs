@@ -8,7 +8,7 @@ use tabularaft::schema::NodeName;
 use tempfile::TempDir;
 
 use crate::failure::{Context, Failure, Outcome};
-use crate::output;
+use crate::{output, system};
 
 use super::Steps;
 use super::process::{NodeProcess, Start, log_tail};
@@ -101,9 +101,9 @@ impl Nodes {
         Ok(AdminClient::connect(&self.address(place)?, None, TIMEOUT).await?)
     }
 
-    /// Stops all nodes as an operator would, with SIGTERM.
+    /// Stops all nodes as an operator would.
     pub(super) async fn stop(mut self, steps: &mut Steps, last_words: &str) -> Outcome {
-        steps.begin("The nodes are stopped with SIGTERM")?;
+        steps.begin(&format!("The nodes are stopped with {}", system::STOPPED_BY))?;
         for node in &mut self.nodes {
             let Some(mut process) = node.process.take() else { continue };
             let status = process.stop().await?;
@@ -143,11 +143,13 @@ impl Nodes {
     fn commands_to_try(&self, pids: &[String]) -> Outcome<String> {
         let (first, last) = (self.address(0)?, self.address(self.count() - 1)?);
         let dir = self.dir();
-        let (pids, http) = (pids.join(" "), self.node(0)?.http.as_deref().unwrap_or_default());
+        let http = self.node(0)?.http.as_deref().unwrap_or_default();
+        let (export, clean_up) =
+            (system::line_to_export("STORE_NODE", &first), system::line_to_clean_up(pids, &dir));
         Ok(format!(
             "\nall copies are equal; the nodes are left running, their data and logs are in {dir}\n\
              the console is at {http}/console/\n\n\
-             export STORE_NODE={first}\n\
+             {export}\n\
              store-admin cluster status\n\
              store-admin table list\n\
              store-admin get account 7\n\
@@ -156,7 +158,7 @@ impl Nodes {
              store-admin get account 7 --node {last} --read linearizable\n\
              store-admin dump session\n\
              store-admin verify\n\n\
-             kill {pids}; rm -r {dir}    # to end it\n"
+             {clean_up}    # to end it\n"
         ))
     }
 

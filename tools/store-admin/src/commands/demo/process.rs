@@ -7,11 +7,11 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
 use crate::failure::{Context, Failure, Outcome};
+use crate::system;
 
 /// How long a node may take to serve or to stop.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -43,7 +43,7 @@ pub(super) struct Start<'a> {
 }
 
 impl NodeProcess {
-    /// Starts `node run` and waits until it serves.
+    /// Starts `node run` and waits until it is ready.
     pub(super) async fn start(start: &Start<'_>) -> Outcome<(Self, Ready)> {
         let words =
             ["node", "run", "--name", start.name, "--listen", start.listen, "--http", "0", "--data-dir"];
@@ -51,7 +51,8 @@ impl NodeProcess {
         arguments.push(start.data_dir.as_os_str());
         arguments.extend(start.join.into_iter().flat_map(|peer| ["--join", peer]).map(OsStr::new));
         let mut process = Self::spawn(&arguments, start.log)?;
-        let line = process.first_line(start.name).await?;
+        // Without a boot id, as on Windows, a killed node waits while it rejoins under a new id.
+        let line = process.first_line_that(start.name, |line| !line.starts_with("waiting for ")).await?;
         let other = || Failure::new(format_args!("{} said {line:?} instead of its ready line", start.name));
         Ok((process, parse_ready(&line).ok_or_else(other)?))
     }
@@ -66,8 +67,22 @@ impl NodeProcess {
     /// # Cancel safety
     /// The line is lost.
     pub async fn first_line(&mut self, name: &str) -> Outcome<String> {
+        self.first_line_that(name, |_| true).await
+    }
+
+    async fn first_line_that(&mut self, name: &str, is_wanted: fn(&str) -> bool) -> Outcome<String> {
         let stdout = self.child.stdout.take().ok_or("its stdout is not connected").context(name)?;
-        let line = tokio::time::timeout(PATIENCE, BufReader::new(stdout).lines().next_line()).await;
+        let mut lines = BufReader::new(stdout).lines();
+        let wanted = async {
+            loop {
+                match lines.next_line().await {
+                    Ok(Some(line)) if !is_wanted(&line) => {}
+                    last => return last,
+                }
+            }
+        };
+
+        let line = tokio::time::timeout(PATIENCE, wanted).await;
         let late = |_| Failure::new(format_args!("{name} did not serve within {} s", PATIENCE.as_secs()));
         line.map_err(late)?.context(name)?.ok_or("it ended before it served").context(name)
     }
@@ -80,11 +95,9 @@ impl NodeProcess {
         self.child.kill().await.context("cannot kill a node")
     }
 
-    /// SIGTERM, and waits for the end.
+    /// Asks for a clean stop, and waits for the end.
     pub(super) async fn stop(&mut self) -> Outcome<ExitStatus> {
-        if let Some(pid) = self.child.id().and_then(|id| Pid::from_raw(id.cast_signed())) {
-            kill_process(pid, Signal::TERM).context("cannot stop a node")?;
-        }
+        system::ask_to_stop(&mut self.child).await.context("cannot stop a node")?;
         let ended = tokio::time::timeout(PATIENCE, self.child.wait()).await;
         ended.context("a node does not stop")?.context("cannot wait for a node")
     }
@@ -122,14 +135,12 @@ fn command(arguments: &[&OsStr], path: &Path) -> Outcome<Command> {
     for variable in ["STORE_NODE", "STORE_SECRET", "STORE_SECRET_FILE", "STORE_TIMEOUT"] {
         command.env_remove(variable);
     }
-    command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).process_group(0);
+    system::detach(command.stdout(Stdio::piped()).stderr(log));
     Ok(command)
 }
 
 fn parse_ready(line: &str) -> Option<Ready> {
-    // A node serves while it waits for others; the demo checks itself whether all of them are ready.
-    let serves = line.starts_with("ready ") || line.starts_with("waiting for ");
-    let words: Vec<&str> = line.split_whitespace().filter(|_| serves).collect();
+    let words: Vec<&str> = line.strip_prefix("ready ")?.split_whitespace().collect();
     let value =
         |key: &str| words.iter().find_map(|word| word.strip_prefix(key)?.strip_prefix('=')).map(String::from);
     Some(Ready { listen: value("listen")?, incarnation: value("incarnation")?, http: value("http") })
@@ -161,7 +172,7 @@ mod tests {
         let waiting = parse_ready(
             "waiting for a leader: none is heard name=n1@h listen=127.0.0.1:7100 incarnation=1.4\n",
         );
-        assert_eq!(waiting.unwrap().listen, "127.0.0.1:7100");
+        assert_eq!(waiting, None);
     }
 
     #[test]
