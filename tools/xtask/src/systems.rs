@@ -6,10 +6,7 @@ use crate::step;
 /// The packages depend on all others that are promised for their system.
 const TARGETS: [(&str, &[&str]); 2] = [
     ("aarch64-apple-darwin", &["--package=store-admin", "--package=tabularaft-broker"]),
-    (
-        "x86_64-pc-windows-msvc",
-        &["--package=tabularaft-http", "--package=tabularaft-discovery", "--package=tabularaft-shards"],
-    ),
+    ("x86_64-pc-windows-msvc", &["--package=store-admin", "--package=tabularaft-discovery"]),
 ];
 
 /// The `links` keys of the crates with C code. A setting for such a key replaces the crate's build script.
