@@ -110,7 +110,7 @@ impl NodeProcess {
         let Self { name, address, .. } = &self;
         let line = format!("node run --name {name} --listen {address} --config node.toml");
         let mut command = self.command_of(&self.program, &line.words());
-        if !self.flags.iter().any(|flag| flag == "--diskless") {
+        if !self.flags.iter().any(|flag| flag == "--diskless" || flag == "--disposable") {
             command.arg("--data-dir").arg(&self.data_dir);
         }
         command

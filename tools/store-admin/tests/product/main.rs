@@ -12,6 +12,7 @@ mod embedded;
 mod forming;
 mod loading;
 mod members;
+mod pods;
 mod processes;
 mod readiness;
 mod recovery;

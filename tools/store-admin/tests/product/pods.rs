@@ -1,0 +1,54 @@
+//! The flags, variables and commands for nodes in pods.
+
+use tabularaft::Membership;
+use tabularaft_processes::{NodeProcess, QUICK, assert_says, on_loopback, static_seeds};
+
+#[test]
+fn a_flag_overrides_a_variable_and_a_variable_that_is_not_empty_overrides_the_file() {
+    let mut node = NodeProcess::new(0);
+    let file = "zone = 'of-file'\nroles = ['of-file']";
+    for (variables, flags, zone, roles) in [
+        (["", ""], &[][..], "of-file", &["of-file"][..]),
+        (["east", "api, worker"], &[], "east", &["api", "worker"]),
+        (["east", "api"], &["--zone=west", "--role=cache"], "west", &["cache"]),
+    ] {
+        let [zones, role_list] = variables;
+        node.runner =
+            vec!["env".into(), format!("STORE_NODE_ZONE={zones}"), format!("STORE_NODE_ROLES={role_list}")];
+        node.start_with(flags, file);
+
+        let has_settings = |all: &Membership| {
+            let own = all.members.first();
+            own.is_some_and(|own| own.zone.as_deref() == Some(zone) && own.roles.iter().eq(roles))
+        };
+        node.await_json("cluster members", has_settings);
+        node.stop();
+    }
+}
+
+#[test]
+fn a_disposable_node_refuses_a_data_directory() {
+    let mut node = NodeProcess::new(0);
+    node.start_with(&[], "disposable = true");
+
+    assert_says(&node.await_exit(2), &["keeps nothing on disk", "--data-dir"]);
+    assert!(!node.data_dir.exists());
+}
+
+#[test]
+fn a_disposable_member_gets_no_vote_and_is_removed_after_a_stop_or_a_kill() {
+    let config = format!("membership.down_after_ms = 6000\n{QUICK}");
+    let mut nodes = on_loopback(3);
+    let seeds = static_seeds(&nodes);
+    nodes[0].start_with(&["--form=alone"], &config);
+    nodes[1..].iter_mut().for_each(|node| node.start_with(&[&seeds, "--disposable"], &config));
+    nodes[1..].iter().for_each(|node| node.until_done("health --ready"));
+
+    assert_says(&nodes[0].refused("cluster promote n1@fleet"), &["disposable"]);
+
+    nodes[1].done("node prepare-stop --serve-for 0");
+    assert!(!nodes[1].admin("health --ready").status.success());
+    nodes[1].stop();
+    nodes[2].kill();
+    nodes[0].await_json("cluster members", |all: &Membership| all.members.len() == 1);
+}
