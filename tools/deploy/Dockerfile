@@ -1,4 +1,4 @@
-# From the root of the repository:
+# An image with `store-admin`, which is the entry point, and `broker`. From the root of the repository:
 #   docker build -f tools/deploy/Dockerfile --build-arg COMMIT=$(git rev-parse --short=12 HEAD) -t tabularaft .
 #
 # The image is for the architecture of the machine that builds it, x86-64 or 64-bit ARM. For both at once, add
@@ -10,14 +10,14 @@ ARG COMMIT=""
 ARG JOBS=default
 WORKDIR /source
 COPY . .
-RUN TABULARAFT_COMMIT="$COMMIT" cargo build --release --locked --jobs "$JOBS" --package store-admin
+RUN TABULARAFT_COMMIT="$COMMIT" cargo build --release --locked --jobs "$JOBS" --package store-admin --package tabularaft-broker
 
 FROM debian:bookworm-slim
 ARG COMMIT=""
 LABEL org.opencontainers.image.title="Tabularaft" \
       org.opencontainers.image.licenses="MIT OR Apache-2.0" \
       org.opencontainers.image.revision="$COMMIT"
-COPY --from=build /source/target/release/store-admin /usr/local/bin/store-admin
+COPY --from=build /source/target/release/store-admin /source/target/release/broker /usr/local/bin/
 # The authorities for backups to S3.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 RUN install --directory --owner 10001 --group 10001 --mode 0700 /data

@@ -1,4 +1,4 @@
-# Three nodes. They need two Secrets in their namespace, and the image of the Dockerfile:
+# Three voters, on three machines. They need the image of the Dockerfile, and two Secrets in their namespace:
 #   store-admin secret new cluster.secret
 #   kubectl create secret generic tabularaft --from-file=cluster.secret
 #   kubectl create secret tls tabularaft-tls --cert=tls.crt --key=tls.key
@@ -50,9 +50,10 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: tabularaft}
     spec:
-      # More than the two commands of preStop and the last checkpoint take.
-      terminationGracePeriodSeconds: 180
-      automountServiceAccountToken: false
+      # The hour for which preStop may wait, and time for the last checkpoint.
+      terminationGracePeriodSeconds: 3720
+      serviceAccountName: tabularaft
+      automountServiceAccountToken: true
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -69,6 +70,10 @@ spec:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: DoNotSchedule
+          # Machines that take no pods do not count, such as those of the control plane.
+          nodeTaintsPolicy: Honor
+          # A pod rather waits than joins another voter on its machine. Delete this line to try the file on fewer machines.
+          minDomains: 3
           labelSelector:
             matchLabels: {app.kubernetes.io/name: tabularaft}
       containers:
@@ -92,7 +97,7 @@ spec:
             - --name=$(POD)@$(POD).$(DOMAIN)
             - --listen=0.0.0.0:7100
             - --data-dir=/data/node
-            - --discovery=dns:$(DOMAIN).:7100
+            - --discovery=kubernetes:tabularaft-nodes
             - --form=expect(3)
             - --log-format=json
             - --http=0.0.0.0:7180
@@ -104,8 +109,9 @@ spec:
           # A node answers once its tables are open. This allows half an hour for that.
           startupProbe:
             httpGet: {path: /livez, port: https, scheme: HTTPS}
-            periodSeconds: 5
-            failureThreshold: 360
+            periodSeconds: 1
+            failureThreshold: 1800
+            terminationGracePeriodSeconds: 60
           readinessProbe:
             httpGet: {path: /readyz, port: https, scheme: HTTPS}
             periodSeconds: 2
@@ -115,10 +121,13 @@ spec:
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 6
+            # A node that hangs does not get the pod's hour.
+            terminationGracePeriodSeconds: 60
+          # The node reports that it is not ready, serves for 5 s more, and then waits while its stop would end the quorum.
           lifecycle:
             preStop:
               exec:
-                command: [sh, -c, "store-admin node drain; store-admin node await-safe-to-stop --timeout 90"]
+                command: [store-admin, node, prepare-stop]
           # No limit on the processor: a throttled voter looks dead to the others.
           resources:
             requests: {cpu: 500m, memory: 1Gi}
@@ -147,3 +156,24 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
+---
+# The discovery lists the pods' addresses. DNS would give the former address of a restarted pod until its caches expire.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: tabularaft
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: tabularaft
+rules:
+  - {apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: tabularaft
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: tabularaft}
+subjects:
+  - {kind: ServiceAccount, name: tabularaft}

@@ -141,10 +141,9 @@ fn the_stateful_set_can_start_all_at_once_and_stops_a_node_safely() {
         .map(|word| word.replace("$(POD)", "tabularaft-0").replace("$(DOMAIN)", "nodes.example"))
         .collect();
     assert_is_accepted(arguments.iter().map(String::as_str));
-    let stop = node["lifecycle"]["preStop"]["exec"]["command"][2].as_str().unwrap();
-    stop.split("; ").for_each(|command| assert_is_accepted(command.split(' ').skip(1)));
-    assert!(
-        stop.rsplit(' ').next().unwrap().parse::<u64>().unwrap()
-            < pod["terminationGracePeriodSeconds"].as_u64().unwrap()
-    );
+
+    let hook = node["lifecycle"]["preStop"]["exec"]["command"].as_array().unwrap();
+    assert_is_accepted(hook.iter().skip(1).map(|word| word.as_str().unwrap()));
+    // By default the hook serves for 5 s, and then waits for up to an hour.
+    assert!(pod["terminationGracePeriodSeconds"].as_u64().unwrap() > 5 + 3_600);
 }
