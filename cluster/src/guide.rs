@@ -70,6 +70,7 @@ chapter!(
     "What to check before a cluster goes into production."
 );
 chapter!(deployment, "deployment.md", "Deploy with systemd, containers or Kubernetes.");
+chapter!(scaling_services, "scaling-services.md", "Run members that come and go beside three voters.");
 chapter!(two_machines, "two-machines.md", "Deploy on two machines.");
 chapter!(security, "security.md", "The cluster's secret, its rotation, and tokens for HTTP.");
 chapter!(monitoring, "monitoring.md", "The console, metrics, health checks and the audit log.");
