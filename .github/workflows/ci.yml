@@ -59,6 +59,14 @@ jobs:
         with:
           key: ${{ matrix.section }}
           save-if: ${{ github.ref == 'refs/heads/main' }}
+      # With cgroup v2, only a cgroup without processes gives controllers to its children, and the kubelets need controllers.
+      - name: Move the container's processes into a child cgroup
+        if: matrix.section == 'kubernetes'
+        run: |
+          cd /sys/fs/cgroup
+          mkdir job
+          while read -r process < cgroup.procs; do echo "$process" > job/cgroup.procs || true; done
+          echo '+cpu +cpuset +memory +pids' > cgroup.subtree_control
       - run: bash .ci/run --all "$SECTION"
         env:
           SECTION: ${{ matrix.section }}
