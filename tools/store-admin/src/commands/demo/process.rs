@@ -52,9 +52,8 @@ impl NodeProcess {
         arguments.extend(start.join.into_iter().flat_map(|peer| ["--join", peer]).map(OsStr::new));
         let mut process = Self::spawn(&arguments, start.log)?;
         // Without a boot id, as on Windows, a killed node waits while it rejoins under a new id.
-        let line = process.first_line_that(start.name, |line| !line.starts_with("waiting for ")).await?;
-        let other = || Failure::new(format_args!("{} said {line:?} instead of its ready line", start.name));
-        Ok((process, parse_ready(&line).ok_or_else(other)?))
+        let ready = process.first_parsed(start.name, parse_ready).await?;
+        Ok((process, ready))
     }
 
     /// Starts this program, and appends its stderr to `log`.
@@ -67,19 +66,20 @@ impl NodeProcess {
     /// # Cancel safety
     /// The line is lost.
     pub async fn first_line(&mut self, name: &str) -> Outcome<String> {
-        self.first_line_that(name, |_| true).await
+        self.first_parsed(name, |line| Some(line.to_owned())).await
     }
 
-    async fn first_line_that(&mut self, name: &str, is_wanted: fn(&str) -> bool) -> Outcome<String> {
+    /// Skips the lines that `parse` rejects.
+    async fn first_parsed<T>(&mut self, name: &str, parse: fn(&str) -> Option<T>) -> Outcome<T> {
         let stdout = self.child.stdout.take().ok_or("its stdout is not connected").context(name)?;
         let mut lines = BufReader::new(stdout).lines();
         let wanted = async {
-            loop {
-                match lines.next_line().await {
-                    Ok(Some(line)) if !is_wanted(&line) => {}
-                    last => return last,
+            while let Some(line) = lines.next_line().await? {
+                if let Some(parsed) = parse(&line) {
+                    return Ok(Some(parsed));
                 }
             }
+            std::io::Result::Ok(None)
         };
 
         let line = tokio::time::timeout(PATIENCE, wanted).await;
@@ -140,7 +140,11 @@ fn command(arguments: &[&OsStr], path: &Path) -> Outcome<Command> {
 }
 
 fn parse_ready(line: &str) -> Option<Ready> {
-    let words: Vec<&str> = line.strip_prefix("ready ")?.split_whitespace().collect();
+    if !line.starts_with("ready ") {
+        return None;
+    }
+
+    let words: Vec<&str> = line.split_whitespace().collect();
     let value =
         |key: &str| words.iter().find_map(|word| word.strip_prefix(key)?.strip_prefix('=')).map(String::from);
     Some(Ready { listen: value("listen")?, incarnation: value("incarnation")?, http: value("http") })
