@@ -33,7 +33,6 @@ pub(super) const READERS: &[(&str, &str)] = &[
     ("tools/store-admin/src/output/status.rs", "head"),
 
     // The output of a child process.
-    ("tools/store-admin/src/commands/demo/process.rs", "parse_ready"),
     ("tools/store-admin/src/commands/migrate/old_cluster.rs", "recover"),
 
     // These print a chain of errors, and leave out a cause that the text has already.
