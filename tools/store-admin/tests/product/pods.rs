@@ -1,7 +1,7 @@
 //! The flags, variables and commands for nodes in pods.
 
 use tabularaft::Membership;
-use tabularaft_processes::{NodeProcess, QUICK, assert_says, on_loopback, static_seeds};
+use tabularaft_processes::{NodeProcess, QUICK, assert_says, await_ready, on_loopback, static_seeds};
 
 #[test]
 fn a_flag_overrides_a_variable_and_a_variable_that_is_not_empty_overrides_the_file() {
@@ -42,12 +42,12 @@ fn a_disposable_member_gets_no_vote_and_is_removed_after_a_stop_or_a_kill() {
     let seeds = static_seeds(&nodes);
     nodes[0].start_with(&["--form=alone"], &config);
     nodes[1..].iter_mut().for_each(|node| node.start_with(&[&seeds, "--disposable"], &config));
-    nodes[1..].iter().for_each(|node| node.until_done("health --ready"));
+    await_ready(&nodes);
 
     assert_says(&nodes[0].refused("cluster promote n1@fleet"), &["disposable"]);
 
     nodes[1].done("node prepare-stop --serve-for 0");
-    assert!(!nodes[1].admin("health --ready").status.success());
+    assert_says(&nodes[1].done("cluster status"), &["ready no"]);
     nodes[1].stop();
     nodes[2].kill();
     nodes[0].await_json("cluster members", |all: &Membership| all.members.len() == 1);
