@@ -10,9 +10,8 @@ use crate::entry::position::{LogIndex, Position};
 use crate::entry::request::{Decided, RequestId, Seen};
 use crate::os::checksummed::{self, SealError};
 use crate::replicated::dedup_window::Windows;
-use crate::replicated::disposable_members::DisposableMembers;
 use crate::replicated::feature_level;
-use crate::replicated::membership::{Epochs, FormerStarts, HoldOnlyLists, SystemState};
+use crate::replicated::membership::{DisposableMembers, Epochs, FormerStarts, HoldOnlyLists, SystemState};
 use crate::replicated::version_clock::VersionClock;
 
 /// More versions than there are in one segment of the log, which has 64 MiB and is synced before the next one begins: an

@@ -1,27 +1,13 @@
 //! The members that the leader removes by itself once they are down.
 
-use std::collections::BTreeSet;
-
-use serde::{Deserialize, Serialize};
 use tabularaft_schema::NodeId;
 
 use super::feature_level::DISPOSABLE_MEMBERS;
 use super::member::RemovalReason;
-use super::membership::{MemberError, SystemState};
+use super::membership::{DisposableMembers, MemberError, SystemState};
 
 /// Persistent: all nodes must keep the same number of removals.
 const DISPOSED_KEPT: usize = 1_024;
-
-/// What feature level 6 stores about disposable members.
-///
-/// Persistent: the order of the fields is the format.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct DisposableMembers {
-    present: BTreeSet<NodeId>,
-    /// The last ids that the leader has removed by itself, oldest first. A partition may cut off more members than
-    /// [`SystemState::removed`] holds.
-    disposed: Vec<NodeId>,
-}
 
 impl DisposableMembers {
     pub(super) fn note_removal(&mut self, node: NodeId, reason: RemovalReason) {
@@ -55,6 +41,8 @@ impl SystemState {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]

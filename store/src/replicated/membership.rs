@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeId, NodeName, TableName};
 
-use super::disposable_members::DisposableMembers;
 use super::feature_level::{self, LevelTooLow};
 use super::member::{LabelOverride, Labels, Member, MemberStatus, RemovalReason};
 use super::member_change::MemberChange;
@@ -58,6 +57,17 @@ pub(super) type HoldOnlyLists = BTreeMap<NodeId, BTreeSet<TableName>>;
 
 /// The starts of each member before its newest start, oldest first.
 pub(super) type FormerStarts = BTreeMap<NodeId, Vec<u64>>;
+
+/// What feature level 6 stores about disposable members.
+///
+/// Persistent: the order of the fields is the format.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DisposableMembers {
+    pub(super) present: BTreeSet<NodeId>,
+    /// The last ids that the leader has removed by itself, oldest first. A partition may cut off more members than
+    /// [`SystemState::removed`] holds.
+    pub(super) disposed: Vec<NodeId>,
+}
 
 /// The cluster and its members at one log index.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, Default)]

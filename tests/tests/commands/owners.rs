@@ -200,16 +200,21 @@ fn a_volume_of_root_that_is_open_to_a_group_or_to_all_serves_the_node_and_a_reco
 /// Kubernetes opens all files to the `fsGroup` when it mounts the volume.
 #[test]
 fn a_pod_keeps_its_volume_when_its_user_id_changes() {
-    let Some(mut node) = service_node(1) else { return };
-    fill(&mut node);
-    chown(&node.data_dir, Some(ROOT), Some(GROUP)).unwrap();
-    tree(&node.data_dir).keys().for_each(|path| set_mode(path, if path.is_dir() { 0o2770 } else { 0o660 }));
+    // The data directory is the volume, or a folder that the former user has made there.
+    for folder_owner in [Some(ROOT), None] {
+        let Some(mut node) = service_node(1) else { return };
+        fill(&mut node);
+        chown(&node.data_dir, folder_owner, Some(GROUP)).unwrap();
+        tree(&node.data_dir)
+            .keys()
+            .for_each(|path| set_mode(path, if path.is_dir() { 0o2770 } else { 0o660 }));
 
-    act_as(&mut node, STRANGER);
-    for _ in 0..2 {
-        start(&mut node);
-        node.until_done("get item 7");
-        node.stop();
+        act_as(&mut node, STRANGER);
+        for _ in 0..2 {
+            start(&mut node);
+            node.until_done("get item 7");
+            node.stop();
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use tabularaft_schema::NodeId;
 use tabularaft_store::{Member, MemberStatus, Store, SystemState};
 
 use crate::base::logging;
@@ -16,8 +17,14 @@ pub(super) fn observer(faults: Arc<FaultLog>, store: Arc<Store>) -> Observer {
         if *wanted == Wanted::Any && system.members.values().any(|member| member.address == address) {
             return;
         }
+        if is_former_member(system, wanted) {
+            return;
+        }
 
-        let member = member(system, wanted);
+        let (member, is_disposable) = match member(system, wanted) {
+            Some((id, member)) => (Some(member), system.is_disposable(id)),
+            None => (None, false),
+        };
         let peer = member.map_or("", |member| member.name.as_str());
         let subject = member.map_or(address, |member| member.name.as_str());
         match outcome {
@@ -28,6 +35,9 @@ pub(super) fn observer(faults: Arc<FaultLog>, store: Arc<Store>) -> Observer {
                 Some(Report { times: 1, .. }) if is_restarting(member, error) => {
                     logging::info!(peer, address, "a peer has stopped, or is starting");
                 }
+                Some(_) if is_disposable => {
+                    logging::info!(peer, address, %error, "a disposable peer is away")
+                }
                 Some(Report { times, .. }) => {
                     logging::warn!(peer, address, times, %error, "a peer is unreachable");
                 }
@@ -37,11 +47,20 @@ pub(super) fn observer(faults: Arc<FaultLog>, store: Arc<Store>) -> Observer {
     })
 }
 
-fn member<'a>(system: &'a SystemState, wanted: &Wanted) -> Option<&'a Member> {
+fn member<'a>(system: &'a SystemState, wanted: &Wanted) -> Option<(NodeId, &'a Member)> {
     match wanted {
         Wanted::Any => None,
-        Wanted::Id(id) => system.members.get(id),
-        Wanted::Name(name) => system.member_named(name).map(|(_, member)| member),
+        Wanted::Id(id) => system.members.get(id).map(|member| (*id, member)),
+        Wanted::Name(name) => system.member_named(name),
+    }
+}
+
+/// A dial may end after the removal of its member.
+fn is_former_member(system: &SystemState, wanted: &Wanted) -> bool {
+    match wanted {
+        Wanted::Any => false,
+        Wanted::Id(id) => system.removed.contains_key(id),
+        Wanted::Name(name) => system.member_named(name).is_none(),
     }
 }
 

@@ -188,7 +188,7 @@ pub(crate) async fn detailed(node: &Arc<NodeShared>) -> AdminResult {
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
     let mut why = node.why_no_replica();
     let formation = &node.membership.formation;
-    if !formation.has_met_cluster() && !formation.has_advice() {
+    if !formation.has_met_cluster() && !formation.has_advice() && !node.membership.is_disposable {
         why += "; if you are sure that there is no cluster, `cluster form` makes one, with `--from` from a backup";
     }
     ClusterStatus {

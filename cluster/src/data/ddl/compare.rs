@@ -63,10 +63,12 @@ pub(crate) async fn collect(
         let answer = if id == replica.node() {
             answer_for_all(replica, token, of).await
         } else {
-            let answer = replica
-                .peers
-                .call_within(Callee::member(&name, &address), &Call::Digests { token, of }, patience_ms)
-                .await;
+            let call = Call::Digests { token, of };
+            let asked = replica.peers.call_within(Callee::member(&name, &address), &call, patience_ms);
+            let answer = match is_disposable {
+                true => runtime::unless(replica.until_away(id), asked).await?,
+                false => asked.await,
+            };
             answer.unwrap_or_else(|error| Answer::Failed(error.to_string()))
         };
         let tables = match answer {

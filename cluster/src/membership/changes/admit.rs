@@ -61,6 +61,14 @@ impl Applicant {
     }
 }
 
+/// Refuses a disposable node. One setting in a shared file would otherwise end the voters' memberships, pod after pod.
+fn name_of_voter(name: &NodeName) -> Answer {
+    Answer::Failed(format!(
+        "{name} is the name of a member that may vote: start the node without the setting `disposable`, or run \
+         `store-admin cluster remove {name}` first"
+    ))
+}
+
 /// Gives a joining node an id. It replaces a dead member of the same name, which has lost its data, or it would not
 /// join again. What an operator has set for that name is kept: its copy modes, its labels, and whether it may
 /// vote. The copy hooks of the joiner's program apply only to a new name.
@@ -90,6 +98,9 @@ pub(crate) async fn admit(replica: &Replica, call: Call) -> Result<Answer, RaftE
         if is_alive(replica, *former, former_address).await {
             return Ok(Answer::Failed(format!("the name {name} is taken by the node at {former_address}")));
         }
+        if is_disposable && member.may_vote {
+            return Ok(name_of_voter(&name));
+        }
         let taken = take_vote(replica, raft, *former).await;
         let outcome =
             taken.map_err(|error| error.context(format!("the dead member {name} cannot be replaced")))?;
@@ -98,8 +109,7 @@ pub(crate) async fn admit(replica: &Replica, call: Call) -> Result<Answer, RaftE
         }
         ops.push(Op::Member(MemberChange::Remove { node: *former, reason: RemovalReason::Replaced }));
     }
-    let is_demoted =
-        former.as_ref().is_some_and(|(id, member)| !member.may_vote && !replica.is_disposable(*id));
+    let is_demoted = former.as_ref().is_some_and(|(id, it)| !it.may_vote && !replica.is_disposable(*id));
     let may_vote = may_vote && !is_demoted;
     let node = replica.store.view().system().free_node_id();
     ops.push(Op::Member(MemberChange::Admit { node, name: name.clone(), address, may_vote }));

@@ -37,7 +37,13 @@ pub(super) fn prepare(
     let draining = node.executor().spawn(serve_on_and_drain(Arc::clone(&node), serve_for));
     Box::pin(async move {
         draining.await.map_err(|error| MembershipError::NotDone(error.to_string()))?;
-        until_harmless(&node, wait_at_most).await.map_err(MembershipError::NotSafeToStop)
+
+        // A node whose wait has failed may run on, so the other voters must not count on its stop.
+        let waited = until_harmless(&node, wait_at_most).await;
+        if waited.is_err() {
+            node.membership.prepares_stop.store(false, Ordering::Relaxed);
+        }
+        waited.map_err(MembershipError::NotSafeToStop)
     })
 }
 
@@ -66,7 +72,12 @@ async fn until_harmless(node: &NodeShared, wait_at_most: Duration) -> Result<(),
     let (mut had_quorum_at, mut has_warned) = (runtime::now(), false);
 
     loop {
-        let why = match effect_of_stop(node).await {
+        let effect = effect_of_stop(node).await;
+        if !node.lifecycle.is_draining() && !node.is_stopping() {
+            return Err("this node was undrained meanwhile".to_owned());
+        }
+
+        let why = match effect {
             StopEffect::Harmless => return Ok(()),
             StopEffect::NoQuorum if runtime::now() - had_quorum_at >= election_time => return Ok(()),
             StopEffect::NoQuorum => "this node has no contact with a quorum".to_owned(),

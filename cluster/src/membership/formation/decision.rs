@@ -82,7 +82,12 @@ impl Round {
             }
         }
         if self.own.state == ProbedState::Disposable {
-            return Err("no cluster was found, and a disposable node forms no cluster".to_owned());
+            let mut why = "no cluster was found, and a disposable node forms no cluster".to_owned();
+            // An older release cannot read the probe of a disposable node, and so looks like any node that does not answer.
+            if self.contacts.values().any(Result::is_err) {
+                why += "; members of release 0.1.5 or older do not answer, since the setting `disposable` needs feature level 6";
+            }
+            return Err(why);
         }
         match form {
             Form::Alone => return Ok(()),

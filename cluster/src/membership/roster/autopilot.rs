@@ -178,7 +178,11 @@ async fn mark_down(replica: &Replica, dead: BTreeSet<NodeId>) {
             .await
             .is_ok()
         {
-            tracing::warn!(member = %member.name, "an unreachable member is marked as down");
+            if system.is_disposable(node) {
+                tracing::info!(member = %member.name, "an unreachable disposable member is marked as down");
+            } else {
+                tracing::warn!(member = %member.name, "an unreachable member is marked as down");
+            }
             simulation::mark!("member that the leader marked as down");
         }
     }

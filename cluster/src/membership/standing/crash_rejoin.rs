@@ -22,6 +22,7 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::replica::Replica;
+use tabularaft_engine::rpc::client::Callee;
 use tabularaft_engine::rpc::message::{Answer, Call, Electorate, Presence};
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::Position;
@@ -154,7 +155,7 @@ pub(super) async fn ask(replica: &Replica) -> Heard {
     let others = replica.peers.addresses().into_iter().filter(|known| !asked.contains(&known.node));
     let asking = others.map(|known| account(replica, known.node, known.address));
     let mut leaders = BTreeMap::new();
-    for (_, _, presence) in join_all(asking).await.into_iter().flatten() {
+    for Account { presence, .. } in join_all(asking).await.into_iter().flatten() {
         leaders.extend(presence.leader);
         heard.electorates.push(Electorate { gone: presence.electorate.gone, ..Electorate::default() });
     }
@@ -183,22 +184,37 @@ async fn ask_voters(
         let asking = to_ask.into_iter().map(|(id, address)| account(replica, id, address));
         let accounts = join_all(asking).await;
         to_ask = BTreeMap::new();
-        for (id, address, presence) in accounts.into_iter().flatten() {
+        for Account { id, address, presence, is_of_member } in accounts.into_iter().flatten() {
             let electorate = presence.electorate.clone();
             to_ask.extend(presence.leader.clone());
             to_ask.extend(electorate.sets.iter().flatten().map(|(id, address)| (*id, address.clone())));
             if !presence.crashed {
                 heard.sound.push(electorate.clone());
             }
-            heard.present.insert(id, (address, as_voter(id, presence)));
+            if is_of_member {
+                heard.present.insert(id, (address, as_voter(id, presence)));
+            }
             heard.electorates.push(electorate);
         }
     }
 }
 
-/// What the node at this address reports about itself. `None` if it knows no voters: it is still starting.
-async fn account(replica: &Replica, id: NodeId, address: String) -> Option<(NodeId, String, Presence)> {
+/// What a node at the member's address reports about itself.
+struct Account {
+    id: NodeId,
+    address: String,
+    presence: Presence,
+    /// The node has the member's id or name. Any other node may only have taken over the address.
+    is_of_member: bool,
+}
+
+/// `None` if the node knows no voters: it is still starting.
+async fn account(replica: &Replica, id: NodeId, address: String) -> Option<Account> {
+    let member = replica.peers.member(id);
     let address = replica.peers.address_of(id).unwrap_or(address);
-    let presence = replica.peers.presence_at(&address, replica.config.patience_ms(ANSWER_MS)).await?;
-    (!presence.electorate.sets.is_empty()).then_some((id, address, presence))
+    let callee = member.as_ref().map_or((&address).into(), |member| Callee::member(&member.name, &address));
+
+    let presence = replica.peers.presence_at(callee, replica.config.patience_ms(ANSWER_MS)).await?;
+    let is_of_member = member.is_some() || presence.node == id;
+    (!presence.electorate.sets.is_empty()).then_some(Account { id, address, presence, is_of_member })
 }

@@ -50,7 +50,7 @@ impl Heard {
     }
 }
 
-/// If the node that answers for a voter has another id, it has rejoined after a crash of its own, before this node
+/// If the node of a voter's name has another id, it has rejoined after a crash of its own, before this node
 /// learned of it: the voter is gone for good, with everything that it may have acknowledged.
 pub(crate) fn as_voter(voter: NodeId, answered: Presence) -> Presence {
     match answered.node == voter {

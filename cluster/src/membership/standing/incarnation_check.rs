@@ -55,8 +55,10 @@ pub(crate) async fn check(
     }
     let member = replica.store.view().system().members.get(&asking.node).cloned();
     let Some(Member { start: newest, address, .. }) = member else { return IncarnationStatus::Current };
-    if newest != asking.start && is_another_at_work(replica, asking, newest, &address).await {
-        return IncarnationStatus::Duplicate { at: address };
+    if newest != asking.start
+        && let Some(at) = another_at_work(replica, asking, newest, &address).await
+    {
+        return IncarnationStatus::Duplicate { at };
     }
     let acknowledged = replica.raft().and_then(|raft| raft.acknowledged_by(asking.node));
     if asking.is_current(newest) && last.is_none_or(|last| Some(last) >= acknowledged) {
@@ -65,8 +67,13 @@ pub(crate) async fn check(
     IncarnationStatus::Outdated { newest, term: replica.term() }
 }
 
-/// Whether another incarnation of the node answers at the address that the log has for the node.
-async fn is_another_at_work(replica: &Replica, asking: Incarnation, announced: u64, address: &str) -> bool {
+/// Where another incarnation of the node answers, if one answers for the address that the log has for the node.
+async fn another_at_work(
+    replica: &Replica,
+    asking: Incarnation,
+    announced: u64,
+    address: &str,
+) -> Option<String> {
     let asked = async {
         // The probes have a connection to a running original. A new dial could take a detour to the clone that asks.
         let connection = replica.peers.connect(address, Lane::Probes, Some(asking.node)).await.ok()?;
@@ -74,10 +81,11 @@ async fn is_another_at_work(replica: &Replica, asking: Incarnation, announced: u
         connection.start(call, Order::Any).await.ok()?.await.ok()?;
 
         // A detour may lead to a clone that waits for its rejoin, and the original must not be refused for that clone.
-        let found = connection.peer().incarnation;
-        Some(found != asking && (found.start == announced || !connection.is_detour()))
+        let (found, detour) = (connection.peer().incarnation, connection.detour_place());
+        let is_at_work = found != asking && (found.start == announced || detour.is_none());
+        is_at_work.then(|| detour.unwrap_or(address).to_owned())
     };
-    runtime::until(runtime::now() + runtime::ms(LOOK_MS), asked).await.flatten().unwrap_or(false)
+    runtime::until(runtime::now() + runtime::ms(LOOK_MS), asked).await.flatten()
 }
 
 /// Asks all members at once, before the node participates in Raft. Returns whether it may.

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File, Metadata, TryLockError};
 use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -60,10 +61,13 @@ fn deputy_for(
     }
 }
 
-/// Whether the node's files were opened to this process on a volume that is no other user's. Kubernetes does that for
-/// `fsGroup`, and the user id of a pod may change.
+/// Whether the node's files were opened to this process, in a folder that is no other user's or that belongs to a group.
+/// Kubernetes does that for `fsGroup`, and the user id of a pod may change.
 fn is_shared(folder: &Metadata, node_file: &Path) -> bool {
-    (Owner::of(folder).is_root() || Owner::of_this_process().owns(folder))
+    const SETGID_AND_GROUP_WRITES: u32 = 0o2020;
+
+    let is_of_group = folder.mode() & SETGID_AND_GROUP_WRITES == SETGID_AND_GROUP_WRITES;
+    (is_of_group || Owner::of(folder).is_root() || Owner::of_this_process().owns(folder))
         && File::options().read(true).write(true).open(node_file).is_ok()
 }
 

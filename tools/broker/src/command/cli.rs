@@ -27,9 +27,9 @@ enum Command {
         /// tools/broker/broker.toml lists every setting, and works without changes.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
-        /// The node's name, such as n1@10.0.0.1, in place of `node.name` in the settings
+        /// The node's name, in place of `node.name` in the settings
         #[arg(long, value_name = "NAME@HOST", env = "STORE_NODE_NAME")]
-        name: Option<NodeName>,
+        name: Option<String>,
         #[command(flatten)]
         pod: PodArgs,
         /// The format of the log on stderr
@@ -68,11 +68,13 @@ pub async fn main() -> ExitCode {
     if outcome.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// A flag or a variable overrides the file.
-fn settings(file: &Path, name: Option<NodeName>, pod: &PodArgs) -> Result<Config, String> {
+/// A flag or a variable overrides the file, unless its value is empty.
+fn settings(file: &Path, name: Option<String>, pod: &PodArgs) -> Result<Config, String> {
     let mut config = Config::read(file)?;
-    config.node.name = name.or(config.node.name);
-    config.node.disposable |= pod.disposable;
+    if let Some(name) = name.filter(|name| !name.is_empty()) {
+        config.node.name = Some(name.parse::<NodeName>().map_err(|error| error.to_string())?);
+    }
+    config.node.disposable = pod.is_disposable(config.node.disposable);
     pod.apply_to(&mut config.store);
     Ok(config)
 }

@@ -282,7 +282,6 @@ mod tests {
             "table set t --ttl 99999999999999999999d",
             "table set t --records-max many",
             "copy-table t --to n2@h --copy tape",
-            "node run --name n1@h --listen 127.0.0.1:0",
             "node run --name n1@h --listen 127.0.0.1:0 --data-dir d --diskless",
             "node run --name n1 --listen 127.0.0.1:0 --diskless",
             "node run --name n1@h --listen nowhere --diskless",

@@ -98,7 +98,7 @@ pub(crate) enum NodeCommand {
     /// The only member of a cluster may always stop. One of two voters is never safe to stop if it keeps its
     /// vote while it is down; run `cluster demote` first.
     AwaitSafeToStop,
-    /// Does all that should come before a planned stop, as a pod's preStop hook.
+    /// Prepares a planned stop, as a pod's preStop hook.
     ///
     /// First the node reports that it is not ready, and serves on while load balancers learn of that. Then
     /// the node drains. Finally the command waits as long as the node's stop would end a working quorum.
@@ -107,7 +107,7 @@ pub(crate) enum NodeCommand {
     /// seconds. Once all voters that run have got this command, none of them waits. After --wait-at-most, the
     /// exit code is 1, and the error names the missing voters.
     PrepareStop {
-        /// For how long the node serves on after it has reported that it is not ready
+        /// For how long the node serves on while it is not ready
         #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds_or_zero)]
         serve_for: Duration,
         /// For how long the command waits at most for the other voters

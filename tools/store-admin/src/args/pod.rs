@@ -1,7 +1,6 @@
 //! The settings in which the pods of one cluster differ. `node run` and `broker run` share these flags.
 
 use clap::Args;
-use clap::builder::BoolishValueParser;
 use tabularaft::NodeConfig;
 
 /// Flags with variables, so that all pods can share one settings file.
@@ -16,15 +15,35 @@ pub struct PodArgs {
     /// votes.
     #[arg(long = "role", value_name = "ROLES", env = "STORE_NODE_ROLES", value_delimiter = ',')]
     roles: Vec<String>,
-    /// Run as a diskless learner that the leader removes once it is down.
+    /// Run as a diskless learner that is removed once it is down.
     ///
     /// Use the flag for nodes that come and go, such as the pods of a service that scales. A disposable node
     /// never votes, and forms no cluster. Its join needs feature level 6.
-    #[arg(long, env = "STORE_NODE_DISPOSABLE", value_parser = BoolishValueParser::new())]
-    pub disposable: bool,
+    #[arg(long, value_name = "BOOL", env = "STORE_NODE_DISPOSABLE", value_parser = switch)]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    disposable: Option<Switch>,
+}
+
+/// `None` for an empty value.
+#[derive(Debug, Clone, Copy)]
+struct Switch(Option<bool>);
+
+fn switch(text: &str) -> Result<Switch, &'static str> {
+    match text.trim().to_ascii_lowercase().as_str() {
+        "" => Ok(Switch(None)),
+        "true" | "yes" | "on" | "1" => Ok(Switch(Some(true))),
+        "false" | "no" | "off" | "0" => Ok(Switch(Some(false))),
+        _ => Err("write true or false"),
+    }
 }
 
 impl PodArgs {
+    /// Whether the node is disposable, if its settings file says `in_file`.
+    #[must_use]
+    pub fn is_disposable(&self, in_file: bool) -> bool {
+        self.disposable.and_then(|switch| switch.0).unwrap_or(in_file)
+    }
+
     /// Overrides the settings. An empty value counts as absent, as the variable for a label that a pod lacks is empty.
     pub fn apply_to(&self, config: &mut NodeConfig) {
         if let Some(zone) = self.zone.as_ref().filter(|zone| !zone.is_empty()) {

@@ -62,7 +62,7 @@ fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
         config,
         clients_max: flags.clients_max.or(clients_max),
         keep_discarded_days: flags.keep_discarded_days.or(keep_discarded_days),
-        disposable: disposable || flags.pod.disposable,
+        disposable: flags.pod.is_disposable(disposable),
         backup,
     })
 }

@@ -27,12 +27,27 @@ fn a_flag_overrides_a_variable_and_a_variable_that_is_not_empty_overrides_the_fi
 }
 
 #[test]
+fn a_node_without_a_choice_of_storage_is_refused() {
+    let output = NodeProcess::new(0).admin("node run --name n1@h --listen 127.0.0.1:0");
+
+    assert_eq!(output.status.code(), Some(2));
+    assert_says(&String::from_utf8_lossy(&output.stderr), &["--data-dir", "--diskless", "--disposable"]);
+}
+
+#[test]
 fn a_disposable_node_refuses_a_data_directory() {
     let mut node = NodeProcess::new(0);
     node.start_with(&[], "disposable = true");
 
     assert_says(&node.await_exit(2), &["keeps nothing on disk", "--data-dir"]);
-    assert!(!node.data_dir.exists());
+    assert!(!node.data_dir.try_exists().unwrap());
+
+    for (variable, file) in [("false", "disposable = true"), ("", "")] {
+        node.runner = vec!["env".into(), format!("STORE_NODE_DISPOSABLE={variable}")];
+        node.start_with(&[], file);
+        node.await_line("ready name=");
+        node.stop();
+    }
 }
 
 #[test]
@@ -47,7 +62,7 @@ fn a_disposable_member_gets_no_vote_and_is_removed_after_a_stop_or_a_kill() {
     assert_says(&nodes[0].refused("cluster promote n1@fleet"), &["disposable"]);
 
     nodes[1].done("node prepare-stop --serve-for 0");
-    assert_says(&nodes[1].done("cluster status"), &["ready no"]);
+    assert_says(&nodes[1].done("cluster status"), &["n1@fleet: it is drained"]);
     nodes[1].stop();
     nodes[2].kill();
     nodes[0].await_json("cluster members", |all: &Membership| all.members.len() == 1);

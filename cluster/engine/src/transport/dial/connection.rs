@@ -314,9 +314,9 @@ impl Connection {
         self.link.peer.feature_level
     }
 
-    /// Whether the peer was reached at the place of its last sighting. Such a peer may be the clone of a member.
-    pub fn is_detour(&self) -> bool {
-        self.detour().get().is_some()
+    /// Where the peer was reached, if that is the place of its last sighting. Such a peer may be the clone of a member.
+    pub fn detour_place(&self) -> Option<&str> {
+        self.detour().get().map(|detour| detour.place.as_str())
     }
 
     pub(super) fn detour(&self) -> &OnceLock<DetourTaken> {

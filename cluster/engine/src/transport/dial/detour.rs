@@ -59,7 +59,7 @@ fn is_astray(addr: &str, outcome: &Outcome) -> bool {
 
 /// How a connection has reached its peer beside the peer's name.
 pub(super) struct DetourTaken {
-    place: String,
+    pub(super) place: String,
     at: Instant,
 }
 

@@ -103,9 +103,9 @@ async fn another_node_at_a_known_address_is_noticed() {
     // A wrong node is not a transient error, so the pause after it is reported and not waited for.
     let error = new.unwrap_err();
     assert!(matches!(error, ConnectError::BackingOff { .. }), "{error}");
+    call(&old, "x").await.unwrap();
     pool.close_all().await;
     assert_eq!(pool.get(&server.addr, Lane::Calls, Some(3)).await.unwrap().peer().node_id, 3);
-    call(&old, "x").await.unwrap();
 }
 
 #[tokio::test]

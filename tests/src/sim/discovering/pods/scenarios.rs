@@ -7,7 +7,7 @@ use tabularaft::store::feature_level::FORMER_STARTS;
 use tabularaft::{MembershipError, Node};
 
 use super::checks::is_ready;
-use super::platform::{CACHED_MS, EDGES, Platform, VOTERS, host_name};
+use super::platform::{CACHED_MS, EDGES, Platform, host_name};
 use super::{BUGS, run_with};
 use crate::sim::discovering::harness::Fleet;
 use crate::sim::disk::DiskCopy;
@@ -174,4 +174,48 @@ fn a_node_that_prepares_its_stop_is_not_ready_and_serves_on_before_its_hooks_run
 
     fleet.until("the hook has ended", |_| hook.is_finished());
     assert_eq!(logs[1].take(), "stop Drain, prepare Drain");
+}
+
+#[test]
+fn a_crashed_voter_does_not_take_another_node_at_the_address_of_an_absent_voter_for_that_voter() {
+    let mut platform = formed(0);
+    let address = platform.delete(2);
+    platform.start_edge(EDGES.start, address);
+    platform.fleet.until("the new pod is ready", |fleet| is_ready(fleet, EDGES.start));
+    // Each voter takes part in Raft again only with all voters, or through a majority that has not crashed.
+    platform.fleet.world.machine(0).lose_power();
+    platform.delete(0);
+    platform.start_voter(0, 0);
+
+    platform.fleet.pass(10_000);
+    assert!(!is_ready(&platform.fleet, 0) && !is_ready(&platform.fleet, 1));
+
+    platform.start_voter(2, 0);
+    platform.await_members().unwrap();
+}
+
+#[test]
+fn a_disposable_node_does_not_replace_a_stopped_voter_of_its_name() {
+    let mut platform = formed(0);
+    let (name, id) = (platform.fleet.world.machine(ORIGINAL).name.clone(), id_of(&platform, ORIGINAL));
+    platform.stop(ORIGINAL).unwrap();
+
+    platform.fleet.world.machine(CLONE).name = name;
+    platform.place(CLONE, None);
+    platform.fleet.start_with(CLONE, |builder| builder.disposable());
+    platform.fleet.pass(8_000);
+
+    assert!(!is_ready(&platform.fleet, CLONE));
+    assert_eq!(id_of(&platform, ORIGINAL), id);
+}
+
+#[test]
+fn a_voter_whose_wait_has_failed_does_not_let_the_last_other_voter_stop() {
+    let mut platform = formed(0);
+    platform.stop(2).unwrap();
+    let prepare = async |node: Node| node.prepare_stop(Duration::ZERO, Duration::from_secs(2)).await;
+
+    for host in [0, 1] {
+        assert!(platform.fleet.run(host, prepare).is_err(), "the voter on machine {host} may stop");
+    }
 }

@@ -137,7 +137,7 @@ fn an_identity_of_a_newer_format_is_named() {
     fs::write(temp.path().join("identity"), text).unwrap();
     assert!(matches!(
         Identity::load(temp.path()),
-        Err(IdentityError::File(SmallFileError::NewerFormat { found: 7, newest: 5, .. }))
+        Err(IdentityError::File(SmallFileError::NewerFormat { found: 7, newest: 6, .. }))
     ));
 }
 
