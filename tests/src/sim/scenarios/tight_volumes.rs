@@ -169,10 +169,16 @@ fn a_holder_whose_disk_fails_counts_as_down_unless_a_majority_needs_it() {
     let mut world = filled(3, &[70_000]);
     set_disc(&mut world, |world| world.machine(2).disk.set_full(true)).unwrap();
 
-    let mut world = filled(3, &[70_000]);
-    let failure = set_disc(&mut world, |world| {
-        world.machine(2).kill();
-        world.machine(1).disk.set_full(true);
-    });
+    // The leader confirms a change of the schema in a round after the apply. Without a majority for that round, the outcome is unknown.
+    let with_kill_after = |ms| {
+        set_disc(&mut filled(3, &[70_000]), |world| {
+            world.machine(1).disk.set_full(true);
+            world.wait(ms, |_| false);
+            world.machine(2).kill();
+        })
+    };
+    let is_known =
+        |outcome: &Result<(), String>| !outcome.as_ref().is_err_and(|why| why.contains("is unknown"));
+    let failure = (0..10).map(with_kill_after).find(is_known).unwrap();
     assert!(failure.as_ref().unwrap_err().contains("was changed, but no majority"), "{failure:?}");
 }

@@ -206,6 +206,10 @@ fn a_disposable_node_does_not_replace_a_stopped_voter_of_its_name() {
     platform.fleet.pass(8_000);
 
     assert!(!is_ready(&platform.fleet, CLONE));
+
+    platform.delete(CLONE);
+    platform.start_voter(ORIGINAL, 0);
+    platform.await_members().unwrap();
     assert_eq!(id_of(&platform, ORIGINAL), id);
 }
 
