@@ -67,7 +67,10 @@ impl Broker {
 
     /// As [`Broker::why_not_ready`], in the store's words if the store has a problem.
     pub(crate) fn explain_not_ready(&self) -> Option<String> {
-        let reason = self.why_not_ready()?;
+        // Before a planned stop, load balancers must learn of the drain while the broker still takes clients.
+        let Some(reason) = self.why_not_ready() else {
+            return self.node.health().checks.into_iter().find(|check| check.name == "serving")?.problem;
+        };
         let of_store = || self.node.health().checks.into_iter().find_map(|check| check.problem);
         Some(
             self.obstacle().map(|it| it.text()).or_else(of_store).unwrap_or_else(|| reason.text().to_owned()),

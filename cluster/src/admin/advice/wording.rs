@@ -115,13 +115,7 @@ impl RollCall<'_> {
             Step::Start(node) => ("start", self.start_text(*node, name)),
             Step::Stop(_) => ("stop", format!("stop {name}")),
             Step::Recover(node) => ("recover", self.recover_text(*node, name)),
-            Step::Found(_) => (
-                "found",
-                format!(
-                    "move the data directory of {name} aside if it has one, and start {name} without --join; if {name} has a \
-                     discovery, then run `store-admin cluster form` there; the new cluster has no access tokens, and no records in tables with local content"
-                ),
-            ),
+            Step::Found(node) => ("found", self.found_text(*node, name)),
             Step::Restore { only_if_empty, live_records, .. } => {
                 restore_text(name, *only_if_empty, *live_records)
             }
@@ -186,6 +180,21 @@ impl RollCall<'_> {
     fn room_text(&self, node: NodeId, name: &str) -> String {
         let first = self.report(node).and_then(|report| report.room_warnings().next());
         format!("free space on the volume of {name}, which then continues by itself: {}", joined(first, ""))
+    }
+
+    fn found_text(&self, node: NodeId, name: &str) -> String {
+        let start = match self.replica.is_disposable(node) {
+            true => format!(
+                "start {name} with a new data directory, and without --join and the setting `disposable`"
+            ),
+            false => format!(
+                "move the data directory of {name} aside if it has one, and start {name} without --join"
+            ),
+        };
+        format!(
+            "{start}; if {name} has a discovery, then run `store-admin cluster form` there; the new cluster has no access \
+             tokens, and no records in tables with local content"
+        )
     }
 
     fn recover_text(&self, node: NodeId, name: &str) -> String {

@@ -199,6 +199,11 @@ pub(super) fn vote_facts(
 pub(super) fn refused(replica: &Replica, going: NodeId, refusal: &Refusal) -> RaftError {
     let name = replica.name_of(going);
     RaftError::Failed(match refusal {
+        Refusal::Running if replica.is_disposable(going) => {
+            format!(
+                "{name} is running: stop {name}, which ends a disposable membership; to remove it anyway, use --live"
+            )
+        }
         Refusal::Running => format!(
             "{name} is running: `store-admin cluster leave` at {name} removes it gracefully; to remove it anyway, \
              use --live"

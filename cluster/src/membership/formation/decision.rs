@@ -28,6 +28,8 @@ pub(super) struct Known {
     /// Whether its last round found it listed first.
     pub(super) is_first_seed: bool,
     pub(super) has_met_cluster: bool,
+    /// Whether a node could not read a probe of the present round, as an older release cannot read a disposable node's.
+    pub(super) was_not_understood: bool,
 }
 
 impl Round {
@@ -82,12 +84,12 @@ impl Round {
             }
         }
         if self.own.state == ProbedState::Disposable {
-            let mut why = "no cluster was found, and a disposable node forms no cluster".to_owned();
-            // An older release cannot read the probe of a disposable node, and so looks like any node that does not answer.
-            if self.contacts.values().any(Result::is_err) {
-                why += "; members of release 0.1.5 or older do not answer, since the setting `disposable` needs feature level 6";
+            return Err(match known.was_not_understood {
+                true => "the setting `disposable` needs feature level 6, and a node of an older release has answered: upgrade \
+                         all members, then run `store-admin cluster upgrade`",
+                false => "no cluster was found, and a disposable node forms no cluster",
             }
-            return Err(why);
+            .to_owned());
         }
         match form {
             Form::Alone => return Ok(()),

@@ -11,10 +11,10 @@ use tabularaft_engine::rpc::client::Peers;
 use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
-use tabularaft_engine::transport::{Hello, Lane, check_address};
+use tabularaft_engine::transport::{Hello, Lane, Sightings, check_address};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
-use tabularaft_store::SystemState;
+use tabularaft_store::{MemberStatus, SystemState};
 
 use super::decision::{Contact, Known, Round, ordinal};
 use super::state::{KNOWN_MAX, OtherClusterWarning};
@@ -32,10 +32,24 @@ const LISTED_MAX: usize = 64;
 /// then looks at the noted nodes. So of two nodes that are about to form, at least one notices the other.
 pub(crate) fn answer(node: &NodeShared, theirs: &NodeProbe) -> Answer {
     let is_news = note(node, theirs) || matches!(theirs.state, ProbedState::Member { .. });
-    if is_news && node.storage.identity().is_none() {
+    if (is_news && node.storage.identity().is_none()) || may_have_moved(node, theirs) {
         node.membership.formation.wake.notify_one();
     }
     Answer::FindCluster(Box::new(describe(node)))
+}
+
+/// Whether the prober is a member that runs, but counts as away. The discovery may know where that member is now.
+fn may_have_moved(node: &NodeShared, theirs: &NodeProbe) -> bool {
+    let ProbedState::Member { cluster_id, incarnation, .. } = theirs.state else { return false };
+    let Some(replica) = node.replica().filter(|replica| replica.peers.cluster_id() == Some(cluster_id))
+    else {
+        return false;
+    };
+
+    let status = replica.store.view().system().members.get(&incarnation.node).map(|member| member.status);
+    let has_stopped = matches!(status, Some(MemberStatus::Down | MemberStatus::ReadyForShutdown));
+    Sightings::concern(&theirs.address)
+        && (has_stopped || node.membership.reachability.is_unreachable(incarnation.node))
 }
 
 /// Probes the listed addresses, and those of all known nodes.
@@ -48,8 +62,9 @@ pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
     addresses.extend(node.membership.formation.known.lock().nodes.values().cloned());
     node.membership.formation.status.send_modify(|status| status.probes += addresses.len() as u64);
     node.membership.formation.known.lock().lower_candidate = None;
+    node.membership.formation.known.lock().was_not_understood = false;
     let (own, peers) = (describe(node), node.peers_without_id(None));
-    let probes: Vec<_> = addresses.iter().map(|address| contact(&peers, &own, address)).collect();
+    let probes: Vec<_> = addresses.iter().map(|address| contact(node, &peers, &own, address)).collect();
     let contacts = join_all(probes).await;
     let round = Round { own, listed, contacts: addresses.into_iter().zip(contacts).lean_collect() };
     node.membership.formation.known.lock().is_first_seed = round.is_first_seed();
@@ -68,7 +83,7 @@ fn shortened(address: &str) -> String {
     address.escape_default().take(300).collect()
 }
 
-async fn contact(peers: &Peers, own: &NodeProbe, address: &str) -> Contact {
+async fn contact(node: &NodeShared, peers: &Peers, own: &NodeProbe, address: &str) -> Contact {
     check_address(address)?;
     // Behind a NAT a node may not reach its own address.
     if address == own.address {
@@ -76,7 +91,10 @@ async fn contact(peers: &Peers, own: &NodeProbe, address: &str) -> Contact {
     }
     match peers.call_within(address, &Call::FindCluster(Box::new(own.clone())), ANSWER_MS).await {
         Ok(Answer::FindCluster(theirs)) => Ok(*theirs),
-        Ok(_) => Err("it does not understand the probe; does it run another version?".to_owned()),
+        Ok(_) => {
+            node.membership.formation.known.lock().was_not_understood = true;
+            Err("it does not understand the probe; does it run another version?".to_owned())
+        }
         Err(error) => Err(error.to_string()),
     }
 }

@@ -1,4 +1,4 @@
-//! Reaches a member whose host name leads nowhere or to another node, at the place where the member was last seen.
+//! Reaches a member whose host name leads nowhere or to another node, at the places where the member was last seen.
 //!
 //! The name comes first, because the clone of a member's volume may advertise the name of its original. A detour is
 //! provisional for the same reason: the original may return.
@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use super::connection::resolve;
-use super::sightings::has_host_name;
+use super::sightings::{Places, has_host_name};
 use crate::base::runtime;
 use crate::base::simulation::{self, Mutation};
 use crate::transport::{ConnectError, Connection, Hello, Lane, Refusal, TransportConfig};
@@ -41,8 +41,8 @@ pub(super) async fn open(addr: &str, hello: &Hello, config: &TransportConfig) ->
         return outcome;
     }
 
-    let place = config.sightings.of(addr);
-    runtime::within(LAST_CHANCE, detour.try_at(place.as_ref())).await.flatten().map_or(outcome, Ok)
+    let places = config.sightings.of(addr);
+    runtime::within(LAST_CHANCE, detour.try_all(places.as_ref())).await.flatten().map_or(outcome, Ok)
 }
 
 /// Whether the name has led nowhere, or to a node that may be another one.
@@ -60,6 +60,8 @@ fn is_astray(addr: &str, outcome: &Outcome) -> bool {
 /// How a connection has reached its peer beside the peer's name.
 pub(super) struct DetourTaken {
     pub(super) place: String,
+    /// The sightings at that time. A later sighting may be that of the returning original.
+    known: Places,
     at: Instant,
 }
 
@@ -67,7 +69,7 @@ impl DetourTaken {
     /// Whether further callers may use the connection. Calls keep their order only within one connection, so their detours last.
     pub(super) fn holds(&self, addr: &str, lane: Lane, config: &TransportConfig) -> bool {
         let is_recent = matches!(lane, Lane::Calls | Lane::Services) || runtime::now() < self.at + LIFETIME;
-        is_recent && config.sightings.of(addr).as_ref() == Some(&self.place)
+        is_recent && config.sightings.of(addr).as_ref() == Some(&self.known)
     }
 }
 
@@ -85,17 +87,30 @@ impl Detour<'_> {
 
         let sightings = &self.config.sightings;
         loop {
-            let place = sightings.of(self.addr);
+            let places = sightings.of(self.addr);
             tokio::select! {
                 // As above.
                 biased;
-                Some(connection) = self.try_at(place.as_ref()) => return connection,
-                () = sightings.until_other_than(self.addr, place.as_ref()) => {}
+                Some(connection) = self.try_all(places.as_ref()) => return connection,
+                () = sightings.until_other_than(self.addr, places.as_ref()) => {}
             }
         }
     }
 
-    async fn try_at(&self, place: Option<&String>) -> Option<Connection> {
+    /// Dials both places at once, since the dial of an outdated place may hang.
+    async fn try_all(&self, places: Option<&Places>) -> Option<Connection> {
+        let known = places?;
+        let discovered = known.discovered.as_ref().filter(|_| known.discovered != known.connected_from);
+        tokio::select! {
+            // As above.
+            biased;
+            Some(connection) = self.try_at(known.connected_from.as_ref(), known) => Some(connection),
+            Some(connection) = self.try_at(discovered, known) => Some(connection),
+            else => None,
+        }
+    }
+
+    async fn try_at(&self, place: Option<&String>, known: &Places) -> Option<Connection> {
         let place = place?;
         let mut targets = resolve(place, self.config).await.ok()?;
         targets.retain(|target| !self.targets_of_name.contains(target));
@@ -108,7 +123,8 @@ impl Detour<'_> {
         let is_member = connection.peer().advertise == self.addr && connection.peer().node_id != 0;
         is_member.then(|| {
             simulation::mark!("member that was reached beside its name");
-            connection.detour().get_or_init(|| DetourTaken { place: place.clone(), at: runtime::now() });
+            let taken = || DetourTaken { place: place.clone(), known: known.clone(), at: runtime::now() };
+            connection.detour().get_or_init(taken);
             connection
         })
     }

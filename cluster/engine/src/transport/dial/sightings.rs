@@ -10,42 +10,62 @@ use crate::transport::split_address;
 
 const SIGHTINGS_MAX: usize = 1_024;
 
-/// For each advertised `HOST:PORT`, another address at which its member may answer. Nothing of this is stored.
+/// For each advertised `HOST:PORT`, other addresses at which its member may answer. Nothing of this is stored.
 #[derive(Default)]
-pub struct Sightings(watch::Sender<LiteMap<String, String>>);
+pub struct Sightings(watch::Sender<LiteMap<String, Places>>);
+
+/// Neither place replaces the other: a connection may leave from an address at which nobody listens, and a discovery may lag.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Places {
+    pub(super) discovered: Option<String>,
+    pub(super) connected_from: Option<String>,
+}
 
 impl Sightings {
+    /// Whether a member that advertises this address is ever looked for elsewhere.
+    pub fn concern(advertised: &str) -> bool {
+        has_host_name(advertised)
+    }
+
     /// The member that advertises this address has answered at `place`.
     pub fn note(&self, advertised: &str, place: &str) {
-        if advertised == place || !has_host_name(advertised) {
-            return;
-        }
-
-        self.0.send_if_modified(|places| {
-            if places.len() >= SIGHTINGS_MAX
-                && !places.contains_key(advertised)
-                && let Some(first) = places.first().map(|(name, _)| name.clone())
-            {
-                places.remove(&first);
-            }
-            places.insert(advertised.to_owned(), place.to_owned()).as_deref() != Some(place)
-        });
+        self.note_in(advertised, place, |places| &mut places.discovered);
     }
 
     /// The member that advertises this address has connected from `ip`.
     pub fn note_connection(&self, advertised: &str, ip: IpAddr) {
         if let Ok((_, port)) = split_address(advertised) {
-            self.note(advertised, &SocketAddr::new(ip.to_canonical(), port).to_string());
+            let place = SocketAddr::new(ip.to_canonical(), port).to_string();
+            self.note_in(advertised, &place, |places| &mut places.connected_from);
         }
     }
 
-    pub(super) fn of(&self, advertised: &str) -> Option<String> {
+    fn note_in(&self, advertised: &str, place: &str, slot: fn(&mut Places) -> &mut Option<String>) {
+        if advertised == place || !has_host_name(advertised) {
+            return;
+        }
+
+        self.0.send_if_modified(|all| {
+            let mut places = all.remove(advertised).unwrap_or_default();
+            if all.len() >= SIGHTINGS_MAX
+                && let Some(first) = all.first().map(|(name, _)| name.clone())
+            {
+                all.remove(&first);
+            }
+
+            let is_news = slot(&mut places).replace(place.to_owned()).as_deref() != Some(place);
+            all.insert(advertised.to_owned(), places);
+            is_news
+        });
+    }
+
+    pub(super) fn of(&self, advertised: &str) -> Option<Places> {
         self.0.borrow().get(advertised).cloned()
     }
 
-    /// Waits until the member is seen at another place than the `known` place.
-    pub(super) async fn until_other_than(&self, advertised: &str, known: Option<&String>) {
-        let _ = self.0.subscribe().wait_for(|places| places.get(advertised) != known).await;
+    /// Waits until the member is seen at another place than the `known` places.
+    pub(super) async fn until_other_than(&self, advertised: &str, known: Option<&Places>) {
+        let _ = self.0.subscribe().wait_for(|all| all.get(advertised) != known).await;
     }
 }
 
@@ -59,11 +79,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_last_place_of_a_host_name_is_kept() {
+    fn the_last_place_of_each_kind_is_kept_for_a_host_name() {
         let sightings = Sightings::default();
+        sightings.note("a.test:7100", "10.0.0.9:7200");
         sightings.note("a.test:7100", "10.0.0.1:7200");
         sightings.note_connection("a.test:7100", "::ffff:10.0.0.2".parse().unwrap());
-        assert_eq!(sightings.of("a.test:7100").as_deref(), Some("10.0.0.2:7100"));
+        let Places { discovered, connected_from } = sightings.of("a.test:7100").unwrap();
+        assert_eq!([discovered.unwrap(), connected_from.unwrap()], ["10.0.0.1:7200", "10.0.0.2:7100"]);
 
         sightings.note("10.0.0.3:7100", "10.0.0.4:7100");
         assert_eq!(sightings.of("10.0.0.3:7100"), None);

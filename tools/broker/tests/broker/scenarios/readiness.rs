@@ -27,6 +27,21 @@ async fn assert_serves(broker: &Broker, other: &Broker) {
 }
 
 #[tokio::test]
+async fn a_broker_that_prepares_its_stop_is_not_ready_while_it_still_takes_clients() {
+    let broker = Broker::start("").await;
+    let probing = async {
+        broker.until("it is not ready", async || broker.readyz().await == Some(503)).await;
+        broker.client("late").await.publish(message("news", AtLeastOnce, "still served")).await;
+    };
+
+    tokio::select! {
+        biased;
+        _ = ctl(&broker, "store node prepare-stop --serve-for 600") => panic!("the command has ended"),
+        () = probing => {}
+    }
+}
+
+#[tokio::test]
 async fn a_broker_that_has_left_takes_no_clients_after_a_restart_until_it_joins() {
     let mut cluster = Cluster::start(SERVE_LOCAL).await;
     ctl(&cluster[2], "cluster leave").await.done();
