@@ -3,11 +3,12 @@
 import ssl
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 
 from paho.mqtt.client import Client, MQTTMessage
 from paho.mqtt.enums import CallbackAPIVersion
 
+from .background import repeating
 from .checks import PATIENCE_S, require
 
 USER = "device"
@@ -54,22 +55,12 @@ class Device:
         self._client.subscribe(TOPIC, qos=1)
         require(is_granted.wait(PATIENCE_S), f"{self.name} gets no SUBACK")
 
-    @contextmanager
-    def publishing(self) -> Iterator[None]:
-        must_stop = threading.Event()
-
+    def publishing(self) -> AbstractContextManager[None]:
         def publish() -> None:
-            while not must_stop.wait(PAUSE_S):
-                text = f"{self.name} {len(self._published)}"
-                self._published[self._client.publish(TOPIC, text, qos=1).mid] = text
+            text = f"{self.name} {len(self._published)}"
+            self._published[self._client.publish(TOPIC, text, qos=1).mid] = text
 
-        publisher = threading.Thread(target=publish)
-        publisher.start()
-        try:
-            yield
-        finally:
-            must_stop.set()
-            publisher.join()
+        return repeating(publish, PAUSE_S)
 
     def acknowledged(self) -> set[str]:
         return {text for packet_id, text in self._published.copy().items() if packet_id in self._acknowledged_ids}

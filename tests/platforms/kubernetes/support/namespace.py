@@ -1,11 +1,11 @@
 """Gives a scenario a Kubernetes namespace and a folder, and frees the machines afterwards."""
 
 import shutil
-import threading
 from collections.abc import Iterator
-from contextlib import chdir, contextmanager, suppress
+from contextlib import AbstractContextManager, chdir, contextmanager, suppress
 
 from . import faults
+from .background import repeating
 from .checks import Failure, eventually, require
 from .pods import pods
 from .shell import folder, sh
@@ -68,23 +68,14 @@ def _end_all_pods() -> None:
     eventually(none_is_left)
 
 
-@contextmanager
-def _keeping_logs() -> Iterator[None]:
+def _keeping_logs() -> AbstractContextManager[None]:
     """The kubelet deletes a log with its pod, so each log gets a second link."""
     work = folder("WORK")
-    has_ended = threading.Event()
 
     def link_logs() -> None:
-        while not has_ended.wait(1):
-            with suppress(FileNotFoundError):
-                for log in work.glob("machine*/log/pods/*/*/*.log"):
-                    with suppress(FileExistsError):
-                        (work / "logs" / f"{log.parent.parent.name}_{log.name}").hardlink_to(log)
+        with suppress(FileNotFoundError):
+            for log in work.glob("machine*/log/pods/*/*/*.log"):
+                with suppress(FileExistsError):
+                    (work / "logs" / f"{log.parent.parent.name}_{log.name}").hardlink_to(log)
 
-    linker = threading.Thread(target=link_logs)
-    linker.start()
-    try:
-        yield
-    finally:
-        has_ended.set()
-        linker.join()
+    return repeating(link_logs, pause_s=1)
