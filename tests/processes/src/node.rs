@@ -28,6 +28,8 @@ pub struct NodeProcess {
     pub flags: Vec<String>,
     /// The text of its `--config` file.
     pub config: String,
+    /// The environment variables of `node run`, as names and values.
+    pub variables: Vec<(&'static str, String)>,
     /// What runs a program on its machine; see [`Machines::runner`](crate::network::namespaces::Machines::runner).
     pub runner: Vec<String>,
     /// The secret of its cluster.
@@ -59,6 +61,7 @@ impl NodeProcess {
             address: port.address().to_string(),
             flags: Vec::new(),
             config: String::new(),
+            variables: Vec::new(),
             runner: Vec::new(),
             secret_file: None,
             program: program.to_owned(),
@@ -116,6 +119,7 @@ impl NodeProcess {
         command
             .env_remove("STORE_NODE")
             .args(&self.flags)
+            .envs(self.variables.iter().cloned())
             .envs(self.has_trial_level.then_some(("TABULARAFT_TRIAL_LEVEL", "1")));
         let process = OwnedChild::spawn(&mut command);
         self.process = Some(process.expect("the program starts"));

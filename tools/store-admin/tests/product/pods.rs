@@ -13,8 +13,7 @@ fn a_flag_overrides_a_variable_and_a_variable_that_is_not_empty_overrides_the_fi
         (["east", "api"], &["--zone=west", "--role=cache"], "west", &["cache"]),
     ] {
         let [zones, role_list] = variables;
-        node.runner =
-            vec!["env".into(), format!("STORE_NODE_ZONE={zones}"), format!("STORE_NODE_ROLES={role_list}")];
+        node.variables = vec![("STORE_NODE_ZONE", zones.into()), ("STORE_NODE_ROLES", role_list.into())];
         node.start_with(flags, file);
 
         let has_settings = |all: &Membership| {
@@ -43,7 +42,7 @@ fn a_disposable_node_refuses_a_data_directory() {
     assert!(!node.data_dir.try_exists().unwrap());
 
     for (variable, file) in [("false", "disposable = true"), ("", "")] {
-        node.runner = vec!["env".into(), format!("STORE_NODE_DISPOSABLE={variable}")];
+        node.variables = vec![("STORE_NODE_DISPOSABLE", variable.into())];
         node.start_with(&[], file);
         node.await_line("ready name=");
         node.stop();
