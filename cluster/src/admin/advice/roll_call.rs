@@ -128,6 +128,12 @@ impl<'a> RollCall<'a> {
 
     pub(in crate::admin) fn facts(&self) -> ClusterFacts {
         let electorate = self.replica.electorate();
+
+        // Only the member that a joiner has asked knows that the joiner has lost its id.
+        let reported =
+            self.reports.iter().flat_map(|report| &report.standing).flat_map(|it| &it.lost_members);
+        let without_data: BTreeSet<_> = electorate.gone.iter().chain(reported).copied().lean_collect();
+
         let members = self.view.system().members.iter();
         let mut facts = ClusterFacts {
             asked: self.replica.node(),
@@ -135,9 +141,7 @@ impl<'a> RollCall<'a> {
             leader: None,
             voters: Voters::of_addresses(&electorate.sets),
             voters_max: self.replica.config.voters_max as usize,
-            members: members
-                .map(|(node, member)| self.member_facts(*node, member, &electorate.gone))
-                .collect(),
+            members: members.map(|(node, member)| self.member_facts(*node, member, &without_data)).collect(),
             tables: LiteMap::new(),
             has_waiting_table: false,
             stays_leaderless: false,

@@ -57,6 +57,8 @@ pub(crate) struct AdviceReport {
     pub(crate) saving_tables: Vec<TableId>,
     /// Whether its log has waited for the disk for an election timeout. Such a disk may count as hung in a moment.
     pub(crate) awaits_disk: bool,
+    /// The members that have asked this member for a join without their data. Since release 0.1.6.
+    pub(crate) lost_members: BTreeSet<NodeId>,
 }
 
 /// The report of this node, and its last error.
@@ -117,6 +119,7 @@ pub(super) fn advice_report(
         fails_to_rejoin: rejoin_error.is_some(),
         refuses_disc_writes: replica
             .is_some_and(|replica| replica.is_leading() && replica.voter_space.lock().is_nearly_full),
+        lost_members: replica.map(|replica| replica.electorate().gone).unwrap_or_default(),
         knows_of_disk: replica.is_some_and(|replica| replica.member_disks.knows_of_disk()),
     };
     (

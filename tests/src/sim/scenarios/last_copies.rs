@@ -236,10 +236,17 @@ fn beside_an_outdated_holder_either_voter_comes_back_after_a_crash_of_its_machin
 /// A voter that has lost its data needs a commit to rejoin, and the holder takes no entries.
 #[test]
 fn beside_an_outdated_holder_the_advised_recovery_from_a_lost_voter_keeps_the_copy() {
+    // Only the member through which the voter rejoins learns of the loss.
+    for peer in [0, HOLDER] {
+        recover_from_lost_voter_that_rejoins_through(peer);
+    }
+}
+
+fn recover_from_lost_voter_that_rejoins_through(peer: Host) {
     let mut world = cluster_with_outdated_holder();
     world.machine(1).kill();
     world.machine(1).disk.wipe();
-    world.start(1, Some(0));
+    world.start(1, Some(peer));
     world.wait(10_000, |_| false);
 
     let step = next_step(&mut world, 0);
