@@ -14,7 +14,7 @@ pub(super) struct CommitLag {
     /// An append on a slow link carries an older position than the heartbeats that have overtaken it.
     highest: Option<Position>,
     /// Oldest first.
-    heard: VecDeque<(Instant, Option<Position>)>,
+    heard: VecDeque<(Instant, Position)>,
 }
 
 impl CommitLag {
@@ -23,18 +23,26 @@ impl CommitLag {
     }
 
     pub(super) fn note(&mut self, now: Instant, committed: Position) {
-        self.highest = self.highest.max(Some(committed));
+        let highest = *self.highest.insert(committed.max(self.highest.unwrap_or(committed)));
         if self.heard.back().is_none_or(|(at, _)| now >= *at + self.window / SAMPLES) {
             self.heard.retain(|(at, _)| now < *at + self.window);
-            self.heard.push_back((now, self.highest));
+            self.heard.push_back((now, highest));
         }
     }
 
     /// Whether the node has reached none of the positions that it has heard within the window. So after a long
     /// absence it is behind at once, and not only a window later.
     pub(super) fn is_behind(&self, now: Instant, applied: Option<Position>) -> bool {
-        let oldest = self.heard.iter().find(|(at, _)| now < *at + self.window);
-        oldest.is_some_and(|(_, committed)| applied < *committed)
+        self.oldest_heard(now).is_some_and(|committed| applied < Some(committed))
+    }
+
+    /// A new leader names no commit position until its first entry is committed.
+    pub(super) fn has_heard(&self, now: Instant) -> bool {
+        self.oldest_heard(now).is_some()
+    }
+
+    fn oldest_heard(&self, now: Instant) -> Option<Position> {
+        self.heard.iter().find(|(at, _)| now < *at + self.window).map(|(_, committed)| *committed)
     }
 }
 
@@ -55,7 +63,9 @@ mod tests {
             assert_eq!(lag.is_behind(now, Some(at(second.saturating_sub(10)))), second >= 10);
         }
         let back = began + ms(100_000);
+        assert!(!lag.has_heard(back));
         lag.note(back, at(100));
+        assert!(lag.has_heard(back));
         assert!(lag.is_behind(back, Some(at(99))));
     }
 }

@@ -260,6 +260,11 @@ impl RaftHandle {
         self.lag.lock().is_behind(runtime::now(), applied)
     }
 
+    /// Whether a leader has lately said what is committed. Otherwise this node cannot tell whether it is behind.
+    pub fn has_heard_commit(&self) -> bool {
+        self.lag.lock().has_heard(runtime::now())
+    }
+
     pub fn membership(&self) -> MembershipView {
         let metrics = self.metrics.borrow_watched();
         let membership = metrics.membership_config.membership();

@@ -71,6 +71,7 @@ fn of_replica(node: &NodeShared, replica: &Replica) -> ReplicaFacts {
         is_announced: replica.own_member(&view).is_some(),
         stall: replica.raft().and_then(|raft| raft.stalls.longest()),
         has_no_room_for_snapshot: replica.raft().is_some_and(|raft| raft.why_no_snapshot().is_some()),
+        has_heard_commit: replica.raft().is_some_and(|raft| raft.has_heard_commit()),
         is_behind: replica.raft().is_some_and(|raft| raft.is_behind(view.applied())),
     }
 }

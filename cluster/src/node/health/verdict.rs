@@ -38,6 +38,8 @@ pub(super) struct ReplicaFacts {
     pub(super) is_leading: bool,
     /// It has applied the entry that announces this incarnation, and so all that was committed before its start.
     pub(super) is_announced: bool,
+    /// A leader has lately said what is committed.
+    pub(super) has_heard_commit: bool,
     pub(super) is_behind: bool,
     pub(super) has_no_room_for_snapshot: bool,
     pub(super) stall: Option<Stall>,
@@ -137,7 +139,8 @@ fn disk(replica: &ReplicaFacts) -> Option<String> {
 fn quorum(replica: &ReplicaFacts) -> Option<String> {
     Some(match replica.hearing {
         Hearing::LeadsMajority if replica.is_leading => return None,
-        Hearing::Majority(_) => return None,
+        Hearing::Majority(_) if replica.has_heard_commit => return None,
+        Hearing::Majority(_) => "no leader yet: the elected node has committed no entry".to_owned(),
         Hearing::LeadsMajority => "no leader yet: this node was just elected".to_owned(),
         Hearing::LeadsMinority => "no leader: no majority of the voters answers this node".to_owned(),
         Hearing::Minority(_) => {
