@@ -43,7 +43,7 @@ pub(super) async fn offer(
     let SnapshotData::Held(view) = snapshot.snapshot else {
         return Err(failed("a received snapshot cannot be forwarded to another node"));
     };
-    if would_lose_copy(&peers, &view, target, &address).await {
+    if would_lose_copy(&peers, &view, target).await {
         runtime::sleep(REFUSAL_PAUSE).await;
         return Err(failed("it may have the last copy of a table that this node has not loaded"));
     }
@@ -82,7 +82,7 @@ pub(super) async fn offer(
 
 /// Whether the follower may have a table on disk that the view lacks. It checks that itself too, but releases up to
 /// 0.1.1 do not.
-async fn would_lose_copy(peers: &Peers, view: &View, target: NodeId, address: &str) -> bool {
+async fn would_lose_copy(peers: &Peers, view: &View, target: NodeId) -> bool {
     let Some(member) = view.system().members.get(&target) else { return false };
     let on_its_disk =
         view.schema().tables().filter(|table| table.mode_on(&member.name).is_some_and(CopyMode::is_on_disk));
@@ -91,7 +91,9 @@ async fn would_lose_copy(peers: &Peers, view: &View, target: NodeId, address: &s
     if lacking.is_empty() {
         return false;
     }
-    let Ok(Answer::Describe(its)) = peers.call(address, &Call::Describe).await else { return true };
+
+    let Some(follower) = peers.member(target) else { return true };
+    let Ok(Answer::Describe(its)) = peers.call(&follower, &Call::Describe).await else { return true };
     its.tables.iter().any(|held| lacking.contains(&held.id) && held.mode.is_on_disk() && !held.loading)
 }
 

@@ -169,10 +169,15 @@ impl Peers {
         let Some(store) = self.store.as_ref().filter(|_| reported.node != self.own()) else { return };
         let is_removed = || store.view().system().removed.contains_key(&reported.node);
         if self.book.is_news(reported) && !is_removed() && self.book.learn(reported) {
-            logging::info!(node = reported.node, address = reported.address, "a node is at this address");
+            let view = store.view();
+            let logged = view.system().members.get(&reported.node);
+            // The book forgets an address at which another node runs, and the peers report that address again.
+            if logged.is_none_or(|member| member.address != reported.address) {
+                logging::info!(node = reported.node, address = reported.address, "a node is at this address");
+            }
+
             // The writes of a node that has just restarted wait until the leader has dialed it again.
-            let logged = store.view().system().members.get(&reported.node).map(|member| member.start);
-            if logged.is_some_and(|start| start < reported.start) {
+            if logged.is_some_and(|member| member.start < reported.start) {
                 self.pool.end_backoff(&reported.address);
             }
         }

@@ -71,6 +71,6 @@ fn is_restarting(member: Option<&Member>, error: &ConnectError) -> bool {
 }
 
 /// Whether a member with this status has stopped in an orderly way, or is about to.
-pub(crate) fn has_said_goodbye(status: MemberStatus) -> bool {
+pub fn has_said_goodbye(status: MemberStatus) -> bool {
     matches!(status, MemberStatus::Down | MemberStatus::ReadyForShutdown)
 }

@@ -9,7 +9,7 @@
 mod answer_format;
 mod callee;
 pub mod client;
-pub(crate) mod dial_log;
+pub mod dial_log;
 pub mod error;
 #[cfg(any(test, feature = "test-hooks"))]
 pub mod fixtures;

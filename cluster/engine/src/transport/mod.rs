@@ -32,7 +32,7 @@ pub use dial::connection::Connection;
 pub use dial::pending::PendingCall;
 pub(crate) use dial::pool::Observer;
 pub use dial::pool::{Greeting, Pool};
-pub use dial::sightings::Sightings;
+pub use dial::sightings::{Sightings, has_host_name};
 pub use dial::wanted::Wanted;
 pub use error::{Closed, ConnectError, RequestError, TransportError};
 pub use handshake::admission::Admission;

@@ -8,13 +8,14 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::Peers;
+use tabularaft_engine::rpc::dial_log::has_said_goodbye;
 use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
-use tabularaft_engine::transport::{Hello, Lane, Sightings, check_address};
+use tabularaft_engine::transport::{Hello, Lane, check_address, has_host_name};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
-use tabularaft_store::{MemberStatus, SystemState};
+use tabularaft_store::SystemState;
 
 use super::decision::{Contact, Known, Round, ordinal};
 use super::state::{KNOWN_MAX, OtherClusterWarning};
@@ -47,8 +48,8 @@ fn may_have_moved(node: &NodeShared, theirs: &NodeProbe) -> bool {
     };
 
     let status = replica.store.view().system().members.get(&incarnation.node).map(|member| member.status);
-    let has_stopped = matches!(status, Some(MemberStatus::Down | MemberStatus::ReadyForShutdown));
-    Sightings::concern(&theirs.address)
+    let has_stopped = status.is_some_and(has_said_goodbye);
+    has_host_name(&theirs.address)
         && (has_stopped || node.membership.reachability.is_unreachable(incarnation.node))
 }
 

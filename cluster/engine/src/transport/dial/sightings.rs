@@ -22,11 +22,6 @@ pub(super) struct Places {
 }
 
 impl Sightings {
-    /// Whether a member that advertises this address is ever looked for elsewhere.
-    pub fn concern(advertised: &str) -> bool {
-        has_host_name(advertised)
-    }
-
     /// The member that advertises this address has answered at `place`.
     pub fn note(&self, advertised: &str, place: &str) {
         self.note_in(advertised, place, |places| &mut places.discovered);
@@ -70,7 +65,7 @@ impl Sightings {
 }
 
 /// An IP address leads where the operator has said, so only a name can be outdated.
-pub(super) fn has_host_name(address: &str) -> bool {
+pub fn has_host_name(address: &str) -> bool {
     split_address(address).is_ok_and(|(host, _)| host.parse::<IpAddr>().is_err())
 }
 
