@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 #[serde(default, deny_unknown_fields)]
 pub struct TableOptions {
     /// Each record belongs to the incarnation that wrote it and is deleted when that incarnation is gone.
-    /// Default false.
+    /// Such a record is no lock: a node that has lost the record during a pause can still write. Default false.
     pub owned: bool,
     /// Each node has a private content, which is never replicated. Default false; excludes `owned`.
     pub local_content: bool,

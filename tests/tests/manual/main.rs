@@ -13,3 +13,4 @@ mod rows;
 mod shell;
 mod small_broker;
 mod tutorial;
+mod under_faults;

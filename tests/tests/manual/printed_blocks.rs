@@ -3,7 +3,7 @@
 //! | a block | is run by |
 //! |---|---|
 //! | `rust` | `cargo test --doc`, for which the page is included in `cluster/src` |
-//! | `rs` | the example `web_service`, from which its paragraphs are taken |
+//! | `rs` | the example `web_service`, from which its paragraphs are taken; `under_faults` runs the `main` for production |
 //! | `sh` | this test: all blocks of a page, from top to bottom, in one shell in an empty directory |
 //! | a line of `sh` that begins with `cargo` | `.ci/run`, which has the same line |
 //!
@@ -19,6 +19,7 @@ use tabularaft_tests::{PATIENCE, wait_for_blocking};
 use crate::blocks::{Block, blocks, root};
 use crate::shell::{Ports, SESSION, Shell};
 use crate::tutorial;
+use crate::under_faults::PRODUCTION_MAIN;
 
 /// The README and each page of the guide: its path from the root, and its blocks.
 fn pages() -> Vec<(String, Vec<Block>)> {
@@ -63,7 +64,7 @@ fn every_block_is_a_program_or_for_the_shell_and_run_by_somebody() {
                     }
                 }
                 "toml" if text.starts_with("[dependencies]") => assert_paths_lead_to_packages(&page, &text),
-                "rs" if page == tutorial::PAGE => {}
+                "rs" if page == tutorial::PAGE || text == PRODUCTION_MAIN => {}
                 "rs" => {
                     let plain =
                         |text: &str| text.replace("pub(crate)", "").split_whitespace().collect::<String>();

@@ -58,13 +58,15 @@ impl Membership {
         self.members.iter().find(|member| member.name == *name)
     }
 
-    /// The members that are up and not draining, oldest first; with a role, only those that have it.
+    /// The members that are up and not draining, oldest first; with a role, only those that have it. An unreachable member is
+    /// up until the leader marks it as down.
     pub fn available(&self, role: Option<&str>) -> impl Iterator<Item = &MemberInfo> {
         let up = self.members.iter().filter(|member| member.status == MemberStatus::Up && !member.draining);
         up.filter(move |member| role.is_none_or(|role| member.roles.contains(role)))
     }
 
-    /// Assigns keys to the [available](Self::available) members.
+    /// Assigns keys to the [available](Self::available) members. An unreachable member keeps its keys until it is down, 120 s by
+    /// default. [The guide](crate::guide::member_events#spread-work-with-a-ring) builds a ring of the reachable members.
     pub fn ring(&self, role: Option<&str>) -> Ring {
         self.available(role).map(|member| member.name.clone()).collect()
     }
