@@ -110,24 +110,16 @@ impl Classified for Error {
             Self::Write(error) => error.fate(),
             Self::Flush(error) => error.fate(),
             Self::Read(error) => error.fate(),
-            Self::Subscribe(SubscribeError::Read(error)) => error.fate(),
+            Self::Subscribe(error) => error.fate(),
             Self::Transaction(error) => error.fate(),
             Self::Table(error) => error.fate(),
-            Self::Lock(LockError::Rejected(rejection)) => rejection.fate(),
-            Self::Join(error) => Fate::later_if(error.is_retryable()),
-            Self::Start(StartError::Join { source, .. }) => Fate::later_if(source.is_retryable()),
-            // Asking for the same members again is harmless.
-            Self::Membership(MembershipError::NotDone(_)) => {
-                Fate { applied: Applied::Unknown, retry: Retry::Later }
-            }
-            Self::Call(error) if error.may_have_run() => Fate::UNKNOWN,
-            Self::Lock(LockError::Held { .. } | LockError::NoQuorum | LockError::TimedOut { .. })
-            | Self::Membership(MembershipError::Busy | MembershipError::NotSafeToStop(_))
-            | Self::Call(CallError::NotSent { .. } | CallError::NodeDown { .. })
-            | Self::Call(CallError::Overloaded(_) | CallError::NoSuchService { .. })
-            | Self::Register(RegisterError::NoQuorum)
-            | Self::NotReady(_)
-            | Self::Needs(_) => Fate::not_applied(Retry::Later),
+            Self::Lock(error) => error.fate(),
+            Self::Join(error) => error.fate(),
+            Self::Start(StartError::Join { source, .. }) => source.fate(),
+            Self::Membership(error) => error.fate(),
+            Self::Call(error) => error.fate(),
+            Self::NotReady(error) => error.fate(),
+            Self::Register(RegisterError::NoQuorum) | Self::Needs(_) => Fate::not_applied(Retry::Later),
             Self::Other(error) => fate_of_other(&**error).unwrap_or(Fate::REFUSED),
             _ => Fate::REFUSED,
         }

@@ -3,6 +3,7 @@
 use super::handlers::status;
 use super::protocol::document::{ClusterStatus, TableSummary};
 use super::protocol::error::AdminError;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 
 /// # Status
@@ -18,7 +19,7 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn status(&self) -> Result<ClusterStatus, AdminError> {
-        status::cluster(&self.inner).await.map(|(status, _)| status)
+        yield_if_retryable(async { status::cluster(&self.inner).await.map(|(status, _)| status) }).await
     }
 
     /// All tables by name, with the size of this node's copies. It needs no network.

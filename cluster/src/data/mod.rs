@@ -6,6 +6,8 @@
 //! - Only plain reads can be stale. What a write or a transaction returns was true at the leader, and the
 //!   caller's next read is at least as new (`engine/replica/rejections.rs`, `transaction/run.rs`,
 //!   `query/change.rs`).
+//! - A call that may write first settles the writes that its node has given up (`table/sender.rs`,
+//!   `transaction/run.rs`). `tests/src/sim/scenarios/settling/` tries every method.
 //! - A plan changes the cost of a query, but never the answer. Records are ordered by the named fields, and
 //!   then by the key (`query/order.rs`). `tests/tests/data/remote/model/` checks this rule and the previous
 //!   rule.

@@ -1,6 +1,7 @@
 //! A node: one member of a cluster, through all its incarnations.
 
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -13,6 +14,7 @@ use tabularaft_schema::{NodeName, SchemaChange, TableDef, TableName};
 use tabularaft_store::{Incarnation, LogIndex};
 use tokio::sync::broadcast;
 
+use crate::node::call_span::{CallSpan, yield_if_retryable};
 use crate::node::example::example;
 use crate::node::lifecycle::Lifecycle;
 use crate::node::readiness;
@@ -66,6 +68,8 @@ impl Node {
     /// [`Node::wait_for_tables`] says what is missing.
     ///
     /// A copy that `copy-table` adds to a ready learner does not count, unless the learner's `hold_only` list names the table.
+    ///
+    /// A node that drains is still ready in this sense. For a load balancer's probe, use [`Node::health`].
     pub fn is_ready(&self) -> bool {
         self.inner.replica().is_some() && super::health::of(&self.inner).why_not_ready().is_none()
     }
@@ -86,11 +90,12 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn wait_for_tables(&self, tables: &[&str], timeout: Duration) -> Result<(), NotReady> {
-        readiness::wait(&self.inner, tables, timeout).await
+        yield_if_retryable(readiness::wait(&self.inner, tables, timeout)).await
     }
 
     /// Waits until this node has applied everything that was acknowledged anywhere before the call. The reads of all
-    /// tables after the call are then linearizable.
+    /// tables after the call are then linearizable. They also show what has become of each write that this node's callers
+    /// had given up: such a write has happened by then, or never will.
     ///
     #[doc = example!(
         "node.linearize().await?;"
@@ -105,7 +110,8 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
-        self.inner.linearize(self.inner.config.write_timeout()).await
+        let timeout = self.inner.config.write_timeout();
+        CallSpan::linearize(None).around(pin!(self.inner.linearize(timeout))).await
     }
 
     /// The names of all members, as this node knows them.
@@ -141,8 +147,11 @@ impl Node {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn wait_applied(&self, index: LogIndex, timeout: Duration) -> Result<(), ReadError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
-        replica.read_index().ok_or(ReadError::NoLeader)?.wait_for(index, runtime::after(timeout)).await
+        yield_if_retryable(async {
+            let replica = self.inner.replica_to_read()?;
+            replica.read_index().ok_or(ReadError::NoLeader)?.wait_for(index, runtime::after(timeout)).await
+        })
+        .await
     }
 
     /// Stops the node: shutdown hooks, then Raft, then the last checkpoint, then the log, then the listener.
@@ -166,12 +175,29 @@ pub(crate) const LAST_ATTEMPT: Duration = Duration::from_millis(100);
 
 impl NodeShared {
     pub(crate) async fn linearize(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
-        let replica = self.replica().ok_or(ReadError::Stopped)?;
+        let replica = self.replica_to_read()?;
         if let Some(reason) = replica.removal() {
             return Err(ReadError::NotMember { reason: reason.to_owned() });
         }
-        let read_index = replica.read_index().ok_or(ReadError::NoLeader)?;
-        read_index.wait(runtime::after(timeout)).await
+        replica.linearize(runtime::after(timeout)).await
+    }
+
+    /// Waits until each write that this node's callers have given up has happened here, or never will. Each call that may
+    /// write begins with this, because a call that finds nothing to change sends nothing.
+    pub(crate) async fn settle(&self, deadline: Instant) -> Result<(), WriteError> {
+        if self.replica_guard().as_ref().is_some_and(|replica| !replica.has_unsettled_writes()) {
+            return Ok(());
+        }
+        self.replica_to_write()?.settle(deadline).await
+    }
+
+    /// Surrounds each call of the application that changes tables.
+    pub(crate) async fn change_tables<T>(
+        &self,
+        change: impl Future<Output = Result<T, TableError>>,
+    ) -> Result<T, TableError> {
+        yield_if_retryable(self.settle(runtime::after(self.config.write_timeout()))).await?;
+        yield_if_retryable(change).await
     }
 
     pub(crate) async fn create(&self, def: TableDef) -> Result<bool, TableError> {
@@ -214,7 +240,7 @@ impl NodeShared {
         deadline: Instant,
     ) -> Result<Committed, WriteError> {
         loop {
-            let replica = self.replica().ok_or(WriteError::Stopped)?;
+            let replica = self.replica_to_write()?;
             match replica.write_lent(request, deadline).await {
                 // An attempt that the deadline cuts off would report a missing leader in place of the rejection.
                 Err(WriteError::Rejected(why))

@@ -8,6 +8,7 @@
 
 pub(crate) mod any_record;
 mod ballast;
+pub(crate) mod call_span;
 pub(crate) mod discarded_data;
 pub(crate) mod example;
 pub(crate) mod handle;

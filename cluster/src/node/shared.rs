@@ -12,7 +12,7 @@ use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::runtimes::{Runtimes, Tasks};
 use tabularaft_engine::config::node::NodeConfig;
-use tabularaft_engine::error::{MembershipError, ReadError};
+use tabularaft_engine::error::{MembershipError, ReadError, WriteError};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::{Introduction, Peers};
 use tabularaft_engine::transport::{Listener, PeerIdentity, TransportConfig};
@@ -141,7 +141,7 @@ impl NodeShared {
         let of_replica = || self.replica_guard().as_ref().map(|replica| replica.store.view());
         let of_former = || self.former_replica.load().as_ref().map(|former| former.store.view());
         // The restart may end between the first two looks.
-        of_replica().or_else(of_former).or_else(of_replica).ok_or(ReadError::Stopped)
+        of_replica().or_else(of_former).or_else(of_replica).ok_or_else(|| self.read_error_without_replica())
     }
 
     /// The current replica, or the former replica while the node waits for its disk to open the data again.
@@ -221,6 +221,28 @@ impl NodeShared {
         } else {
             "this node is restarting; try again".to_owned()
         }
+    }
+
+    pub(crate) fn replica_to_read(&self) -> Result<Arc<Replica>, ReadError> {
+        self.replica().ok_or_else(|| self.read_error_without_replica())
+    }
+
+    pub(crate) fn replica_to_write(&self) -> Result<Arc<Replica>, WriteError> {
+        self.replica().ok_or_else(|| self.write_error_without_replica())
+    }
+
+    #[cold]
+    pub(crate) fn read_error_without_replica(&self) -> ReadError {
+        self.why_no_cluster().map_or(ReadError::Stopped, |why| ReadError::NoCluster { why })
+    }
+
+    #[cold]
+    pub(crate) fn write_error_without_replica(&self) -> WriteError {
+        self.why_no_cluster().map_or(WriteError::Stopped, |why| WriteError::NoCluster { why })
+    }
+
+    fn why_no_cluster(&self) -> Option<String> {
+        (self.is_unformed() && !self.is_stopping()).then(|| self.membership.formation.why_no_cluster())
     }
 
     /// The current replica, for a change of the members.

@@ -14,7 +14,7 @@ use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
 use tabularaft_engine::transport::{ConnectError, Lane, Pool};
 
 use super::failure::Failure;
-use super::message::{Ask, Head, Reply, encode_request};
+use super::message::{Ask, Head, Reply, decode_reply, encode_request};
 use super::seen::Seen;
 use super::tunnel;
 use crate::admin::handlers::response::with_sources;
@@ -89,7 +89,7 @@ impl Carrier<'_> {
         };
 
         let reply = match postcard::from_bytes(&answer) {
-            Ok(Answer::Remote(reply)) => postcard::from_bytes(&reply).ok(),
+            Ok(Answer::Remote(reply)) => decode_reply(&reply).ok(),
             Ok(Answer::NotUnderstood(_)) => return Err(older_release(address)),
             Ok(Answer::Failed(why)) => return Err(Failure::unavailable(format!("{address}: {why}"))),
             _ => None,

@@ -1,5 +1,6 @@
 //! Where remote tables come from: a client, or a member.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -12,8 +13,9 @@ use tabularaft_schema::{Record, TableName};
 
 use super::carrier::Tunnel;
 use super::failure::Failure;
-use super::link::{Link, Route};
+use super::link::Link;
 use super::message::{Ask, Outcome};
+use super::route::Route;
 use super::shape::Shape;
 use super::source::Source;
 use super::table::RemoteTable;
@@ -22,6 +24,7 @@ use super::write_order::WriteOrder;
 use crate::data::ddl::wanted::skipped_migration;
 use crate::data::table::write::write_error;
 use crate::data::transaction::{TransactionError, TxError};
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
 use crate::node::handle::Node;
 
@@ -289,7 +292,8 @@ impl Client {
     where
         F: Future<Output = Result<T, TxError>>,
     {
-        Run::new(Arc::clone(&self.link), self.timeout).repeat(body).await
+        let span = CallSpan::transaction(None);
+        span.around(pin!(Run::new(Arc::clone(&self.link), self.timeout).repeat_in(&span, body))).await
     }
 }
 

@@ -1,8 +1,7 @@
 //! Brings a request to a node that serves it. A write is sent again only if it has certainly not happened.
 
-use std::future::pending;
 use std::pin::pin;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -13,24 +12,25 @@ use tabularaft_engine::base::host::Host;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::transport::TransportConfig;
+use tabularaft_store::feature_level;
 
-use super::carrier::{ATTEMPT, Carrier, Tunnel, most_telling, silent};
+use super::carrier::{ATTEMPT, Tunnel, most_telling, silent};
 use super::failure::Failure;
 use super::message::{Ask, Head, Outcome, Reply};
+use super::route::Route;
 use super::seeds::choose_cluster;
 use super::seen::Seen;
 use super::server;
 use super::state::SharedSeen;
 use super::watcher::Watcher;
-use super::write_order::{WriteEnd, WriteOrder};
+use super::write_order::WriteOrder;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::shared::NodeShared;
 
 /// How often a URL is tried before a node's refusal counts: a load balancer may lead to a node that serves.
 const URL_TRIES: u32 = 3;
 /// After one node has lacked the history of a poll: how long the nodes that are busy or away get to show that they have it.
 const OTHER_HISTORY_WAIT: Duration = Duration::from_secs(5);
-/// How often a member's waiting poll checks what the failure detector says of its voter.
-const DETECTOR_LOOK: Duration = Duration::from_secs(1);
 
 /// What all clones and handles of one client share.
 pub(super) struct Link {
@@ -43,31 +43,17 @@ pub(super) struct Link {
     /// Held while the cluster is chosen.
     choosing: tokio::sync::Mutex<()>,
     pub(super) order: WriteOrder,
-}
-
-/// How a link finds its nodes.
-pub(super) enum Route {
-    /// The node itself, and for reads also the voters that its failure detector reaches.
-    Member(Arc<NodeShared>),
-    /// The seeds and voters that answer the watcher, at their own ports.
-    Watched(Box<Watcher>),
-    /// Whichever node the URL leads to.
-    Url {
-        url: Arc<str>,
-        tunnel: Box<dyn Tunnel>,
-        /// Rises after the tunnel has taken a new token.
-        token_changes: AtomicU64,
-        /// Keeps the runtime of the idle connections.
-        _host: Host,
-    },
+    /// The cluster's level, as the last reply has told it; 0 before the first reply.
+    feature_level: AtomicU8,
 }
 
 /// An outcome, and the state that it is of.
 pub(super) type Answered = Result<(Outcome, Seen), Failure>;
 
 impl Link {
-    fn new(route: Route, seen: SharedSeen, order: WriteOrder) -> Arc<Self> {
-        Arc::new(Self { route, seen, is_pinned: false, choosing: tokio::sync::Mutex::default(), order })
+    fn new(route: Route, seen: SharedSeen, is_pinned: bool, order: WriteOrder) -> Arc<Self> {
+        let (choosing, feature_level) = Default::default();
+        Arc::new(Self { route, seen, is_pinned, choosing, order, feature_level })
     }
 
     /// The one link of this node.
@@ -80,6 +66,7 @@ impl Link {
         let link = Self::new(
             Route::Member(Arc::clone(node)),
             Arc::clone(&node.remote.seen),
+            false,
             node.remote.order.for_another_link(),
         );
         *known = Some(Arc::<Self>::downgrade(&link));
@@ -116,11 +103,15 @@ impl Link {
         order: WriteOrder,
     ) -> Arc<Self> {
         let route = Route::Watched(Box::new(Watcher::new(seeds, config, Arc::clone(&seen))));
-        Arc::new(Self { route, seen, is_pinned, choosing: tokio::sync::Mutex::default(), order })
+        Self::new(route, seen, is_pinned, order)
     }
 
     pub(super) fn newest_seen(&self) -> Option<Seen> {
         *self.seen.lock()
+    }
+
+    pub(super) fn feature_level(&self) -> Option<u8> {
+        Some(self.feature_level.load(Ordering::Relaxed)).filter(|level| *level > 0)
     }
 
     pub(super) fn to_url(url: &str, tunnel: Box<dyn Tunnel>) -> Arc<Self> {
@@ -130,7 +121,7 @@ impl Link {
             token_changes: AtomicU64::new(0),
             _host: Host::for_timers(),
         };
-        Self::new(route, Arc::default(), WriteOrder::default())
+        Self::new(route, Arc::default(), false, WriteOrder::default())
     }
 
     /// The node, if this is the link of a member.
@@ -157,7 +148,7 @@ impl Link {
             }
 
             let began = runtime::now();
-            let chosen = choose_cluster(self.carrier(), seeds, expected, deadline).await?;
+            let chosen = choose_cluster(self.route.carrier(), seeds, expected, deadline).await?;
             *self.seen.lock() = chosen.iter().filter_map(|seed| seed.reply.at).max();
 
             // Only now, so that each greeting of the watcher names the cluster.
@@ -174,17 +165,19 @@ impl Link {
         self.poll(ask, Duration::ZERO, deadline)
     }
 
-    /// As [`Link::ask`], for a request that a node may hold for `wait`.
+    /// As [`Link::ask`], for a request that a node may hold for `wait`. Every request of a handle passes here, so the
+    /// caller's earlier writes are settled here.
     pub(super) fn poll<'a>(
         &'a self,
         ask: &'a Ask,
         wait: Duration,
         deadline: Instant,
     ) -> BoxFuture<'a, Answered> {
-        Box::pin(async move {
+        Box::pin(yield_if_retryable(async move {
             if self.member().is_none() && self.seen.lock().is_none() {
                 self.choose_cluster(None, deadline).await?;
             }
+            self.settle_before(ask, deadline).await?;
 
             let began = runtime::now();
             let mut backoff = Backoff::new(runtime::ms(10), runtime::ms(200));
@@ -218,7 +211,7 @@ impl Link {
                 failures.drain(..earlier);
                 runtime::sleep(pause).await;
             }
-        })
+        }))
     }
 
     /// One round over the nodes. `None` if each has failed in a way that lets another node try; nothing has happened then.
@@ -238,20 +231,28 @@ impl Link {
         }
 
         let mut tried = Vec::new();
+        let mut stale_answer = None;
         // The watcher may learn more during an attempt, so the next node is chosen only after it.
-        while let Some(address) = self.addresses(ask).into_iter().find(|address| !tried.contains(address)) {
+        while let Some(address) =
+            self.route.addresses(ask).into_iter().find(|address| !tried.contains(address))
+        {
             let now = runtime::now();
             if now >= deadline {
                 break;
             }
             let until = if ask.changes() { deadline } else { deadline.min(now + *patience) };
-            let token_changes = self.token_changes();
+            let token_changes = self.route.token_changes();
             match self.attempt(&address, ask, until).await {
                 // The refusal may be of the former token, which a waiting poll still carries. The next round has the new token.
-                Err(Failure::Remote(RemoteError::Forbidden(_))) if self.token_changes() != token_changes => {
+                Err(Failure::Remote(RemoteError::Forbidden(_)))
+                    if self.route.token_changes() != token_changes =>
+                {
                     failures.push(Failure::unavailable("the token has changed during the request"));
                 }
                 Err(failure) if failure.is_of_node() => failures.push(failure),
+                Ok(answer) if matches!(ask, Ask::Read(_)) && self.route.has_better_node(&address) => {
+                    stale_answer = Some(Ok(answer));
+                }
                 answered => return Some(answered),
             }
             // The read may be a long one. A node would only hold a poll for longer.
@@ -260,104 +261,48 @@ impl Link {
             }
             tried.push(address);
         }
-        None
-    }
-
-    pub(super) fn token_changes(&self) -> u64 {
-        if let Route::Url { token_changes, .. } = &self.route {
-            token_changes.load(Ordering::SeqCst)
-        } else {
-            0
-        }
-    }
-
-    /// The nodes to try, the best first. A member writes only through its own proposer.
-    fn addresses(&self, ask: &Ask) -> Vec<Arc<str>> {
-        let reads = matches!(ask, Ask::Read(_) | Ask::Watch { .. });
-        match &self.route {
-            Route::Member(node) if reads => {
-                let mut voters = other_voters(node);
-                let home = node.remote.home.lock().clone();
-                let place = voters.iter().position(|voter| Some(voter) == home.as_ref());
-                let first = place.or_else(|| (runtime::random_u64() as usize).checked_rem(voters.len()));
-                voters.rotate_left(first.unwrap_or(0));
-                voters
-            }
-            Route::Member(_) => Vec::new(),
-            Route::Watched(watcher) => {
-                watcher.keep_running();
-                watcher.health().answering(reads)
-            }
-            Route::Url { url, .. } => vec![Arc::clone(url)],
-        }
+        stale_answer
     }
 
     async fn attempt(&self, address: &Arc<str>, ask: &Ask, until: Instant) -> Answered {
         let sent_at = runtime::now();
-        // The position comes first: a write with a lower number must not know more than an acknowledged floor did.
         let mut head = self.head(until);
         let write = ask.writes_records().then(|| self.order.stamp());
         head.stamp = write.as_ref().map(|write| write.stamp);
+        if ask.carries_floor() {
+            head.stamp = Some(self.order.stamp_with_floor());
+        }
 
         // Pinned, so that this future has room for the exchange only once.
-        let exchange = pin!(self.carrier().exchange(address, head, ask, until));
+        let exchange = pin!(self.route.carrier().exchange(address, head, ask, until));
         let end = if ask.is_poll() {
-            runtime::unless(self.until_silent(address), exchange).await.ok_or_else(|| silent(address))?
+            runtime::unless(self.route.until_silent(address), exchange)
+                .await
+                .ok_or_else(|| silent(address))?
         } else {
             if let Route::Watched(watcher) = &self.route {
                 // A client that only reads asks the leader just to open its tables.
                 let keeps_connection = !matches!(ask, Ask::Open { .. } | Ask::Read(_));
                 watcher.note_request(address, keeps_connection);
             }
-            exchange.await
+            match head.after.filter(|_| ask.changes()) {
+                Some(seen) => runtime::unless(self.route.until_outrun(address, seen.applied.term), exchange)
+                    .await
+                    .ok_or_else(|| {
+                        Failure::Unknown(format!(
+                            "{address} has not answered, and the cluster has a new leader"
+                        ))
+                    })?,
+                None => exchange.await,
+            }
         };
 
-        self.note_end(address, sent_at, end.as_ref());
+        self.route.note_end(address, sent_at, end.as_ref());
         let answered = end.and_then(|reply| self.take(reply));
-        if let Some(write) = write {
-            write.end(match answered {
-                Ok(_) => WriteEnd::Acknowledged,
-                Err(Failure::Unknown(_)) => WriteEnd::Unknown,
-                Err(_) => WriteEnd::NotApplied,
-            });
+        if let Some(mut write) = write {
+            write.is_known = !matches!(answered, Err(Failure::Unknown(_)));
         }
         answered
-    }
-
-    /// A poll is rightly unanswered for long, so it relies on others to notice a hung node.
-    async fn until_silent(&self, address: &Arc<str>) {
-        match &self.route {
-            Route::Member(node) => {
-                runtime::sleep(DETECTOR_LOOK).await;
-                while other_voters(node).contains(address) {
-                    runtime::sleep(DETECTOR_LOOK).await;
-                }
-            }
-            Route::Watched(watcher) => watcher.until_silent(address).await,
-            Route::Url { .. } => pending().await,
-        }
-    }
-
-    /// Lets the end of an attempt steer the next ones.
-    fn note_end(&self, address: &Arc<str>, sent_at: Instant, end: Result<&Reply, &Failure>) {
-        let has_served_well =
-            end.is_ok_and(|reply| reply.is_fit && !reply.outcome.as_ref().is_err_and(Failure::is_of_node));
-        // A request that is too large, for example, says nothing about the node.
-        let is_callers_fault = end.is_err_and(|it| !it.is_of_node() && !matches!(it, Failure::Unknown(_)));
-        match &self.route {
-            Route::Member(node) if has_served_well => *node.remote.home.lock() = Some(Arc::clone(address)),
-            Route::Watched(watcher) if !is_callers_fault => watcher.note_end(address, sent_at, end),
-            Route::Url { tunnel, .. } if !has_served_well => tunnel.disconnect(),
-            _ => {}
-        }
-    }
-
-    fn carrier(&self) -> Carrier<'_> {
-        match &self.route {
-            Route::Member(node) => Carrier::Member(node),
-            Route::Watched(watcher) => watcher.carrier(),
-            Route::Url { tunnel, .. } => Carrier::Tunnel(&**tunnel),
-        }
     }
 
     fn head(&self, until: Instant) -> Head {
@@ -377,7 +322,7 @@ impl Link {
         }
     }
 
-    fn take(&self, Reply { at, outcome, .. }: Reply) -> Answered {
+    fn take(&self, Reply { at, outcome, feature_level, .. }: Reply) -> Answered {
         let mut seen = self.seen.lock();
         let is_lost = matches!(outcome, Err(Failure::Remote(RemoteError::PositionLost)));
         if self.is_pinned && is_lost && at.zip(*seen).is_some_and(|(at, seen)| at.cluster != seen.cluster) {
@@ -385,6 +330,10 @@ impl Link {
         }
 
         *seen = at.max(*seen);
+        if at.is_some() {
+            // A node up to release 0.1.5 tells no level, and none of its levels makes a difference here.
+            self.feature_level.store(feature_level.unwrap_or(feature_level::FIRST), Ordering::Relaxed);
+        }
         Ok((outcome?, at.unwrap_or_default()))
     }
 }
@@ -392,12 +341,6 @@ impl Link {
 /// Whether another round over the same nodes would end as this one has. A round may have found no node to try.
 fn is_hopeless(round: &[Failure]) -> bool {
     !round.is_empty() && !round.iter().any(Failure::may_pass)
-}
-
-fn other_voters(node: &NodeShared) -> Vec<Arc<str>> {
-    let Some(replica) = node.replica() else { return Vec::new() };
-    let others = server::voters(node, &replica).into_iter().filter(|address| *address != replica.advertise);
-    others.map(Arc::from).collect()
 }
 
 #[cfg(test)]

@@ -89,7 +89,12 @@ impl Ask {
     }
 
     pub(super) fn writes_records(&self) -> bool {
-        matches!(self, Self::Write { request, .. } if !request.ops.is_empty())
+        matches!(self, Self::Write { request, .. } if request.ops.iter().any(|op| !matches!(op, Op::Nothing)))
+    }
+
+    /// Whether the request only brings the client's floor to a leader below feature level 6.
+    pub(super) fn carries_floor(&self) -> bool {
+        matches!(self, Self::Write { request, .. } if matches!(*request.ops, [Op::Nothing]))
     }
 
     /// Whether the node holds the request until there is a change.
@@ -133,6 +138,18 @@ pub(super) struct Reply {
     /// The addresses of the voters that serve, the leader's first. Empty unless they were wanted, or the term is new.
     pub(super) voters: Vec<String>,
     pub(super) outcome: Result<Outcome, Failure>,
+    /// The cluster's level, since release 0.1.6. It travels behind the reply, where older clients do not look.
+    #[serde(skip)]
+    pub(super) feature_level: Option<u8>,
+}
+
+pub(super) fn encode_reply(reply: &Reply) -> postcard::Result<Vec<u8>> {
+    encode_message(&(reply, reply.feature_level))
+}
+
+pub(super) fn decode_reply(bytes: &[u8]) -> postcard::Result<Reply> {
+    let (reply, rest) = postcard::take_from_bytes(bytes)?;
+    Ok(Reply { feature_level: postcard::from_bytes(rest).unwrap_or_default(), ..reply })
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -215,7 +232,7 @@ pub(super) struct StoredChange {
 #[cfg(feature = "test-hooks")]
 pub(crate) fn decode_any(bytes: &[u8]) {
     let _ = decode_request(postcard::de_flavors::Slice::new(bytes));
-    let _ = postcard::from_bytes::<Reply>(bytes);
+    let _ = decode_reply(bytes);
 }
 
 #[cfg(test)]
@@ -234,6 +251,22 @@ mod tests {
         for (sent, expected) in [(&bytes[..], stamp), (&bytes[..4], None)] {
             assert_eq!(decode_request(postcard::de_flavors::Slice::new(sent)).unwrap().0.stamp, expected);
         }
+    }
+
+    #[test]
+    fn the_feature_level_follows_the_bytes_that_older_clients_read() {
+        let reply = Reply {
+            at: None,
+            is_fit: true,
+            voters: Vec::new(),
+            outcome: Ok(Outcome::Done),
+            feature_level: Some(6),
+        };
+        let bytes = encode_reply(&reply).unwrap();
+        assert_eq!(bytes, [0, 1, 0, 0, 0, 1, 6]);
+
+        assert_eq!(decode_reply(&bytes).unwrap().feature_level, Some(6));
+        assert_eq!(decode_reply(&bytes[..5]).unwrap().feature_level, None);
     }
 
     #[test]

@@ -18,10 +18,12 @@ mod query;
 #[doc(hidden)]
 pub mod raw;
 mod reader;
+mod route;
 mod seeds;
 mod seen;
 mod selection;
 mod server;
+mod settling;
 mod shape;
 mod slots;
 mod source;

@@ -7,8 +7,8 @@ use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::error::{ReadError, RemoteError};
 
 use super::client::{Client, addresses};
-use super::link::Route;
 use super::message::Ask;
+use super::route::Route;
 use super::seen::Seen;
 use super::server;
 use crate::admin::AdminClient;

@@ -110,7 +110,7 @@ pub async fn update<R: Record>(
     change: &FieldUpdate<R>,
     otherwise: Option<&R>,
 ) -> Result<Sum, WriteError> {
-    table.change(bytes(key.0), typed::<R, WriteError>(R::declaration(), change, otherwise)?).await.map(sum)
+    table.change(bytes(key.0), typed::<R, WriteError>(R::declaration(), change, otherwise)).await.map(sum)
 }
 
 /// Runs work that reads or syncs files outside the threads of the runtime.

@@ -18,8 +18,9 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::attempt::Attempt;
 use super::failure::Failure;
-use super::link::{Link, Route};
+use super::link::Link;
 use super::message::{Ask, Fence, Found, Opened, Outcome, Read, What};
+use super::route::Route;
 use super::seen::Seen;
 use super::selection::Selection;
 use super::shape::Shape;

@@ -2,6 +2,7 @@
 
 use std::any::Any;
 use std::sync::{Arc, Weak};
+use std::time::Instant;
 
 use parking_lot::Mutex;
 
@@ -21,4 +22,6 @@ pub(crate) struct RemoteState {
     pub(super) order: WriteOrder,
     /// The voter that has served the last read.
     pub(super) home: Mutex<Option<Arc<str>>>,
+    /// Until when this node tells its clients that it follows the log, without another look.
+    pub(super) current_until: Mutex<Option<Instant>>,
 }

@@ -325,7 +325,7 @@ impl<R: Record> RemoteSubscription<R> {
                 return Poll::Ready(Ok(Some(self.give(stored)?)));
             }
             if self.fetching.get_mut().is_none() {
-                self.token_changes = self.source.link.token_changes();
+                self.token_changes = self.source.link.route.token_changes();
                 self.has_failed = false;
             }
             let fetched =
@@ -350,7 +350,7 @@ impl<R: Record> Stream for RemoteSubscription<R> {
     type Item = Result<Change<R>, SubscribeError>;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if self.has_failed && self.token_changes == self.source.link.token_changes() {
+        if self.has_failed && self.token_changes == self.source.link.route.token_changes() {
             return Poll::Ready(None);
         }
         self.get_mut().poll_change(context).map(Result::transpose)

@@ -2,6 +2,7 @@
 
 use std::borrow::Borrow;
 use std::ops::Deref;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +29,7 @@ use crate::data::table::sum::sum;
 use crate::data::table::write::{bytes, count, version};
 use crate::data::table::{BulkError, Sum, Versioned};
 use crate::data::transaction::{TransactionError, TxError};
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
 
 /// A table of records of type `R` on whichever node holds it, from [`Node::remote_table`](crate::Node::remote_table) or
@@ -98,13 +100,17 @@ impl<R: Record> RemoteTable<R> {
         self.versioned(bytes(key.to_key())).await
     }
 
-    /// The reads after this see every write that was acknowledged to anyone before it. It needs a quorum.
+    /// The reads after this see every write that was acknowledged to anyone before it. A write that this client had given up has happened by
+    /// then, or never will. The call needs a quorum.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
-        let (_, at) = self.source.link.ask(&Ask::Linearize, self.source.deadline()).await?;
-        Ok(at.to_position().index())
+        let linearizing = pin!(async {
+            let (_, at) = self.source.link.ask(&Ask::Linearize, self.source.deadline()).await?;
+            Ok(at.to_position().index())
+        });
+        CallSpan::linearize(Some(self.name())).around(linearizing).await
     }
 
     /// Inserts the record, replacing the record under its key, and returns the new version.
@@ -119,7 +125,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::insert(record)?).await.map(version)
+        self.write(requests::insert(record)).await.map(version)
     }
 
     /// Inserts the record, and returns its version. A taken key fails with
@@ -128,7 +134,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_new(&self, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::insert_new(record)?).await.map(version)
+        self.write(requests::insert_new(record)).await.map(version)
     }
 
     /// Replaces the record under the same key, and returns the new version. A free key fails with
@@ -137,7 +143,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_existing(&self, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::insert_existing(record)?).await.map(version)
+        self.write(requests::insert_existing(record)).await.map(version)
     }
 
     /// Replaces the record if its version is still `expected` (0: if there is none), and returns the new version.
@@ -154,7 +160,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn compare_and_swap(&self, expected: u64, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::compare_and_swap(expected, record)?).await.map(version)
+        self.write(requests::compare_and_swap(expected, record)).await.map(version)
     }
 
     /// Replaces exactly the record `expected` by another record with the same key, and returns the new version.
@@ -163,7 +169,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::replace(expected, record)?).await.map(version)
+        self.write(requests::replace(expected, record)).await.map(version)
     }
 
     /// Inserts records in their order, in atomic steps of up to 1,000 records, and returns their number. After a
@@ -175,7 +181,13 @@ impl<R: Record> RemoteTable<R> {
         &self,
         records: impl IntoIterator<Item = impl Borrow<R>>,
     ) -> Result<u64, BulkError> {
-        let mut records = records.into_iter().fuse();
+        CallSpan::write(self.name()).around(pin!(self.insert_steps(records.into_iter()))).await
+    }
+
+    async fn insert_steps(&self, records: impl Iterator<Item = impl Borrow<R>>) -> Result<u64, BulkError> {
+        self.source.settle().await.map_err(|error| BulkError { done: 0, cause: error.into() })?;
+
+        let mut records = records.fuse();
         let mut done = 0;
         loop {
             let failed = |error: WriteError| BulkError { done, cause: error.into() };
@@ -184,7 +196,7 @@ impl<R: Record> RemoteTable<R> {
                 return Ok(done);
             }
             let count = step.len() as u64;
-            self.write(requests::insert_step(step)).await.map_err(failed)?;
+            self.send(requests::insert_step(step)).await.map_err(failed)?;
             done += count;
         }
     }
@@ -208,7 +220,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
-        self.write(requests::delete(key.to_key())).await.map(count)
+        self.write(Ok(requests::delete(key.to_key()))).await.map(count)
     }
 
     /// Deletes the record under the key if its version is still `expected`.
@@ -220,7 +232,7 @@ impl<R: Record> RemoteTable<R> {
         expected: u64,
         key: impl KeyFor<R::Key>,
     ) -> Result<u64, WriteError> {
-        self.write(requests::compare_and_delete::<R>(expected, key.to_key())?).await.map(count)
+        self.write(requests::compare_and_delete::<R>(expected, key.to_key())).await.map(count)
     }
 
     /// Deletes exactly this record of a bag or a set, and returns whether the record was there.
@@ -228,7 +240,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete_object(&self, record: &R) -> Result<bool, WriteError> {
-        Ok(count(self.write(requests::delete_object(record)?).await?) > 0)
+        Ok(count(self.write(requests::delete_object(record)).await?) > 0)
     }
 
     /// Deletes every record, and returns how many there were.
@@ -236,7 +248,7 @@ impl<R: Record> RemoteTable<R> {
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn clear(&self) -> Result<u64, WriteError> {
-        self.write(requests::clear()).await.map(count)
+        self.write(Ok(requests::clear())).await.map(count)
     }
 
     /// Changes one field at the leader, so that concurrent changes do not conflict. If there is no record, the change
@@ -256,7 +268,7 @@ impl<R: Record> RemoteTable<R> {
         change: FieldUpdate<R>,
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
-        let change = typed::<R, WriteError>(R::declaration(), &change, otherwise)?;
+        let change = typed::<R, WriteError>(R::declaration(), &change, otherwise);
         self.change(bytes(key.to_key()), change).await.map(sum)
     }
 
@@ -270,7 +282,7 @@ impl<R: Record> RemoteTable<R> {
         key: impl KeyFor<R::Key>,
         argument: &A,
     ) -> Result<V, WriteError> {
-        returned(self.change(bytes(key.to_key()), call(function, argument)?).await?)
+        returned(self.change(bytes(key.to_key()), call(function, argument).map_err(WriteError::from)).await?)
     }
 
     /// Changes one record with a closure, in a transaction. Returns the changed record, or `None` if there is none. `change` may run
@@ -284,14 +296,17 @@ impl<R: Record> RemoteTable<R> {
         mut change: impl FnMut(&mut R),
     ) -> Result<Option<R>, TransactionError> {
         let key = key.to_key();
-        let mut run = Run::on(&self.source);
-        loop {
-            let tx = run.begin();
-            let changed = async { tx.open(self)?.modify(Encoded(key.clone()), &mut change).await };
-            if let Some(changed) = run.end(&tx, changed.await).await? {
-                return Ok(changed);
+        let attempts = pin!(async {
+            let mut run = Run::on(&self.source);
+            loop {
+                let tx = run.begin();
+                let changed = async { tx.open(self)?.modify(Encoded(key.clone()), &mut change).await };
+                if let Some(changed) = run.end(&tx, changed.await).await? {
+                    return Ok(changed);
+                }
             }
-        }
+        });
+        CallSpan::transaction(Some(self.name())).around(attempts).await
     }
 
     /// Deletes the record under the key in a transaction, and returns the record. A bag is refused.
@@ -300,15 +315,24 @@ impl<R: Record> RemoteTable<R> {
     /// If the future is dropped, the record may be deleted although no caller gets it.
     pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TransactionError> {
         let key = &key.to_key();
-        Run::on(&self.source)
-            .repeat(|tx| async move { tx.open(self)?.take(Encoded(key.clone())).await })
-            .await
+        let take = |tx: RemoteTx| async move { tx.open(self)?.take(Encoded(key.clone())).await };
+        CallSpan::transaction(Some(self.name())).around(pin!(Run::on(&self.source).repeat(take))).await
     }
 
-    pub(super) async fn change(&self, key: Bytes, change: Update) -> Result<Option<OpResult>, WriteError> {
+    pub(super) async fn change(
+        &self,
+        key: Bytes,
+        change: Result<Update, WriteError>,
+    ) -> Result<Option<OpResult>, WriteError> {
+        let changing =
+            pin!(async { self.send_change(key, self.source.settle_on_error(change).await?).await });
+        CallSpan::write(self.name()).around(changing).await
+    }
+
+    async fn send_change(&self, key: Bytes, change: Update) -> Result<Option<OpResult>, WriteError> {
         let opened = self.source.opened();
         if opened.can_check(checker(R::declaration(), &opened.shape.layout, &change)) {
-            let committed = self.write(|table| Request::one(Op::Update { table, key, change })).await?;
+            let committed = self.send(|table| Request::one(Op::Update { table, key, change })).await?;
             return Ok(committed.results.first().cloned());
         }
         let key = &key;
@@ -318,8 +342,14 @@ impl<R: Record> RemoteTable<R> {
         changed.await.map(Some).map_err(|error| failed_change(&R::declaration().def, error))
     }
 
+    /// A call that consists of one request.
+    async fn write(&self, request: Result<impl ForTable, WriteError>) -> Result<Committed, WriteError> {
+        let writing = pin!(async { self.send(self.source.settle_on_error(request).await?).await });
+        CallSpan::write(self.name()).around(writing).await
+    }
+
     /// The request is made again if the table has been replaced.
-    async fn write(&self, request: impl ForTable) -> Result<Committed, WriteError> {
+    async fn send(&self, request: impl ForTable) -> Result<Committed, WriteError> {
         Ok(self.source.write(Some(R::declaration()), &|table| request.clone()(table)).await?)
     }
 }

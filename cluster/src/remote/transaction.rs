@@ -9,6 +9,7 @@ use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::write::{Durability, Op, Rejection, Request, not_applicable};
+use tabularaft_schema::TableName;
 
 use super::attempt::{Attempt, Collected};
 use super::failure::Failure;
@@ -17,6 +18,7 @@ use super::message::{Ask, Opened};
 use super::source::Source;
 use crate::data::transaction::conflict::{key_as_text, pause};
 use crate::data::transaction::{TransactionError, TxError};
+use crate::node::call_span::CallSpan;
 
 /// No attempt begins this close to the deadline, since its outcome might be unknown.
 const LAST_ATTEMPT: Duration = Duration::from_millis(200);
@@ -34,6 +36,11 @@ impl_debug!(RemoteTx);
 type Entered = Vec<(Source, Arc<Opened>)>;
 
 impl RemoteTx {
+    /// The tables that were opened so far.
+    pub(super) fn table_names(&self) -> Vec<TableName> {
+        self.tables.lock().iter().map(|(source, _)| source.name.clone()).collect()
+    }
+
     /// Adds writes that are not counted against the limits of a transaction.
     pub(super) fn extend(&self, ops: Vec<Op>) {
         self.attempt.collected.lock().bulk.extend(ops);
@@ -100,12 +107,23 @@ impl Run {
     }
 
     pub(super) async fn repeat<T, F: Future<Output = Result<T, TxError>>>(
+        self,
+        body: impl FnMut(RemoteTx) -> F,
+    ) -> Result<T, TransactionError> {
+        self.repeat_in(&CallSpan::none(), body).await
+    }
+
+    /// As [`repeat`](Self::repeat), and tells the span the tables.
+    pub(super) async fn repeat_in<T, F: Future<Output = Result<T, TxError>>>(
         mut self,
+        span: &CallSpan,
         mut body: impl FnMut(RemoteTx) -> F,
     ) -> Result<T, TransactionError> {
         loop {
             let tx = self.begin();
-            if let Some(value) = self.end(&tx, body(tx.clone()).await).await? {
+            let outcome = body(tx.clone()).await;
+            span.note_tables(&|| tx.table_names());
+            if let Some(value) = self.end(&tx, outcome).await? {
                 return Ok(value);
             }
         }
@@ -131,7 +149,10 @@ impl Run {
             &mut *tx.attempt.collected.lock(),
             Collected { has_ended: true, ..Collected::default() },
         );
-        collected.check_size().map_err(TxError::from)?;
+        if let Err(too_large) = collected.check_size() {
+            self.settle().await?;
+            return Err(TxError::from(too_large).into());
+        }
         collected.guard_visited();
         collected.ops.append(&mut collected.bulk);
         // The reads may be of several views, so an error counts only if they all still hold.
@@ -150,12 +171,17 @@ impl Run {
         }
     }
 
+    /// For an attempt that ends without a request, before which the link would settle.
+    fn settle(&self) -> BoxFuture<'_, Result<(), TransactionError>> {
+        Box::pin(async move { Ok(self.link.settle(self.deadline).await.map_err(WriteError::from)?) })
+    }
+
     /// Whether the leader has accepted the attempt.
     fn submit(&self, tables: Entered, collected: Collected) -> BoxFuture<'_, Result<bool, TransactionError>> {
         Box::pin(async move {
             let Collected { guards, ops, durability, .. } = collected;
             if tables.is_empty() {
-                return Ok(true);
+                return self.settle().await.map(|()| true);
             }
             if runtime::now() >= self.deadline {
                 let why =

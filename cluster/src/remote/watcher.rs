@@ -4,7 +4,7 @@
 //!
 //! # Invariants
 //!
-//! A client binds to one cluster, which `seeds.rs` chooses from the answers of all seeds. `health.rs` decides
+//! A client binds to one cluster, which `seeds.rs` chooses from the answers of all seeds. `health/` decides
 //! which nodes of that cluster count as answering (decision 0046).
 
 use std::future::pending;
@@ -20,7 +20,7 @@ use tokio::sync::Notify;
 
 use super::carrier::{ATTEMPT, Carrier};
 use super::failure::Failure;
-use super::health::{DueGreeting, NodeHealth};
+use super::health::{DueGreeting, NEWS_AGE_MAX, NodeHealth, SUSPECTED_AFTER};
 use super::message::{Ask, Head, Reply};
 use super::state::SharedSeen;
 use crate::admin::client::link::hello;
@@ -110,6 +110,23 @@ impl Watcher {
                 return;
             }
             changed.await;
+        }
+    }
+
+    /// Waits until the client has left this node, and knows of a leader after this term. Cancel-safe.
+    pub(super) async fn until_outrun(&self, address: &str, term: u64) {
+        let sent_at = runtime::now();
+        runtime::sleep(SUSPECTED_AFTER).await;
+        loop {
+            // Before the look, so that no change is missed.
+            let changed = self.watched.changed.notified();
+            if self.health().is_outrun(address, term, runtime::now() - sent_at) {
+                return;
+            }
+
+            self.health().want_news_of_leader(address, term, runtime::now());
+            self.watched.wake.notify_one();
+            runtime::within(NEWS_AGE_MAX, changed).await;
         }
     }
 }

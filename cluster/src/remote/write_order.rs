@@ -1,73 +1,139 @@
 //! Numbers a client's writes, so that a leader can refuse those that the client has given up; see `engine/write/client_order.rs`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
 use tabularaft_engine::base::runtime;
-use tabularaft_engine::write::WriteStamp;
+use tabularaft_engine::write::{GIVEN_UP_MAX, GivenUpNumbers, WriteStamp};
 
 /// One caller: a client or a node, with the clients that it has made for its shards.
 #[derive(Default)]
-struct WriteNumbers {
+struct Caller {
     client: OnceLock<u64>,
-    next: AtomicU64,
+    /// How many writes were given up. It changes under the lock of `numbers`.
+    given_up_count: AtomicU64,
+    numbers: Mutex<WriteNumbers>,
+}
+
+#[derive(Default)]
+struct WriteNumbers {
+    next: u64,
+    awaited: BTreeSet<u64>,
     /// Above the number of each write that was given up.
-    floor: AtomicU64,
+    above_given_up: u64,
+    /// No lower number is awaited, unless more than [`GIVEN_UP_MAX`] later writes were given up.
+    floor: u64,
+    /// The writes from the floor on that were given up, each with the count of the writes that were given up before.
+    given_up: BTreeMap<u64, u64>,
 }
 
 /// The writes of one caller to one cluster.
 #[derive(Default)]
 pub(super) struct WriteOrder {
-    numbers: Arc<WriteNumbers>,
-    /// The highest floor that an acknowledged write has carried.
-    acknowledged_floor: AtomicU64,
+    caller: Arc<Caller>,
+    /// How many of the writes that were given up this cluster's leader has noted.
+    settled_count: AtomicU64,
 }
 
 /// A write on its way. It counts as given up unless its outcome is known when it is dropped.
 pub(super) struct StampedWrite<'a> {
-    order: &'a WriteOrder,
+    caller: &'a Caller,
     pub(super) stamp: WriteStamp,
-    is_known: bool,
+    pub(super) is_known: bool,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum WriteEnd {
-    Acknowledged,
-    NotApplied,
-    Unknown,
+/// What a leader has to note, so that no write which was given up so far can follow.
+pub(super) struct Unsettled {
+    count: u64,
+    pub(super) numbers: GivenUpNumbers,
 }
 
 impl WriteOrder {
     /// The same caller, for another link.
     pub(super) fn for_another_link(&self) -> Self {
-        Self { numbers: Arc::clone(&self.numbers), acknowledged_floor: AtomicU64::new(0) }
+        Self { caller: Arc::clone(&self.caller), settled_count: AtomicU64::new(0) }
     }
 
     pub(super) fn stamp(&self) -> StampedWrite<'_> {
-        let client = *self.numbers.client.get_or_init(runtime::random_u64);
-        // The floor comes first, so that it is not above the number.
-        let floor = self.numbers.floor.load(Ordering::SeqCst);
-        let number = self.numbers.next.fetch_add(1, Ordering::SeqCst);
+        let mut numbers = self.caller.numbers.lock();
+        let number = numbers.take_next();
+        numbers.awaited.insert(number);
 
-        let floor = (floor > self.acknowledged_floor.load(Ordering::SeqCst)).then_some(floor);
-        StampedWrite { order: self, stamp: WriteStamp { client, number, floor }, is_known: false }
+        let stamp = WriteStamp { client: self.caller.id(), number, floor: None };
+        StampedWrite { caller: &self.caller, stamp, is_known: false }
+    }
+
+    /// For a leader below feature level 6, which then also refuses the earlier writes that are still awaited.
+    pub(super) fn stamp_with_floor(&self) -> WriteStamp {
+        let mut numbers = self.caller.numbers.lock();
+        WriteStamp {
+            client: self.caller.id(),
+            number: numbers.take_next(),
+            floor: Some(numbers.above_given_up),
+        }
+    }
+
+    pub(super) fn is_settled(&self) -> bool {
+        self.settled_count.load(Ordering::Acquire) == self.caller.given_up_count.load(Ordering::Acquire)
+    }
+
+    pub(super) fn unsettled(&self) -> Unsettled {
+        let settled_count = self.settled_count.load(Ordering::Acquire);
+        let mut numbers = self.caller.numbers.lock();
+        numbers.raise_floor();
+
+        let unsettled = numbers.given_up.iter().filter(|(_, earlier)| **earlier >= settled_count);
+        let above_floor = unsettled.map(|(number, _)| *number).collect();
+        Unsettled {
+            count: self.caller.given_up_count.load(Ordering::Acquire),
+            numbers: GivenUpNumbers { client: self.caller.id(), floor: numbers.floor, above_floor },
+        }
+    }
+
+    pub(super) fn note_settled(&self, settled: &Unsettled) {
+        self.settled_count.fetch_max(settled.count, Ordering::AcqRel);
     }
 }
 
-impl StampedWrite<'_> {
-    pub(super) fn end(mut self, outcome: WriteEnd) {
-        self.is_known = outcome != WriteEnd::Unknown;
-        if let Some(floor) = self.stamp.floor.filter(|_| outcome == WriteEnd::Acknowledged) {
-            self.order.acknowledged_floor.fetch_max(floor, Ordering::SeqCst);
+impl Caller {
+    fn id(&self) -> u64 {
+        *self.client.get_or_init(runtime::random_u64)
+    }
+}
+
+impl WriteNumbers {
+    fn take_next(&mut self) -> u64 {
+        self.next += 1;
+        self.next - 1
+    }
+
+    fn raise_floor(&mut self) {
+        let oldest_awaited = self.awaited.first().copied().unwrap_or(u64::MAX);
+        self.floor = self.floor.max(self.above_given_up.min(oldest_awaited));
+
+        while let Some((&lowest, _)) = self.given_up.first_key_value()
+            && (lowest < self.floor || self.given_up.len() > GIVEN_UP_MAX)
+        {
+            self.floor = self.floor.max(lowest + 1);
+            self.given_up.pop_first();
         }
     }
 }
 
 impl Drop for StampedWrite<'_> {
     fn drop(&mut self) {
-        if !self.is_known {
-            self.order.numbers.floor.fetch_max(self.stamp.number + 1, Ordering::SeqCst);
+        let number = self.stamp.number;
+        let mut numbers = self.caller.numbers.lock();
+        numbers.awaited.remove(&number);
+        if self.is_known {
+            return;
         }
+
+        numbers.given_up.insert(number, self.caller.given_up_count.fetch_add(1, Ordering::AcqRel));
+        numbers.above_given_up = numbers.above_given_up.max(number + 1);
+        numbers.raise_floor();
     }
 }
 
@@ -75,25 +141,41 @@ impl Drop for StampedWrite<'_> {
 mod tests {
     use super::*;
 
-    fn write(order: &WriteOrder, outcome: WriteEnd) -> Option<u64> {
-        let write = order.stamp();
-        let floor = write.stamp.floor;
-        write.end(outcome);
-        floor
+    fn settle(order: &WriteOrder) -> (u64, Vec<u64>) {
+        let unsettled = order.unsettled();
+        order.note_settled(&unsettled);
+        (unsettled.numbers.floor, unsettled.numbers.above_floor)
     }
 
     #[test]
-    fn each_link_carries_a_floor_until_one_of_its_writes_is_acknowledged() {
+    fn each_link_names_a_write_that_was_given_up_once_and_spares_the_awaited_ones() {
         let order = WriteOrder::default();
         let other = order.for_another_link();
+        drop(order.stamp());
+        let mut awaited = order.stamp();
+        drop(order.stamp());
 
-        assert_eq!(write(&order, WriteEnd::Unknown), None);
-        assert_eq!(write(&order, WriteEnd::NotApplied), Some(1));
-        assert_eq!(write(&order, WriteEnd::Acknowledged), Some(1));
-        assert_eq!(write(&order, WriteEnd::Acknowledged), None);
-        assert_eq!(write(&other, WriteEnd::Acknowledged), Some(1));
+        assert_eq!(settle(&order), (1, vec![2]));
+        assert!(order.is_settled() && !other.is_settled());
 
-        drop(other.stamp());
-        assert_eq!(write(&order, WriteEnd::Acknowledged), Some(6));
+        drop(order.stamp());
+        assert_eq!(settle(&order), (1, vec![3]));
+        assert_eq!(settle(&other), (1, vec![2, 3]));
+        assert_eq!(order.stamp_with_floor().floor, Some(4));
+
+        awaited.is_known = true;
+        drop(awaited);
+        assert!(order.is_settled());
+        assert_eq!(settle(&order), (4, vec![]));
+    }
+
+    #[test]
+    fn beyond_the_limit_the_floor_passes_an_awaited_write() {
+        let order = WriteOrder::default();
+        let _awaited = order.stamp();
+        (0..=GIVEN_UP_MAX).for_each(|_| drop(order.stamp()));
+
+        let (floor, above_floor) = settle(&order);
+        assert_eq!((floor, above_floor.len()), (2, GIVEN_UP_MAX));
     }
 }

@@ -36,6 +36,10 @@ pub const WRITE_ORDER: u8 = FORMER_STARTS;
 /// Members may be disposable.
 pub const DISPOSABLE_MEMBERS: u8 = 6;
 
+/// The leader notes single writes that a client has given up, without a log entry. This came with the same level as
+/// [`DISPOSABLE_MEMBERS`].
+pub const GIVEN_UP_WRITES: u8 = DISPOSABLE_MEMBERS;
+
 /// The newest level that this build understands. New clusters start at it.
 pub const NEWEST: u8 = DISPOSABLE_MEMBERS;
 

@@ -66,6 +66,8 @@ pub(crate) enum What {
     Count,
     /// Add this element to the set.
     Add(u64),
+    /// Look for this element, whose addition was given up, and delete the element only if it is there.
+    Undo(u64),
     /// Move an amount between two accounts.
     Transfer { from: u64, to: u64, amount: u64 },
 }

@@ -41,6 +41,8 @@ pub(super) struct Client {
     remote: Option<tabularaft::remote::Client>,
     number: u64,
     pause_most_ms: u64,
+    /// The table and the element of the last addition, if that addition was to a bag and has an unknown outcome.
+    given_up: Option<(&'static str, u64)>,
 }
 
 /// The longest pause of a busy client between two operations.
@@ -82,7 +84,16 @@ impl Clients {
     ) -> impl Future<Output = ()> + Send + 'static {
         let number = self.next();
         let remote = remote.or_else(|| number.is_multiple_of(5).then(|| node.client()));
-        let client = Client { clients: self.clone(), node, caller, random, remote, number, pause_most_ms };
+        let client = Client {
+            clients: self.clone(),
+            node,
+            caller,
+            random,
+            remote,
+            number,
+            pause_most_ms,
+            given_up: None,
+        };
         client.run()
     }
 }
@@ -91,7 +102,7 @@ impl Client {
     async fn run(mut self) {
         while !self.clients.stop.load(Ordering::Relaxed) {
             if !self.act().await {
-                self.write_again().await;
+                self.go_on().await;
             }
             let is_calm = self.clients.calm.load(Ordering::Relaxed);
             let pause_most_ms = self.pause_most_ms.max(if is_calm { CALM_MS } else { 0 });
@@ -99,13 +110,17 @@ impl Client {
         }
     }
 
-    /// After an unknown outcome, a caller writes again at once.
-    async fn write_again(&mut self) {
+    /// After an unknown outcome, a caller at once cleans up, or writes again.
+    async fn go_on(&mut self) {
         let table = if self.clients.ram_only.load(Ordering::Relaxed) { "ram_event" } else { "disc_event" };
         tokio::time::sleep(Duration::from_millis(1)).await;
 
         self.number = self.clients.next();
-        if !self.add(table).await {
+        let knows = match self.given_up.take().filter(|_| !self.random.once_in(3)) {
+            Some((table, element)) => self.perform(table, "set", What::Undo(element)).await,
+            None => self.add(table).await,
+        };
+        if !knows {
             self.number = self.clients.next();
         }
     }
@@ -201,8 +216,10 @@ impl Client {
     }
 
     async fn add(&mut self, table: &'static str) -> bool {
-        let what = What::Add(self.clients.next());
-        self.perform(table, "set", what).await
+        let element = self.clients.next();
+        let knows = self.perform(table, "set", What::Add(element)).await;
+        self.given_up = (!knows && table != "disc_ticket").then_some((table, element));
+        knows
     }
 
     /// The watchdog checks the lease on all nodes, whatever the outcome of the write.

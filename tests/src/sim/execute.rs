@@ -160,11 +160,16 @@ async fn count<C: Count>(node: &Node, key: &str) -> Option<Reply> {
 
 async fn add<E: Event>(node: &Node, key: &str, what: &What) -> Option<Reply> {
     let table = table::<E>(node)?;
-    let What::Add(element) = what else { return None };
-    Some(match table.insert(&E::new(key, *element)).await {
-        Ok(_) => Reply::Done,
-        Err(error) => Reply::error(&error),
-    })
+    match *what {
+        What::Add(element) => {
+            Some(reply_of(table.insert(&E::new(key, element)).await.map_err(TransactionError::from)))
+        }
+        What::Undo(element) => {
+            let found = table.query().filter_fn(move |event| event.number() == element);
+            Some(reply_of(found.delete().await.map_err(|error| error.cause)))
+        }
+        _ => None,
+    }
 }
 
 /// Takes the ticket after the last one: this reads a range, and a ticket that is taken twice stays visible.

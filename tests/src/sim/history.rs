@@ -56,6 +56,7 @@ fn asked(operation: &Operation) -> (&'static str, Value) {
         What::Read => ("read", Value::Null),
         What::Count => ("incr", json!(1)),
         What::Add(element) => ("add", json!(element)),
+        What::Undo(element) => ("remove", json!(element)),
         What::Transfer { from, to, amount } => {
             ("transfer", json!({ "from": from.to_string(), "to": to.to_string(), "amount": amount }))
         }

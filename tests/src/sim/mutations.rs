@@ -14,7 +14,7 @@ pub const SEEDS_MAX: u64 = 300;
 /// The bugs that can be put back, each with a seed that finds it. Any change of the messages between nodes changes
 /// what a seed does, so the seed is only where a quick search begins. `None`: only the whole search looks for it,
 /// since few seeds find it, or a run that does is long.
-pub const MUTATIONS: [(Mutation, Option<u64>); 16] = [
+pub const MUTATIONS: [(Mutation, Option<u64>); 18] = [
     (Mutation::VoteNotSaved, Some(4)),
     (Mutation::AcknowledgedBeforeSync, Some(4)),
     (Mutation::FenceOff, None),
@@ -31,6 +31,8 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 16] = [
     (Mutation::MissingFilesCreated, None),
     (Mutation::PagesTrusted, None),
     (Mutation::LateClientWritesDecided, Some(5)),
+    (Mutation::UnsettledAtMembers, Some(0)),
+    (Mutation::UnsettledAtClients, Some(0)),
 ];
 
 /// The bugs that only runs with an operator find.

@@ -207,6 +207,8 @@ fn check_set(operations: &[&Operation], end: &[u64]) -> Result<(), String> {
     if there.len() != end.len() {
         return Err("an element is there twice".to_owned());
     }
+    super::order_oracle::check_undone(operations, &there)?;
+
     let mut known = BTreeSet::new();
     for operation in operations {
         let What::Add(element) = operation.what else { continue };

@@ -1,6 +1,6 @@
 //! Checks that a caller's writes keep their order. The versions of all tables ascend together, so they show the order of the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::client_log::{End, Operation, Reply, What};
@@ -32,6 +32,23 @@ pub(super) fn check(operations: &[Operation], of_elements: &BTreeMap<u64, u64>) 
     Ok(())
 }
 
+/// No element is left whose addition had been given up before an acknowledged clean-up began. `operations` are of one set.
+pub(super) fn check_undone(operations: &[&Operation], left: &BTreeSet<u64>) -> Result<(), String> {
+    for undoing in operations.iter().filter(|operation| operation.is_done()) {
+        let What::Undo(element) = undoing.what else { continue };
+        let was_given_up = |addition: &&&Operation| {
+            addition.what == What::Add(element)
+                && addition.end.as_ref().is_some_and(|end| end.at_us <= undoing.began_us)
+        };
+        if let Some(addition) = operations.iter().find(was_given_up).filter(|_| left.contains(&element)) {
+            return Err(format!(
+                "a write has outlived its caller's clean-up: {addition:?} after {undoing:?}"
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Lets each unknown write that a restore may have written again end with that restore, whose version its record has.
 ///
 /// Limit: a restore is a write of its own (errors.md, "The order of a caller's writes").
@@ -50,7 +67,7 @@ pub(super) fn extend_to_restores(operations: &mut [Operation], restored_us: &BTr
 fn written(operation: &Operation) -> Option<u64> {
     match operation.what {
         What::Write(value) | What::Swap { value, .. } | What::Add(value) => Some(value),
-        What::Read | What::Count | What::Transfer { .. } => None,
+        What::Read | What::Count | What::Undo(_) | What::Transfer { .. } => None,
     }
 }
 
@@ -91,6 +108,18 @@ mod tests {
         assert!(after_unknown(add(1, 2, 4, Reply::Done)).is_ok());
         assert!(after_unknown(add(2, 2, 6, Reply::Done)).is_ok());
         assert!(after_unknown(add(1, 2, 6, Reply::Unknown)).is_ok());
+    }
+
+    #[test]
+    fn an_element_must_not_outlive_an_acknowledged_clean_up() {
+        let left_after = |reply, left: &[u64]| {
+            let undoing = Operation { what: What::Undo(1), ..add(1, 2, 6, reply) };
+            check_undone(&[&add(1, 1, 0, Reply::Unknown), &undoing], &left.iter().copied().collect())
+        };
+
+        assert!(left_after(Reply::Done, &[1]).is_err());
+        assert!(left_after(Reply::Done, &[2]).is_ok());
+        assert!(left_after(Reply::Unknown, &[1]).is_ok());
     }
 
     #[test]

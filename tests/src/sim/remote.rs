@@ -27,6 +27,8 @@ pub(super) async fn perform(client: &Client, table: &str, key: &str, what: &What
         ("disc_count", _) => count::<DiscCount>(client, key).await,
         ("ram_event", What::Add(element)) => add::<RamEvent>(client, key, *element).await,
         ("disc_event", What::Add(element)) => add::<DiscEvent>(client, key, *element).await,
+        ("ram_event", What::Undo(element)) => undo::<RamEvent>(client, key, *element).await,
+        ("disc_event", What::Undo(element)) => undo::<DiscEvent>(client, key, *element).await,
         ("disc_ticket", What::Add(holder)) => take_ticket(client, *holder).await,
         (_, &What::Transfer { from, to, amount }) => transfer(client, from, to, amount).await,
         _ => None,
@@ -70,6 +72,29 @@ async fn count<C: Count>(client: &Client, key: &str) -> Option<Reply> {
 
 async fn add<E: Event>(client: &Client, key: &str, element: u64) -> Option<Reply> {
     written(client.table::<E>().await.ok()?.insert(&E::new(key, element)).await.map(|_| Reply::Done))
+}
+
+/// Looks for the element in a transaction, or after `linearize`.
+async fn undo<E: Event>(client: &Client, key: &str, element: u64) -> Option<Reply> {
+    let events = client.table::<E>().await.ok()?;
+    let is_among = |events: Vec<E>| events.iter().any(|event| event.number() == element);
+    if element.is_multiple_of(2) {
+        let undone = client.transaction(async |tx| {
+            let events = tx.open(&events)?;
+            if is_among(events.get_all(key).await?) {
+                events.delete_object(&E::new(key, element)).await
+            } else {
+                Ok(())
+            }
+        });
+        return Some(reply_of(undone.await));
+    }
+
+    events.linearize().await.ok()?;
+    if !is_among(events.get_all(key).await.ok()?) {
+        return Some(Reply::Done);
+    }
+    written(events.delete_object(&E::new(key, element)).await.map(|_| Reply::Done))
 }
 
 async fn take_ticket(client: &Client, holder: u64) -> Option<Reply> {

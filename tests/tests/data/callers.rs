@@ -187,3 +187,23 @@ async fn the_command_checks_dates_and_lists_a_compound_index() {
     node.add_index(&"visit".parse().unwrap(), both).await.unwrap();
     says(admin.line("table info visit"), &["both, over fields day, id"]);
 }
+
+#[tokio::test]
+async fn a_node_that_waits_for_its_first_cluster_says_so() {
+    let discovery = serde_json::json!({ "discovery": { "strategy": "static", "seeds": ["127.0.0.1:1"], "form": "expect(3)" } });
+    let node = builder().config(serde_json::from_value(discovery).unwrap()).start().await.unwrap();
+
+    let errors = [
+        Error::from(node.create_table::<Count>().await.unwrap_err()),
+        node.table::<Count>().unwrap_err().into(),
+        node.linearize().await.unwrap_err().into(),
+        node.transaction(|_| Ok(())).await.unwrap_err().into(),
+    ];
+    for error in errors {
+        assert!(error.is_retryable(), "{error}");
+        says(error, &["in no cluster yet", "wait_for_tables"]);
+    }
+
+    node.shutdown().await;
+    assert_eq!(node.linearize().await, Err(ReadError::Stopped));
+}

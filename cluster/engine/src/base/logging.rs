@@ -67,12 +67,14 @@ macro_rules! error {
     ($($fields:tt)+) => { tracing::error!(target: $crate::base::logging::target!(), $($fields)+) };
 }
 
+/// The engine's spans belong to tasks that outlive their caller. So they have no parent, which they would keep open.
 macro_rules! debug_span {
-    ($($fields:tt)+) => { tracing::debug_span!(target: $crate::base::logging::target!(), $($fields)+) };
+    ($($fields:tt)+) => { tracing::debug_span!(target: $crate::base::logging::target!(), parent: None, $($fields)+) };
 }
 
+/// As `debug_span`.
 macro_rules! info_span {
-    ($($fields:tt)+) => { tracing::info_span!(target: $crate::base::logging::target!(), $($fields)+) };
+    ($($fields:tt)+) => { tracing::info_span!(target: $crate::base::logging::target!(), parent: None, $($fields)+) };
 }
 
 // A macro that is defined as `warn` cannot be told from the attribute of that name.

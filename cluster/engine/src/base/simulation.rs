@@ -117,6 +117,10 @@ pub enum Mutation {
     TargetTrusted,
     /// A client's write is decided however late it reaches a leader.
     LateClientWritesDecided,
+    /// A member's call that changes nothing does not wait for the writes that the member's callers have given up.
+    UnsettledAtMembers,
+    /// The same for a client.
+    UnsettledAtClients,
     /// A proposer repeats a write that its caller has given up, also behind the caller's next writes.
     AbandonedWritesRepeated,
     /// A node takes each peer with the id of its cluster for a part of its own history.

@@ -8,6 +8,7 @@ use std::fmt;
 
 use tabularaft_store::IndexReadError;
 
+use super::{JoinError, MembershipError, NotReady};
 use crate::write::Rejection;
 
 /// How much of a failed operation was applied. Each variant promises less than the one before.
@@ -122,5 +123,27 @@ impl Classified for IndexReadError {
     fn fate(&self) -> Fate {
         // Each node builds its indexes for itself.
         Fate::not_applied(if self.is_retryable() { Retry::Anywhere } else { Retry::Nowhere })
+    }
+}
+
+impl Classified for JoinError {
+    fn fate(&self) -> Fate {
+        Fate::later_if(self.is_retryable())
+    }
+}
+
+impl Classified for MembershipError {
+    fn fate(&self) -> Fate {
+        match self {
+            // Asking for the same members again is harmless.
+            Self::NotDone(_) => Fate { applied: Applied::Unknown, retry: Retry::Later },
+            other => Fate::later_if(matches!(other, Self::Busy | Self::NotSafeToStop(_))),
+        }
+    }
+}
+
+impl Classified for NotReady {
+    fn fate(&self) -> Fate {
+        Fate::not_applied(Retry::Later)
     }
 }

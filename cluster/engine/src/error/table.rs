@@ -45,6 +45,12 @@ pub enum WriteError {
     /// It did not happen: the node is stopping or restarting.
     #[error("this node is not running at the moment")]
     Stopped,
+    /// It did not happen: the node runs, and waits for its first cluster.
+    #[error("{why}; `Node::wait_for_tables` waits for the cluster")]
+    NoCluster {
+        /// What the node waits for.
+        why: String,
+    },
     /// It did not happen: the table is not in the schema.
     #[error("there is no table {0}; `store-admin table list` lists them")]
     NoSuchTable(TableName),
@@ -81,7 +87,9 @@ impl Classified for WriteError {
             Self::Unknown { .. } => Fate::UNKNOWN,
             Self::Rejected(rejection) => rejection.fate(),
             Self::Remote(error) => error.fate(),
-            Self::NoLeader | Self::Overloaded { .. } | Self::Stopped => Fate::not_applied(Retry::Anywhere),
+            Self::NoLeader | Self::Overloaded { .. } | Self::Stopped | Self::NoCluster { .. } => {
+                Fate::not_applied(Retry::Anywhere)
+            }
             Self::NotMember { .. } | Self::Store(_) => Fate::not_applied(Retry::Elsewhere),
             Self::NoSuchTable(_) | Self::Record(_) | Self::Definition { .. } => Fate::REFUSED,
         }
@@ -191,6 +199,12 @@ pub enum ReadError {
     /// The node is stopping or restarting, or has done so since this view of a disc-only table was taken.
     #[error("this node is not running at the moment")]
     Stopped,
+    /// The node runs, and waits for its first cluster.
+    #[error("{why}; `Node::wait_for_tables` waits for the cluster")]
+    NoCluster {
+        /// What the node waits for.
+        why: String,
+    },
     /// The disc copy cannot be read.
     #[error("{0}")]
     Store(String),
@@ -237,9 +251,11 @@ impl Classified for ReadError {
             Self::Remote(error) => error.fate(),
             Self::Index(error) => error.fate(),
             Self::Refused(rejection) => rejection.fate(),
-            Self::Loading(_) | Self::NoLeader | Self::Behind { .. } | Self::Stopped => {
-                Fate::not_applied(Retry::Anywhere)
-            }
+            Self::Loading(_)
+            | Self::NoLeader
+            | Self::Behind { .. }
+            | Self::Stopped
+            | Self::NoCluster { .. } => Fate::not_applied(Retry::Anywhere),
             Self::NoCopy(_) | Self::NotMember { .. } | Self::Store(_) => Fate::not_applied(Retry::Elsewhere),
             _ => Fate::REFUSED,
         }

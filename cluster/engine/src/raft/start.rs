@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Position, Store};
 use tokio::sync::watch;
+use tracing::Instrument as _;
 
 use super::abstention::Abstention;
 use super::applied::AppliedSignals;
@@ -84,7 +85,9 @@ pub(crate) async fn start(
 
     let starting = Raft::new(parts.node, Arc::new(config), network.clone(), log_store, state_machine);
     let log = LogFilter::of_this_task();
-    let raft = log.around(starting).await.map_err(failed)?;
+    // The spans of openraft's tasks would otherwise keep the caller's span open.
+    let root = tracing::debug_span!(target: "openraft", parent: None, "raft");
+    let raft = log.around(starting.instrument(root)).await.map_err(failed)?;
     let metrics = raft.metrics();
     majority.begin(metrics.clone());
     let stalls = StallWatch {

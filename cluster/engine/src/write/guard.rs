@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Layout, TableId};
 use tabularaft_store::Position;
 
-use super::client_order::WriteStamp;
+use super::client_order::{GivenUpNumbers, WriteStamp};
 use crate::system::lock_token::FencingToken;
 
 /// A condition on the state that the leader checks before it decides.
@@ -41,6 +41,8 @@ pub enum Guard {
     Writes { table: TableId, layout: Arc<Layout> },
     /// The client that has seen this position has not given the write up and gone on. Since feature level 5.
     InOrder { seen: Position, stamp: WriteStamp },
+    /// The leader refuses these writes of a client from now on. This always holds. Since feature level 6.
+    GivenUp(GivenUpNumbers),
 }
 
 /// Which order of keys the bounds of a range are in.
@@ -73,6 +75,7 @@ impl Guard {
             Guard::Content { key, record, .. } => 16 + key.len() + record.as_ref().map_or(0, Bytes::len),
             Guard::Empty { .. } | Guard::Term(_) => 12,
             Guard::InOrder { .. } => 48,
+            Guard::GivenUp(numbers) => 24 + 10 * numbers.above_floor.len(),
             Guard::Writes { layout, .. } => 64 * (1 + layout.fields().len()),
             Guard::Token(token) => 24 + token.lock().len(),
             Guard::Range { low, high, .. } => 24 + bound_bytes(low) + bound_bytes(high),

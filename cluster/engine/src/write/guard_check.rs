@@ -62,7 +62,7 @@ pub(super) fn check(
             false => Err(Rejection::leader_replaced(*term)),
         },
         // The sequencer has checked it against the floors, which outlast a session.
-        Guard::InOrder { .. } => Ok(()),
+        Guard::InOrder { .. } | Guard::GivenUp(_) => Ok(()),
         Guard::Writes { table, layout } => check_layout(pending.table(*table)?, layout),
         Guard::Token(token) => super::system_ops::check_token(pending, token),
         Guard::Empty { table } => match pending.table(*table)? {

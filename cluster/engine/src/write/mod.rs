@@ -15,8 +15,8 @@
 //!   that proposal was applied (`in_flight.rs`).
 //! - A rejected request is never applied. A leader ignores an attempt of a request if the leader has seen a
 //!   later attempt, or if the attempt was meant for another term (`send_attempts.rs`).
-//! - A write that its caller has given up takes effect before that caller's next acknowledged write, or never
-//!   (`proposer.rs` for a node, `client_order.rs` for a client; decision 0052).
+//! - A write that its caller has given up takes effect before that caller's next write or `linearize` looks at
+//!   any record, or never (`proposer.rs` and `given_up.rs` for a node, `client_order.rs` for a client; decision 0052).
 //! - What a transaction has read is unchanged when its writes are decided. That includes ranges and absent
 //!   records. `data/transaction/reads.rs` collects the reads, and `guard_check.rs` and `recent_changes.rs`
 //!   check the reads (decision 0012).
@@ -56,6 +56,7 @@ mod disk_space;
 mod duplicates;
 mod durability;
 pub mod functions;
+mod given_up;
 mod guard;
 mod guard_check;
 pub mod held_copies;
@@ -96,7 +97,7 @@ mod unique_index;
 mod update;
 mod work;
 
-pub use client_order::WriteStamp;
+pub use client_order::{GIVEN_UP_MAX, GivenUpNumbers, WriteStamp};
 pub(crate) use disk_space::SharedVoterSpace;
 pub use disk_space::VoterSpace;
 pub use duplicates::{DUPLICATES_LISTED_MAX, refuse_duplicates};

@@ -9,6 +9,7 @@ use std::task::{Context, Poll, Waker, ready};
 
 use parking_lot::Mutex;
 
+use super::given_up::GivenUpWrite;
 use super::request::{Committed, Request};
 use crate::error::WriteError;
 
@@ -23,6 +24,8 @@ struct Slot {
     has_ended: bool,
     /// The caller has gone on without the outcome.
     is_abandoned: bool,
+    /// Ends with the slot, and so when the proposer is done with the request.
+    given_up: Option<GivenUpWrite>,
     caller: Option<Waker>,
 }
 
@@ -46,11 +49,7 @@ impl OutcomeSender {
         OutcomeReceiver(Arc::clone(&self.0))
     }
 
-    pub(super) fn is_caller_gone(&self) -> bool {
-        Arc::strong_count(&self.0) == 1
-    }
-
-    /// As [`is_caller_gone`](Self::is_caller_gone), but ordered with [`mark_sent`](Self::mark_sent).
+    /// Whether the caller has gone on without the outcome.
     pub(super) fn is_abandoned(&self) -> bool {
         self.0.lock().is_abandoned
     }
@@ -84,10 +83,14 @@ impl Drop for OutcomeSender {
 }
 
 impl OutcomeReceiver {
-    /// Notes that the caller goes on. Returns whether the request is on its way without an outcome.
-    pub(super) fn abandon(&self) -> bool {
+    /// Notes that the caller goes on, and calls `note` if the request may still take effect. Returns whether the request
+    /// is on its way without an outcome.
+    pub(super) fn abandon(&self, note: impl FnOnce() -> Option<GivenUpWrite>) -> bool {
         let mut slot = self.0.lock();
         slot.is_abandoned = true;
+        if slot.stage != Stage::GivenUp && !slot.has_ended {
+            slot.given_up = note();
+        }
         slot.stage == Stage::Sent && !slot.has_ended
     }
 
@@ -126,14 +129,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_that_was_given_up_is_never_sent() {
+    fn a_request_that_wasgiven_up_is_never_sent() {
         let sender = OutcomeSender::default();
         assert!(sender.receiver().give_up());
         assert!(!sender.mark_sent(true));
     }
 
     #[test]
-    fn a_request_that_was_sent_cannot_be_given_up_and_is_sent_again_however_late() {
+    fn a_request_that_was_sent_cannot_begiven_up_and_is_sent_again_however_late() {
         let sender = OutcomeSender::default();
         assert!(!sender.mark_sent(false));
         assert!(sender.mark_sent(true));
@@ -145,7 +148,6 @@ mod tests {
     async fn a_waiting_caller_learns_that_the_proposer_has_stopped() {
         let sender = OutcomeSender::default();
         let receiver = sender.receiver();
-        assert!(!sender.is_caller_gone());
 
         let (outcome, ()) = tokio::join!(biased; receiver, async { drop(sender) });
 

@@ -144,13 +144,8 @@ impl Task {
         if runtime::now() >= self.active_at + IDLE_AFTER {
             self.note_arrival();
             let deadline = self.active_at + IDLE_AFTER;
-            let nobody = Caller {
-                outcome: OutcomeSender::default(),
-                is_droppable: false,
-                is_withdrawn: false,
-                deadline,
-                room_bytes: 0,
-            };
+            let nobody =
+                Caller { outcome: OutcomeSender::default(), is_withdrawn: false, deadline, room_bytes: 0 };
             self.enqueue(Request::one(Op::Nothing), nobody);
         }
         self.idle_timer.as_mut().reset((self.active_at + IDLE_AFTER).into());
@@ -244,8 +239,7 @@ impl Task {
         while requests.len() < BATCH_REQUESTS_MAX && bytes < BATCH_BYTES_MAX && self.may_send_next() {
             let Some((mut sending, mut caller)) = self.queue.pop_front() else { break };
             let is_late = now > caller.deadline;
-            let is_unwanted = is_late || (caller.is_droppable && caller.outcome.is_caller_gone());
-            if !caller.outcome.mark_sent(!is_unwanted) {
+            if !caller.outcome.mark_sent(!is_late) {
                 self.submissions.give_back_room(caller.room_bytes as usize);
                 caller.outcome.send(Err(Box::new((WriteError::NoLeader, sending.request))));
                 continue;

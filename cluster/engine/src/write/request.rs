@@ -8,7 +8,7 @@ use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, TableName};
 use tabularaft_store::{LogIndex, MemberChange, OpResult, OpResults, Position};
 
-use super::client_order::WriteStamp;
+use super::client_order::{GivenUpNumbers, WriteStamp};
 use super::guard::Guard;
 use super::hot::row_lock_table::LockId;
 use super::update::Update;
@@ -64,6 +64,17 @@ impl Request {
     pub(super) fn client_order(&self) -> Option<(Position, WriteStamp)> {
         match self.guards.first()? {
             Guard::InOrder { seen, stamp } => Some((*seen, *stamp)),
+            _ => None,
+        }
+    }
+
+    /// The earlier writes of its client that must not follow this request.
+    pub(super) fn given_up(&self) -> Option<GivenUpNumbers> {
+        match self.guards.first()? {
+            Guard::GivenUp(numbers) => Some(numbers.clone()),
+            Guard::InOrder { stamp, .. } => {
+                Some(GivenUpNumbers { client: stamp.client, floor: stamp.floor?, above_floor: Vec::new() })
+            }
             _ => None,
         }
     }

@@ -299,6 +299,11 @@ impl Sequencer {
         if order.is_some_and(|(seen, stamp)| !session.term.floors.admit(seen, stamp)) {
             return PendingOutcome::Final(RequestOutcome::Rejected(Rejection::late_write()));
         }
+        if let Some(given_up) = request.given_up() {
+            let last_index = || self.log.bounds().last.map_or(0, |last| last.index);
+            // An entry that needs a sync is proposed even if it stays empty.
+            entry.needs_sync |= session.term.floors.note(&given_up, last_index);
+        }
 
         let decider = &mut session.decider;
         decider.space.follow(*self.voter_space.lock(), &self.store);
@@ -315,7 +320,7 @@ impl Sequencer {
                 PendingOutcome::Final(RequestOutcome::Committed(Committed { index: LogIndex(0), results }))
             }
             Ok(results) => {
-                self.note_accepted(session.term, request);
+                self.note_accepted(request);
                 session.requests_in_flight.insert(id);
                 let outcome = PendingOutcome::InEntry(entry.index.clone(), results.as_slice().into());
                 let decided = Decided { request: id, completed_below, results };
@@ -333,10 +338,7 @@ impl Sequencer {
         }
     }
 
-    fn note_accepted(&self, term: &mut Term, request: &Request) {
-        if let Some((_, stamp)) = request.client_order() {
-            term.floors.raise(stamp, || self.log.bounds().last.map_or(0, |last| last.index));
-        }
+    fn note_accepted(&self, request: &Request) {
         if request.ops.iter().any(Op::is_of_application) {
             self.has_accepted_writes.store(true, Ordering::Release);
         }

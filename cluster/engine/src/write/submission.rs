@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 
+use super::given_up::GivenUpWrites;
 use super::outcome_slot::{OutcomeReceiver, OutcomeSender};
 use super::rejection::Rejection;
-use super::request::{Committed, Request};
+use super::request::{Committed, Op, Request};
 use super::size::REQUEST_BYTES_MAX;
 use crate::base::counters::Counters;
 use crate::base::runtime;
@@ -29,6 +30,7 @@ pub struct Proposer {
     submissions: mpsc::Sender<(Request, Caller)>,
     counters: Arc<Counters>,
     must_drain: Arc<AtomicBool>,
+    pub(crate) given_up: Arc<GivenUpWrites>,
 }
 
 /// The proposer's end. Dropping it ends the wait of all callers for room.
@@ -42,8 +44,6 @@ pub(super) struct Submissions {
 /// Who waits for a request, and for how long.
 pub(super) struct Caller {
     pub(super) outcome: OutcomeSender,
-    /// Whether the request need not be sent once its caller has gone.
-    pub(super) is_droppable: bool,
     /// Whether the request has lost its operations, because it was given up after an attempt.
     pub(super) is_withdrawn: bool,
     /// The request is not sent for the first time after this, whether or not its caller is polled.
@@ -70,14 +70,23 @@ impl Proposer {
         let room = Arc::new(Semaphore::new(WAITING_BYTES_MAX));
         let must_drain = Arc::default();
 
-        let proposer =
-            Self { room: Arc::clone(&room), submissions, counters, must_drain: Arc::clone(&must_drain) };
+        let proposer = Self {
+            room: Arc::clone(&room),
+            submissions,
+            counters,
+            must_drain: Arc::clone(&must_drain),
+            given_up: Arc::default(),
+        };
         (proposer, Submissions { incoming, room, must_drain })
     }
 
     /// Resolves when the proposer's task has ended.
     pub(crate) async fn stopped(&self) {
         self.submissions.closed().await;
+    }
+
+    pub(crate) fn has_stopped(&self) -> bool {
+        self.submissions.is_closed()
     }
 
     /// How much of [`WAITING_BYTES_MAX`] is taken.
@@ -113,9 +122,19 @@ impl Proposer {
         // Nothing is awaited from here on, so a caller that is cancelled keeps no room.
         let sender = OutcomeSender::default();
         let outcome = sender.receiver();
-        let caller = Caller { outcome: sender, is_droppable, is_withdrawn: false, deadline, room_bytes };
+        let caller = Caller { outcome: sender, is_withdrawn: false, deadline, room_bytes };
+        let is_of_application = request.ops.iter().any(Op::is_of_application);
         self.submissions.try_send((std::mem::take(request), caller)).map_err(|_| WriteError::Stopped)?;
-        Ok(Submitted { request, outcome, deadline, began, counters, must_drain: Some(&self.must_drain) })
+        Ok(Submitted {
+            request,
+            outcome,
+            deadline,
+            began,
+            proposer: self,
+            is_droppable,
+            is_of_application,
+            is_answered: false,
+        })
     }
 
     async fn wait_for_room(&self, bytes: u32, deadline: Instant) -> Result<(), WriteError> {
@@ -133,17 +152,22 @@ pub struct Submitted<'p> {
     outcome: OutcomeReceiver,
     deadline: Instant,
     began: Instant,
-    counters: &'p Counters,
-    /// `None` once the outcome has come.
-    must_drain: Option<&'p AtomicBool>,
+    proposer: &'p Proposer,
+    /// Whether the request need not be sent once its caller has gone.
+    is_droppable: bool,
+    /// No call of the application waits for the store's own requests, or for a request that only reads.
+    is_of_application: bool,
+    is_answered: bool,
 }
 
 impl Drop for Submitted<'_> {
     fn drop(&mut self) {
-        if let Some(must_drain) = self.must_drain
-            && self.outcome.abandon()
-        {
-            must_drain.store(true, Ordering::Release);
+        if self.is_answered || (self.is_droppable && self.outcome.give_up()) {
+            return;
+        }
+
+        if self.outcome.abandon(|| self.is_of_application.then(|| self.proposer.given_up.note())) {
+            self.proposer.must_drain.store(true, Ordering::Release);
         }
     }
 }
@@ -156,14 +180,13 @@ impl Submitted<'_> {
     /// A dropped future may or may not have written.
     pub async fn outcome(&mut self) -> Result<Committed, WriteError> {
         let answer = runtime::until(self.deadline, &mut self.outcome).await;
-        if answer.is_some() {
-            self.must_drain = None;
-        }
+        self.is_answered = answer.is_some();
 
+        let counters = &*self.proposer.counters;
         let error = match answer {
             Some(Some(Ok(committed))) => {
-                self.counters.writes_committed.add(1);
-                self.counters.write_times.note(runtime::now() - self.began);
+                counters.writes_committed.add(1);
+                counters.write_times.note(runtime::now() - self.began);
                 return Ok(committed);
             }
             Some(Some(Err(failed))) => {
@@ -177,7 +200,7 @@ impl Submitted<'_> {
             Some(None) => WriteError::Stopped,
             None => WriteError::NoLeader,
         };
-        Err(count(self.counters, error))
+        Err(count(counters, error))
     }
 
     /// As [`outcome`](Self::outcome), but a request that was sent by its deadline gets `extension` more for its answer.
@@ -213,7 +236,6 @@ mod tests {
     use tabularaft_store::{LogIndex, OpResults};
 
     use super::*;
-    use crate::write::Op;
 
     #[tokio::test(start_paused = true)]
     async fn an_extension_lets_a_late_answer_arrive_and_does_not_delay_the_sending() {

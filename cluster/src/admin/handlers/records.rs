@@ -95,10 +95,10 @@ pub(crate) async fn wait(node: &NodeShared, replica: &Replica, read: ReadMode) -
     if read == ReadMode::Local {
         return Ok(());
     }
-    let Some(read_index) = replica.read_index() else {
+    if replica.read_index().is_none() {
         return Err(AdminError::not_ready("this node is excluded from Raft; a local read is still possible"));
-    };
-    read_index.wait(runtime::after(node.config.write_timeout())).await?;
+    }
+    replica.linearize(runtime::after(node.config.write_timeout())).await?;
     Ok(())
 }
 

@@ -17,6 +17,7 @@ use crate::coordination::error::CallError;
 use crate::coordination::services::method::Method;
 use crate::coordination::services::service::ServiceInfo;
 use crate::coordination::services::wire::{Encoding, RawError, RequestSubject};
+use crate::node::call_span::yield_if_retryable;
 
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(10);
 /// What may be in the queue of sent messages. A larger message fills it alone.
@@ -155,13 +156,16 @@ impl Proxy {
         method: Method<Q, R, E>,
         message: &Q,
     ) -> Result<(), CallError> {
-        let message = self.prepare(method, message, false).map_err(before_sending)?;
-        let room = runtime::until(
-            message.deadline,
-            Arc::clone(&self.queue.room).acquire_many_owned(room_for(&message)),
-        )
-        .await;
-        self.enqueue(message, room.and_then(Result::ok))
+        yield_if_retryable(async {
+            let message = self.prepare(method, message, false).map_err(before_sending)?;
+            let room = runtime::until(
+                message.deadline,
+                Arc::clone(&self.queue.room).acquire_many_owned(room_for(&message)),
+            )
+            .await;
+            self.enqueue(message, room.and_then(Result::ok))
+        })
+        .await
     }
 
     /// As [`Proxy::send`], but does not wait for room.
@@ -224,7 +228,7 @@ impl Proxy {
         encoding: Encoding,
     ) -> Result<R, CallError<E>> {
         let unreadable = |why| CallError::Failed(format!("its reply cannot be read: {why}"));
-        match async { self.caller.call(request?).await }.await {
+        match yield_if_retryable(async { self.caller.call(request?).await }).await {
             Ok(reply) => encoding.decode(&reply).map_err(unreadable),
             Err(error) => {
                 Err(error.convert(|value| encoding.decode(&value).map_or_else(unreadable, CallError::Remote)))

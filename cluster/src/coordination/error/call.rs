@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::portable_limit;
+use tabularaft_engine::error::fate::{Classified, Fate};
 
 /// Why a call has no reply. `E` is the error type of its method. [`CallError::may_have_run`] says whether it is safe to repeat.
 // Wire format: add, never change or reuse a variant.
@@ -78,6 +79,19 @@ pub enum CallError<E = String> {
         "no reply came before the deadline, and the call may have run; raise the timeout if it needs longer"
     )]
     Deadline,
+}
+
+impl<E> Classified for CallError<E> {
+    fn fate(&self) -> Fate {
+        match self {
+            _ if self.may_have_run() => Fate::UNKNOWN,
+            Self::NotSent { .. }
+            | Self::NodeDown { .. }
+            | Self::Overloaded(_)
+            | Self::NoSuchService { .. } => Fate::later_if(true),
+            _ => Fate::REFUSED,
+        }
+    }
 }
 
 impl<E> CallError<E> {

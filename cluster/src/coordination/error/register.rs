@@ -1,5 +1,6 @@
 //! Why a name was not registered, or a lock not acquired.
 
+use tabularaft_engine::error::fate::{Classified, Fate};
 use tabularaft_engine::write::Rejection;
 use tabularaft_schema::NodeName;
 
@@ -100,4 +101,15 @@ pub enum LockError {
         /// The lock.
         name: String,
     },
+}
+
+impl Classified for LockError {
+    fn fate(&self) -> Fate {
+        match self {
+            Self::Rejected(rejection) => rejection.fate(),
+            other => {
+                Fate::later_if(matches!(other, Self::Held { .. } | Self::NoQuorum | Self::TimedOut { .. }))
+            }
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! Asking for a lock.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use tabularaft_engine::system::op::{LockChange, SystemOp};
 use tabularaft_engine::system::read;
 use tabularaft_engine::system::records::{LockRecord, LockTicket};
 use tabularaft_engine::write::{Op, Rejection};
+use tabularaft_schema::Record as _;
 use tokio::sync::oneshot;
 
 use super::info::LockInfo;
@@ -21,6 +23,8 @@ use crate::coordination::error::LockError;
 use crate::coordination::registry::access::{store_view, write_system};
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::registry::watchers::Topic;
+use crate::node::call_span::CallSpan;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -76,8 +80,7 @@ impl Lock {
     ///
     /// Safe: the request leaves the queue, or releases the lock if it was just granted.
     pub async fn acquire(&self, timeout: Duration) -> Result<LockGuard, LockError> {
-        self.check()?;
-        runtime::within(timeout, self.request(true)).await.unwrap_or_else(|| Err(self.why_not()))
+        self.acquire_within(timeout, true).await
     }
 
     /// Takes the lock if it is free. It asks the leader, for at most `write_timeout_ms`.
@@ -90,10 +93,15 @@ impl Lock {
     ///
     /// As [`Lock::acquire`].
     pub async fn try_acquire(&self) -> Result<LockGuard, LockError> {
-        self.check()?;
-        runtime::within(self.node.config.write_timeout(), self.request(false))
-            .await
-            .unwrap_or_else(|| Err(self.why_not()))
+        self.acquire_within(self.node.config.write_timeout(), false).await
+    }
+
+    async fn acquire_within(&self, timeout: Duration, waits: bool) -> Result<LockGuard, LockError> {
+        let acquiring = pin!(async {
+            self.check()?;
+            runtime::within(timeout, self.request(waits)).await.unwrap_or_else(|| Err(self.why_not()))
+        });
+        CallSpan::lock(LockRecord::TABLE).around(acquiring).await
     }
 
     /// Who holds it and who waits; `None` if it is free. A local read.
@@ -117,11 +125,14 @@ impl Lock {
     ///
     /// If the future is dropped, the lock may or may not be taken.
     pub async fn revoke(&self, token: u64) -> Result<bool, WriteError> {
-        Ok(self
-            .node
-            .write_op(Op::System(SystemOp::lock(&self.name, LockChange::Revoke { token })))
-            .await?
-            .had_effect())
+        yield_if_retryable(async {
+            Ok(self
+                .node
+                .write_op(Op::System(SystemOp::lock(&self.name, LockChange::Revoke { token })))
+                .await?
+                .had_effect())
+        })
+        .await
     }
 
     fn check(&self) -> Result<(), LockError> {

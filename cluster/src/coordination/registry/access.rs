@@ -16,7 +16,7 @@ use crate::node::shared::NodeShared;
 /// The newest view, unless the node was removed: then the names and locks in it are out of date for good.
 pub(crate) fn store_view(node: &NodeShared) -> Result<Arc<View>, ReadError> {
     let replica = node.replica_guard();
-    let replica = replica.as_ref().ok_or(ReadError::Stopped)?;
+    let replica = replica.as_ref().ok_or_else(|| node.read_error_without_replica())?;
     replica.removal().map_or_else(
         || Ok(replica.store.view()),
         |reason| Err(ReadError::NotMember { reason: reason.to_owned() }),

@@ -23,6 +23,7 @@ use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::registry::limits::check_name;
 use crate::coordination::registry::start::own;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 
 /// The name of a singleton, and where it may run. A `&str` is one that may run anywhere.
@@ -176,15 +177,18 @@ impl Node {
     ///
     /// If the future is dropped, the pin may or may not change.
     pub async fn move_singleton(&self, name: &str, to: Option<&NodeName>) -> Result<(), WriteError> {
-        let mut op = SystemOp::delete::<PinRecord>(name);
-        if let Some(node) = to {
-            self.check_move(name, node).map_err(|why| {
-                Rejection::Singleton(format!("singleton {name} cannot move to {node}: {why}"))
-            })?;
-            create_system_table(&self.inner, PinRecord::table_def()).await?;
-            op = SystemOp::put(&PinRecord::new(name.to_owned(), node.clone()));
-        }
-        self.inner.write_op(Op::System(op)).await.map(drop)
+        yield_if_retryable(async {
+            let mut op = SystemOp::delete::<PinRecord>(name);
+            if let Some(node) = to {
+                self.check_move(name, node).map_err(|why| {
+                    Rejection::Singleton(format!("singleton {name} cannot move to {node}: {why}"))
+                })?;
+                create_system_table(&self.inner, PinRecord::table_def()).await?;
+                op = SystemOp::put(&PinRecord::new(name.to_owned(), node.clone()));
+            }
+            self.inner.write_op(Op::System(op)).await.map(drop)
+        })
+        .await
     }
 
     fn check_move(&self, name: &str, to: &NodeName) -> Result<(), String> {

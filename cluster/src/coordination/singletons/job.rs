@@ -21,6 +21,7 @@ use super::instance::contained;
 use crate::coordination::error::RegisterError;
 use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::coordination::registry::watchers::Topic;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 
 const PERIOD_MS_MAX: u128 = 366 * 86_400_000;
@@ -143,7 +144,10 @@ impl Node {
     ///
     /// If the future is dropped, the job may or may not be reset.
     pub async fn reset_job(&self, name: &str) -> Result<bool, WriteError> {
-        Ok(self.inner.write_op(Op::System(SystemOp::delete::<JobRecord>(name))).await?.had_effect())
+        yield_if_retryable(async {
+            Ok(self.inner.write_op(Op::System(SystemOp::delete::<JobRecord>(name))).await?.had_effect())
+        })
+        .await
     }
 }
 

@@ -23,7 +23,7 @@ impl Node {
     /// background.
     pub async fn rename_table(&self, table: &TableName, to: &TableName) -> Result<LogIndex, TableError> {
         let change = SchemaChange::RenameTable { from: table.clone(), to: to.clone() };
-        self.inner.change_schema(change).await
+        self.inner.change_tables(self.inner.change_schema(change)).await
     }
 
     /// Changes an option of a table, as `store-admin table set --yes` does: a shorter time to live deletes the older records
@@ -57,7 +57,7 @@ impl Node {
         table: &TableName,
         option: TableOption,
     ) -> Result<LogIndex, TableError> {
-        settings::set_options(&self.inner, table, vec![option]).await
+        self.inner.change_tables(settings::set_options(&self.inner, table, vec![option])).await
     }
 
     /// Sets the copy mode of a table on all nodes, including those with a mode of their own; a node without a copy
@@ -72,7 +72,7 @@ impl Node {
     /// If the future is dropped the change may or may not be made; work that follows from it continues in the
     /// background.
     pub async fn set_copy_mode(&self, table: &TableName, mode: CopyMode) -> Result<(), TableError> {
-        copies::set_default_copy(&self.inner, table, mode, &|_, _| {}).await
+        self.inner.change_tables(copies::set_default_copy(&self.inner, table, mode, &|_, _| {})).await
     }
 
     /// Makes `to` hold the table instead of `from`, in the same mode: first the copy is made and compared with the
@@ -93,8 +93,13 @@ impl Node {
         from: &NodeName,
         to: &NodeName,
     ) -> Result<(), TableError> {
-        let order = copies::CopyOrder::Move { table: table.clone(), from: from.clone(), to: to.clone() };
-        copies::carry_out(&self.inner, &order, &|_, _| {}).await.map(drop)
+        self.inner
+            .change_tables(async {
+                let order =
+                    copies::CopyOrder::Move { table: table.clone(), from: from.clone(), to: to.clone() };
+                copies::carry_out(&self.inner, &order, &|_, _| {}).await.map(drop)
+            })
+            .await
     }
 
     /// Deletes a node's copy of a table.
@@ -108,6 +113,6 @@ impl Node {
     /// If the future is dropped the change may or may not be made; work that follows from it continues in the
     /// background.
     pub async fn delete_copy(&self, table: &TableName, on: &NodeName) -> Result<(), TableError> {
-        copies::delete_copy(&self.inner, table, on).await
+        self.inner.change_tables(copies::delete_copy(&self.inner, table, on)).await
     }
 }

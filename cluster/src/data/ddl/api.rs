@@ -22,7 +22,7 @@ impl Node {
     ///
     /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
     pub async fn create(&self, def: TableDef) -> Result<bool, TableError> {
-        self.inner.create(def).await
+        self.inner.change_tables(self.inner.create(def)).await
     }
 
     /// Drops a table with all its copies.
@@ -40,7 +40,7 @@ impl Node {
     ///
     /// If the future is dropped, the change may or may not be made; follow-up work continues in the background.
     pub async fn drop_table(&self, table: &TableName) -> Result<LogIndex, TableError> {
-        dropping::drop_table(&self.inner, table).await
+        self.inner.change_tables(dropping::drop_table(&self.inner, table)).await
     }
 
     /// Changes how a node of the cluster holds a table. The copy is made before this returns, and compared with the
@@ -59,7 +59,11 @@ impl Node {
         to: &NodeName,
         mode: CopyMode,
     ) -> Result<(), TableError> {
-        let order = CopyOrder::Copy { table: table.clone(), to: to.clone(), from: None, mode };
-        copies::carry_out(&self.inner, &order, &|_, _| {}).await.map(|_| ())
+        self.inner
+            .change_tables(async {
+                let order = CopyOrder::Copy { table: table.clone(), to: to.clone(), from: None, mode };
+                copies::carry_out(&self.inner, &order, &|_, _| {}).await.map(|_| ())
+            })
+            .await
     }
 }

@@ -86,7 +86,7 @@ impl<'a> CheckedChange<'a> {
 
         let ops = effects.into_iter().map(|effect| op_for(effect, checked)).collect();
         let request = Request::transaction(Vec::new(), ops, None).if_defined_as(id, digest);
-        let written = self.node.replica().ok_or(WriteError::Stopped)?.write_when_checked(request).await;
+        let written = self.node.replica_to_write()?.write_when_checked(request).await;
         let committed =
             written.map_err(|error| naming_former_programs(error, &basis.members, &basis.layout))?;
 

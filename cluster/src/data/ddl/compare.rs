@@ -53,7 +53,7 @@ pub(crate) async fn collect(
     node: &NodeShared,
     of: DigestOf,
 ) -> Result<(u64, Vec<MemberDigests>), WriteError> {
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
+    let replica = node.replica_to_write()?;
     let (token, at) = barrier(&replica).await?;
     let patience_ms = reading_ms(&replica.store.view());
     let replica = &replica;

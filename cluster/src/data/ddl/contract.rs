@@ -16,6 +16,7 @@ use super::plan::{Basis, Plan, Planner, Setback};
 use super::trial::own_type;
 use super::versions::{self, MemberVersions};
 use super::wanted::{check_level, has_details};
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -62,7 +63,9 @@ impl Node {
     /// As [`Node::transform`].
     pub async fn contract<R: Record>(&self) -> Result<(), TableError> {
         let own = R::declaration();
-        contract(&self.inner, &own.def.name, Target::of_type(own), Arc::new(|_| {})).await
+        self.inner
+            .change_tables(contract(&self.inner, &own.def.name, Target::of_type(own), Arc::new(|_| {})))
+            .await
     }
 
     /// As [`Node::contract`], to the record type of the table's newest version that a running member uses.
@@ -75,7 +78,7 @@ impl Node {
     ///
     /// As [`Node::transform`].
     pub async fn contract_table(&self, table: &TableName) -> Result<(), TableError> {
-        contract(&self.inner, table, Target::Version(None), Arc::new(|_| {})).await
+        self.inner.change_tables(contract(&self.inner, table, Target::Version(None), Arc::new(|_| {}))).await
     }
 
     /// The record versions with which the running members use a table.
@@ -88,7 +91,7 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn record_versions(&self, table: &TableName) -> Result<Vec<MemberVersions>, TableError> {
-        Ok(versions::of_members(&self.inner, table).await?)
+        yield_if_retryable(async { Ok(versions::of_members(&self.inner, table).await?) }).await
     }
 }
 

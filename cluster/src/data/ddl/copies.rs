@@ -127,7 +127,7 @@ pub(crate) fn carry_out<'a>(
     on_phase: &'a OnPhase<'a>,
 ) -> BoxFuture<'a, Result<CopyResult, TableError>> {
     Box::pin(async move {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let replica = node.replica_to_write()?;
         let table = ResolvedTable::named(&replica, order.table())?;
         let plan = plan_for(&replica, &table, order).await?;
         plan.check()?;
@@ -184,7 +184,7 @@ pub(crate) fn delete_copy<'a>(
     on: &'a NodeName,
 ) -> BoxFuture<'a, Result<(), TableError>> {
     Box::pin(async move {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let replica = node.replica_to_write()?;
         replica.table_id(table)?;
         let target = member(&replica, on)?;
         may_be_without(&replica, &target, table)?;
@@ -239,7 +239,7 @@ pub(crate) fn set_default_copy<'a>(
     on_phase: &'a OnPhase<'a>,
 ) -> BoxFuture<'a, Result<(), TableError>> {
     Box::pin(async move {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let replica = node.replica_to_write()?;
         refuse_waiting(&replica, table)?;
         // The table may just have been created through another node. Callers match a missing table as this refusal.
         catch_up(node).await?;

@@ -14,13 +14,13 @@ pub(super) fn refused(why: impl ToString) -> WriteError {
 }
 
 pub(super) fn view_of(node: &NodeShared) -> Result<Arc<View>, WriteError> {
-    Ok(node.replica().ok_or(WriteError::Stopped)?.store.view())
+    Ok(node.replica_to_write()?.store.view())
 }
 
 /// Waits until this node has applied all that is committed.
 pub(crate) fn catch_up(node: &NodeShared) -> Boxed<'_, Result<(), WriteError>> {
     runtime::boxed(async move {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let replica = node.replica_to_write()?;
         let read_index = replica.read_index().ok_or(WriteError::NoLeader)?;
         read_index
             .wait(runtime::after(node.config.write_timeout()))

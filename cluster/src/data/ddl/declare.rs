@@ -116,7 +116,7 @@ async fn declare(node: &Arc<NodeShared>, wanted: &Wanted<'_>, own: &Declaration)
 
 /// Waits until a table that was in memory alone is on the disks that it has got since.
 pub(super) async fn follow_copy_mode(node: &NodeShared, before: &Table) -> Result<(), TableError> {
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
+    let replica = node.replica_to_write()?;
     let mode = replica.store.view().schema().table_by_id(before.id).map(|table| table.def.copy);
     match mode.filter(|mode| mode.is_on_disk() && !before.def.copy.is_on_disk()) {
         Some(mode) => {

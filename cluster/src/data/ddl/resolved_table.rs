@@ -86,7 +86,7 @@ impl ResolvedTable {
         runtime::boxed(async move {
             let deadline = runtime::after(node.config.write_timeout());
             loop {
-                let replica = node.replica().ok_or(WriteError::Stopped)?;
+                let replica = node.replica_to_write()?;
                 if needs_name && replica.table_id(&self.name)? != self.id {
                     return Err(name_taken(&self.name));
                 }

@@ -11,6 +11,7 @@ use tabularaft_engine::write::{Combine, Delta, Op, Request, Update};
 use tabularaft_schema::{Record, TableDef};
 
 use super::current_schema::refused;
+use crate::data::table::write::write_error;
 use crate::data::table::{Sum, Table};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -72,7 +73,7 @@ impl Node {
     pub async fn sequence(&self, name: impl Into<String>) -> Result<Sequence, TableError> {
         self.create_table::<Counter>().await?;
         let counters = self.table().map_err(|error| match error {
-            ReadError::Stopped => WriteError::Stopped,
+            ReadError::Stopped | ReadError::NoCluster { .. } => write_error(error),
             other => refused(other),
         })?;
         Ok(Sequence { counters, name: name.into() })
@@ -134,7 +135,7 @@ pub(crate) async fn raise_counters(
 ) -> Result<(), TableError> {
     let handle = Node { inner: Arc::clone(node) };
     handle.create_table::<Counter>().await?;
-    let table = node.replica().ok_or(WriteError::Stopped)?.table_id(&Counter::declaration().def.name)?;
+    let table = node.replica_to_write()?.table_id(&Counter::declaration().def.name)?;
     let copy = handle.table::<Counter>().ok();
 
     let mut ops = Vec::new();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tabularaft_engine::base::runtime;
-use tabularaft_engine::error::{TableError, WriteError};
+use tabularaft_engine::error::TableError;
 use tabularaft_engine::write::as_checked::is_redefined;
 use tabularaft_schema::__private::{Loss, LossKind};
 use tabularaft_schema::{CopyMode, Schema, SchemaChange, TableName, TableOption};
@@ -52,7 +52,7 @@ impl Planner for Settings {
     fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
         let table = basis.name();
         if self.copy.is_some() {
-            refuse_waiting(&*node.replica().ok_or(WriteError::Stopped)?, table)?;
+            refuse_waiting(&*node.replica_to_write()?, table)?;
         }
         // A leader of an older release could not even read the request.
         if self.stored_indexes(basis).is_some() {

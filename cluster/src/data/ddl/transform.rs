@@ -198,7 +198,7 @@ pub(crate) fn transformed<'a>(
     Box::pin(async move {
         let mut id = None;
         loop {
-            let replica = node.replica().ok_or(WriteError::Stopped)?;
+            let replica = node.replica_to_write()?;
             let view = replica.store.view();
             // The name counts again only once the table is gone, as after a restore.
             let found = id

@@ -9,6 +9,7 @@ use super::current_schema::view_of;
 use super::renewal::update;
 use super::transform::{after_migration, check_identity, transform, transform_shape, transformed};
 use super::wanted::Wanted;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 
 /// # Migrating records
@@ -75,18 +76,24 @@ impl Node {
     ///
     /// As [`Node::transform`].
     pub async fn transform_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
-        let own = R::declaration();
-        let migrates = {
-            let view = view_of(&self.inner)?;
-            check_identity(&view, table, own)?;
-            let schema = view.schema();
-            schema.table(table.as_str()).is_some_and(|it| schema.layout(it).version() < own.layout.version())
-        };
+        self.inner
+            .change_tables(async {
+                let own = R::declaration();
+                let migrates = {
+                    let view = view_of(&self.inner)?;
+                    check_identity(&view, table, own)?;
+                    let schema = view.schema();
+                    schema
+                        .table(table.as_str())
+                        .is_some_and(|it| schema.layout(it).version() < own.layout.version())
+                };
 
-        transform(&self.inner, table, Arc::clone(&own.declared), Some(own), Arc::new(|_| {})).await?;
-        self.inner.record_types.declare(table, own);
-        let updated = update(&self.inner, &Wanted::named(table, own), false).await;
-        updated.map_err(|error| if migrates { after_migration(table, &error) } else { error })
+                transform(&self.inner, table, Arc::clone(&own.declared), Some(own), Arc::new(|_| {})).await?;
+                self.inner.record_types.declare(table, own);
+                let updated = update(&self.inner, &Wanted::named(table, own), false).await;
+                updated.map_err(|error| if migrates { after_migration(table, &error) } else { error })
+            })
+            .await
     }
 
     /// As [`Node::transform`], to a shape made at run time.
@@ -100,7 +107,7 @@ impl Node {
     /// If the future is dropped the change may or may not be made; work that follows from it continues in the
     /// background.
     pub async fn transform_table(&self, table: &TableName, shape: RecordShape) -> Result<(), TableError> {
-        transform_shape(&self.inner, table, &shape, Arc::new(|_| {})).await
+        self.inner.change_tables(transform_shape(&self.inner, table, &shape, Arc::new(|_| {}))).await
     }
 
     /// Waits until no record of a former version is left in the table, as far as this node has applied the log. Until
@@ -114,6 +121,6 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn transformed(&self, table: &TableName) -> Result<(), TableError> {
-        transformed(&self.inner, table, &|_| {}).await
+        yield_if_retryable(transformed(&self.inner, table, &|_| {})).await
     }
 }

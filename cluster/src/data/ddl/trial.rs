@@ -46,7 +46,7 @@ pub(super) async fn try_here(
     })?;
     let checked = view.last_version();
     drop(view);
-    let space = node.replica().ok_or(WriteError::Stopped)?.store.sort_space();
+    let space = node.replica_to_write()?.store.sort_space();
     let checking = runtime::blocking(move || next.check_records(&held, &space, &*on_progress));
     checking.await.map_err(|_| WriteError::Stopped)?.map_err(WriteError::Rejected)?;
     Ok(checked)
@@ -87,7 +87,7 @@ pub(super) async fn try_elsewhere(
     members: &[MemberVersions],
     change: &LayoutChange,
 ) -> Result<(), WriteError> {
-    let replica = node.replica().ok_or(WriteError::Stopped)?;
+    let replica = node.replica_to_write()?;
     let has_type =
         |member: &&MemberVersions| member.layouts.iter().flatten().any(|own| own.encodes_as(change.layout()));
     let mut readers = replica.peers.members();

@@ -54,7 +54,7 @@ pub(crate) fn of_members<'a>(
     table: &'a TableName,
 ) -> Boxed<'a, Result<Vec<MemberVersions>, WriteError>> {
     Box::pin(async move {
-        let replica = &node.replica().ok_or(WriteError::Stopped)?;
+        let replica = &node.replica_to_write()?;
         let schema = Arc::clone(replica.store.view().schema());
         let present = &schema
             .layout(schema.table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?);

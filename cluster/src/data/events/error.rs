@@ -1,6 +1,7 @@
 //! Why a subscription fails.
 
 use tabularaft_engine::error::ReadError;
+use tabularaft_engine::error::fate::{Classified, Fate};
 use tabularaft_schema::TableName;
 use tabularaft_store::{HistoryError, LogIndex};
 
@@ -71,6 +72,12 @@ pub enum SubscribeError {
         /// The position.
         position: ClusterPosition,
     },
+}
+
+impl Classified for SubscribeError {
+    fn fate(&self) -> Fate {
+        if let Self::Read(error) = self { error.fate() } else { Fate::REFUSED }
+    }
 }
 
 impl SubscribeError {

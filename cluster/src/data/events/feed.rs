@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use super::error::SubscribeError;
 use super::position::ClusterPosition;
 use super::selector::Selector;
+use crate::node::call_span::yield_if_retryable;
 
 /// How many entries a subscriber takes from the history at once. They stay in memory until it has used them, at most
 /// a megabyte each.
@@ -192,6 +193,10 @@ impl Feed {
     ///
     /// Nothing is lost if the future is dropped.
     pub(crate) async fn next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
+        yield_if_retryable(self.await_change()).await
+    }
+
+    async fn await_change(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
         loop {
             // Marked as seen before reading: an entry that is published meanwhile notifies this task again.
             self.touched.borrow_and_update();

@@ -1,7 +1,5 @@
 //! Subscriptions to all tables.
 
-use tabularaft_engine::error::ReadError;
-
 use super::error::SubscribeError;
 use super::feed::Feed;
 use super::selector::Selector;
@@ -46,7 +44,7 @@ impl Node {
     ///
     /// [`SubscribeError::Off`] without a history; [`SubscribeError::Read`] when the node is restarting.
     pub fn subscribe(&self) -> Result<(ReadView, Subscription<AnyRecord>), SubscribeError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
+        let replica = self.inner.replica_to_read()?;
         let view = replica.store.view();
         let feed = Feed::begin(&replica, Selector::Store, view.applied())?;
         Ok((ReadView::at(&self.inner, view), Subscription::new(feed, as_any)))

@@ -15,6 +15,7 @@ use super::error::SubscribeError;
 use super::feed::Feed;
 use super::position::ClusterPosition;
 use crate::data::ddl::record_types::InUse;
+use crate::node::call_span::yield_if_retryable;
 
 /// How long a node that is behind may take to reach the position at which a subscription resumes.
 pub(crate) const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -98,7 +99,7 @@ impl<R> Subscription<R> {
     /// Safe: dropping the future drops the subscription.
     pub async fn after(mut self, position: ClusterPosition) -> Result<Self, SubscribeError> {
         let moves_ahead = position.index() > self.position().index();
-        self.feed.resume(position, runtime::now() + RESUME_TIMEOUT).await?;
+        yield_if_retryable(self.feed.resume(position, runtime::now() + RESUME_TIMEOUT)).await?;
 
         if let Some(name) = &self.table {
             self.feed.check_same_table(name)?;

@@ -122,7 +122,7 @@ impl<R: Record> Table<R> {
         &self,
         records: impl FnOnce(&Self) -> Result<Records<R>, ReadError>,
     ) -> Result<(Records<R>, Subscription<R>), SubscribeError> {
-        let running = || self.node().replica().ok_or(ReadError::Stopped);
+        let running = || self.node().replica_to_read();
         let replica = running()?;
         let records = records(self)?;
         // If the node has restarted meanwhile, the records could be those of the new replica.

@@ -18,6 +18,7 @@ use super::report;
 use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::resolved_table::ResolvedTable;
 use crate::data::ddl::spread::await_members;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -77,7 +78,7 @@ impl Node {
         index: IndexDef,
         on_progress: &(dyn Fn(Progress) + Send + Sync),
     ) -> Result<(), TableError> {
-        add(&self.inner, table, index, on_progress).await
+        self.inner.change_tables(add(&self.inner, table, index, on_progress)).await
     }
 
     /// Drops a secondary index.
@@ -91,7 +92,7 @@ impl Node {
     /// If the future is dropped, the change may or may not be made; if it is made, it is carried out without the
     /// caller.
     pub async fn drop_index(&self, table: &TableName, index: &str) -> Result<LogIndex, TableError> {
-        self.inner.change_schema(drop_change(table.clone(), index)).await
+        self.inner.change_tables(self.inner.change_schema(drop_change(table.clone(), index))).await
     }
 
     /// Waits until an index can be read on this node.
@@ -110,9 +111,12 @@ impl Node {
         index: &str,
         timeout: Duration,
     ) -> Result<(), ReadError> {
-        let deadline = runtime::after(timeout);
-        let readable = || async { Ok(self.copy_named(table)?.index(index).map(drop)?) };
-        runtime::retry_until(deadline, runtime::ms(POLL_MS), ReadError::is_retryable, readable).await
+        yield_if_retryable(async {
+            let deadline = runtime::after(timeout);
+            let readable = || async { Ok(self.copy_named(table)?.index(index).map(drop)?) };
+            runtime::retry_until(deadline, runtime::ms(POLL_MS), ReadError::is_retryable, readable).await
+        })
+        .await
     }
 }
 
@@ -125,7 +129,7 @@ pub(crate) fn add<'a>(
 ) -> BoxFuture<'a, Result<(), TableError>> {
     Box::pin(async move {
         let name = index.name.clone();
-        let table = &ResolvedTable::named(&*node.replica().ok_or(WriteError::Stopped)?, table)?;
+        let table = &ResolvedTable::named(&*node.replica_to_write()?, table)?;
         let added =
             table.begin_change(node, &|table| SchemaChange::AddIndex { table, index: index.clone() }).await?;
         // Only a node that has the index can report the duplicates in its local content.
@@ -136,7 +140,7 @@ pub(crate) fn add<'a>(
         }
 
         loop {
-            let replica = node.replica().ok_or(WriteError::Stopped)?;
+            let replica = node.replica_to_write()?;
             if is_active(&replica, table, &name)? {
                 return Ok(());
             }

@@ -49,7 +49,7 @@ impl Node {
     }
 
     pub(super) fn copy_named(&self, table: &TableName) -> Result<Arc<TableView>, ReadError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
+        let replica = self.inner.replica_to_read()?;
         let view = replica.store.view();
         let known =
             view.schema().table(table.as_str()).ok_or_else(|| ReadError::NoSuchTable(table.clone()))?;

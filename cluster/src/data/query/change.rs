@@ -1,6 +1,7 @@
 //! Deletes and updates the records that a query finds, in steps of bounded size.
 
 use std::ops::ControlFlow;
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -18,6 +19,7 @@ use super::targets::Targets;
 use crate::data::table::BulkError;
 use crate::data::table::write::write_error;
 use crate::data::transaction::{Reading, TransactionError, TxError, TxTable};
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
 use crate::node::handle::Node;
 
@@ -31,8 +33,8 @@ type Change<'c, R> = Option<&'c (dyn Fn(&mut R) + Sync)>;
 impl<R: Record> Query<'_, R> {
     /// Deletes the records, and returns how many they were.
     ///
-    /// The query sees every write that was acknowledged before the call, and keeps the keys that it finds within its
-    /// order, offset and limit. Each [step](crate::Table::with_step) is then a transaction over at most 256 of them, which leaves a record alone if it
+    /// The query sees every write that was acknowledged before the call, and each write that this node has given up and that still happens.
+    /// The query keeps the keys that it finds within its order, offset and limit. Each [step](crate::Table::with_step) is then a transaction over at most 256 of them, which leaves a record alone if it
     /// no longer meets the conditions. With an offset or a limit, a step also leaves a record alone whose sort fields have changed.
     ///
     /// Other writers come between the steps. If they have taken all records first, the query runs again, so 0 means that no
@@ -67,7 +69,7 @@ impl<R: Record> Query<'_, R> {
     ///
     /// If the future is dropped, the steps that were already sent may have happened.
     pub async fn delete(&self) -> Result<u64, BulkError> {
-        self.in_steps(None).await
+        self.change(None).await
     }
 
     /// Changes the records, and returns how many they were. `change` may be called again for a record when its step is
@@ -86,7 +88,11 @@ impl<R: Record> Query<'_, R> {
     ///
     /// As [`Query::delete`].
     pub async fn update(&self, change: impl Fn(&mut R) + Sync) -> Result<u64, BulkError> {
-        self.in_steps(Some(&change)).await
+        self.change(Some(&change)).await
+    }
+
+    async fn change(&self, change: Change<'_, R>) -> Result<u64, BulkError> {
+        CallSpan::write(self.table.name()).around(pin!(self.in_steps(change))).await
     }
 
     async fn in_steps(&self, change: Change<'_, R>) -> Result<u64, BulkError> {
@@ -121,7 +127,7 @@ impl<R: Record> Query<'_, R> {
     async fn catch_up(&self) -> Result<(), TransactionError> {
         // This checks the handle's tokens, and refuses local content before a quorum is needed.
         self.table.transact(None, |_| Ok(())).await?;
-        self.table.linearize().await.map_err(write_error)?;
+        self.table.node().linearize(self.table.timeout()).await.map_err(write_error)?;
 
         let copy = self.table.newest_copy().map_err(TxError::from)?;
         Ok(check_writable(&copy).map_err(WriteError::Rejected)?)

@@ -39,7 +39,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::insert(record)?).await.map(version)
+        self.write(requests::insert(record)).await.map(version)
     }
 
     /// Deletes the record (of a bag: all records) under the key. Returns how many there were.
@@ -57,6 +57,6 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
-        self.write(requests::delete(key.to_key())).await.map(count)
+        self.write(Ok(requests::delete(key.to_key()))).await.map(count)
     }
 }

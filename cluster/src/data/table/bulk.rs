@@ -1,6 +1,7 @@
 //! Inserts many records, in steps of bounded size.
 
 use std::borrow::Borrow;
+use std::pin::pin;
 
 use bytes::Bytes;
 use tabularaft_engine::error::WriteError;
@@ -10,6 +11,7 @@ use tabularaft_schema::Record;
 use super::write::parts;
 use super::{Table, requests};
 use crate::data::transaction::TransactionError;
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
 
 /// The default limits of one step. A larger step may have as many bytes for each record.
@@ -69,12 +71,20 @@ impl<R: Record> Table<R> {
         &self,
         records: impl IntoIterator<Item = impl Borrow<R>>,
     ) -> Result<u64, BulkError> {
-        let (mut records, mut done) = (records.into_iter().peekable(), 0);
+        CallSpan::write(self.name()).around(pin!(self.insert_steps(records.into_iter()))).await
+    }
+
+    async fn insert_steps(&self, records: impl Iterator<Item = impl Borrow<R>>) -> Result<u64, BulkError> {
+        self.sender().settle().await.map_err(|error| BulkError { done: 0, cause: error.into() })?;
+
+        let (mut records, mut done) = (records.peekable(), 0);
         while records.peek().is_some() {
             let failed = |error: WriteError| BulkError { done, cause: error.into() };
             let step = next_step(&mut records, self.step_records).map_err(failed)?;
             let count = step.len() as u64;
-            self.write(requests::insert_step(step)).await.map_err(failed)?;
+
+            let target = self.target().map_err(failed)?;
+            self.send(requests::insert_step(step)(target.id), target).await.map_err(failed)?;
             done += count;
         }
         Ok(done)

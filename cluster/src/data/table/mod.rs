@@ -24,6 +24,7 @@ mod open;
 pub(crate) mod record_iter;
 mod register_function;
 pub(crate) mod requests;
+mod sender;
 pub(crate) mod sum;
 mod table_id_cache;
 

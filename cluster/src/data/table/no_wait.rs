@@ -14,6 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::Table;
 use super::write::{bytes, parts};
+use crate::node::call_span::yield_if_retryable;
 
 /// Writes of one handle that may be queued or in flight.
 const WAITING_MAX: usize = 8_192;
@@ -107,9 +108,12 @@ impl<R: Record> NoWait<R> {
     ///
     /// A write whose future is dropped while it waits for room does not happen.
     pub async fn insert_when_free(&self, record: &R) -> Result<(), WriteError> {
-        let put = self.put(record)?;
-        let room = Arc::clone(&self.room).acquire_owned().await.map_err(|_| WriteError::Stopped)?;
-        self.push(put, room)
+        yield_if_retryable(async {
+            let put = self.put(record)?;
+            let room = Arc::clone(&self.room).acquire_owned().await.map_err(|_| WriteError::Stopped)?;
+            self.push(put, room)
+        })
+        .await
     }
 
     /// Deletes the record (of a bag: all records) under the key some time later.

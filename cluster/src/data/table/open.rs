@@ -82,7 +82,7 @@ impl Node {
     ///
     /// As [`Node::create_table`].
     pub async fn create_table_named<R: Record>(&self, table: &TableName) -> Result<(), TableError> {
-        create(&self.inner, table, R::declaration()).await
+        self.inner.change_tables(create(&self.inner, table, R::declaration())).await
     }
 
     /// As [`Node::table`], for a table of [`Node::create_table_named`]. Transactions and views take it with `open`.

@@ -1,6 +1,7 @@
 //! Reads of a typed table.
 
 use std::ops::{Bound, RangeBounds};
+use std::pin::pin;
 use std::sync::Arc;
 
 use tabularaft_engine::error::ReadError;
@@ -12,6 +13,7 @@ use super::bounds::key_bounds;
 use super::{Table, Versioned};
 use crate::data::plain_reads::PlainReads;
 use crate::data::table::record_iter::Records;
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
 
 /// # Reading
@@ -204,7 +206,7 @@ impl<R: Record> Table<R> {
     }
 
     /// Waits until this node has applied everything that was acknowledged anywhere before the call, so that the reads
-    /// after it are linearizable.
+    /// after it are linearizable. See [`Node::linearize`](crate::Node::linearize).
     ///
     #[doc = example!(
         "users.linearize().await?;"
@@ -219,7 +221,7 @@ impl<R: Record> Table<R> {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn linearize(&self) -> Result<LogIndex, ReadError> {
-        self.node.linearize(self.timeout).await
+        CallSpan::linearize(Some(self.name())).around(pin!(self.node.linearize(self.timeout))).await
     }
 
     fn records(&self, bounds: IndexBounds) -> Result<Records<R>, ReadError> {

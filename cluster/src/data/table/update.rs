@@ -1,6 +1,6 @@
 //! Changes of single records that the leader computes, and conditional writes.
 
-use std::sync::Arc;
+use std::pin::pin;
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -16,11 +16,12 @@ use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 use super::changes::{Checker, append, call, checker, combine, failed_change, returned, typed};
 use super::requests::Encoded;
 use super::sum::{Sum, sum};
-use super::write::{bytes, is_decided_at, version};
+use super::write::{bytes, version};
 use super::{Table, requests};
+use crate::data::transaction::run::run;
 use crate::data::transaction::{TransactionError, TransactionOptions, TxError, TxTable};
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
-use crate::node::handle::Node;
 
 /// # Changing a record in place
 impl<R: Record> Table<R> {
@@ -45,7 +46,8 @@ impl<R: Record> Table<R> {
         mut change: impl FnMut(&mut R),
     ) -> Result<Option<R>, TransactionError> {
         let key = key.to_key();
-        self.transact(None, |table| table.modify(Encoded(key.clone()), &mut change)).await
+        let span = CallSpan::transaction(Some(self.name()));
+        span.around(pin!(self.transact(None, |table| table.modify(Encoded(key.clone()), &mut change)))).await
     }
 
     /// Deletes the record under the key, and returns the record. Of several callers that take one record, only one gets it.
@@ -64,7 +66,8 @@ impl<R: Record> Table<R> {
     /// If the future is dropped, the record may be deleted although no caller gets it.
     pub async fn take(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, TransactionError> {
         let key = key.to_key();
-        self.transact(None, |table| table.take(Encoded(key.clone()))).await
+        let span = CallSpan::transaction(Some(self.name()));
+        span.around(pin!(self.transact(None, |table| table.take(Encoded(key.clone()))))).await
     }
 
     /// Runs a transaction on this table alone, with the timeout and the durability of this handle.
@@ -74,8 +77,8 @@ impl<R: Record> Table<R> {
         mut body: impl FnMut(&TxTable<'_, R>) -> Result<T, TxError>,
     ) -> Result<T, TransactionError> {
         let options = TransactionOptions { timeout: Some(self.timeout), attempts_max };
-        let node = Node { inner: Arc::clone(&self.node) };
-        let transacted = node.transaction_with(options, |tx| {
+        let span = CallSpan::none();
+        let transacted = run(&self.node, options, &span, |tx| {
             tx.set_durability(self.durability);
             body(&tx.open(self)?)
         });
@@ -117,9 +120,7 @@ impl<R: Record> Table<R> {
         change: FieldUpdate<R>,
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
-        Ok(sum(self
-            .change(bytes(key.to_key()), typed::<R, WriteError>(&self.own, &change, otherwise)?)
-            .await?))
+        self.change(bytes(key.to_key()), typed::<R, WriteError>(&self.own, &change, otherwise)).await.map(sum)
     }
 
     /// Runs a registered function on the record, at the leader. Returns the function's result.
@@ -138,7 +139,7 @@ impl<R: Record> Table<R> {
         key: impl KeyFor<R::Key>,
         argument: &A,
     ) -> Result<V, WriteError> {
-        let change = call(function, argument)?;
+        let change = call(function, argument).map_err(WriteError::from);
         returned(self.change(bytes(key.to_key()), change).await?)
     }
 
@@ -153,7 +154,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_existing(&self, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::insert_existing(record)?).await.map(version)
+        self.write(requests::insert_existing(record)).await.map(version)
     }
 
     /// Replaces exactly this record of a set by another one with the same key. Returns the new version.
@@ -167,7 +168,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn replace(&self, expected: &R, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::replace(expected, record)?).await.map(version)
+        self.write(requests::replace(expected, record)).await.map(version)
     }
 
     async fn combine(
@@ -178,37 +179,46 @@ impl<R: Record> Table<R> {
         number: Delta,
         otherwise: Option<&R>,
     ) -> Result<Sum, WriteError> {
-        Ok(sum(self
-            .change(bytes(key.to_key()), combine::<R, WriteError>(&self.own, field, how, number, otherwise)?)
-            .await?))
+        let change = combine::<R, WriteError>(&self.own, field, how, number, otherwise);
+        self.change(bytes(key.to_key()), change).await.map(sum)
     }
 
-    fn change(&self, key: Bytes, change: Update) -> Boxed<'_, Result<Option<OpResult>, WriteError>> {
-        Box::pin(async move {
-            let mut target = self.target()?;
-            if self.own.def.options.owned
-                && let Some(replica) = self.node.replica()
-            {
-                self.node.record_types.cautions.note_edit(&replica, target.id, &key);
-            }
+    fn change(
+        &self,
+        key: Bytes,
+        change: Result<Update, WriteError>,
+    ) -> Boxed<'_, Result<Option<OpResult>, WriteError>> {
+        Box::pin(
+            async move { CallSpan::write(self.name()).around(pin!(self.send_change(key, change))).await },
+        )
+    }
 
-            match self.lookup().with_table(|_, _, layout| checker(&self.own, layout, &change))? {
-                Checker::Table => {}
-                Checker::Layout if is_decided_at(&self.node, &self.own, LAYOUTS) => {
-                    target.names_layout = true
-                }
-                Checker::Path if is_decided_at(&self.node, &self.own, DECLARATIONS) => {
-                    target.names_layout = true
-                }
-                Checker::Type if self.own.def.options.local_content => target.names_layout = true,
-                Checker::Layout | Checker::Path | Checker::Type => {
-                    return Box::pin(self.change_here(key, change)).await.map(Some);
-                }
+    async fn send_change(
+        &self,
+        key: Bytes,
+        change: Result<Update, WriteError>,
+    ) -> Result<Option<OpResult>, WriteError> {
+        let (change, mut target) = match change.and_then(|change| Ok((change, self.target()?))) {
+            Ok(addressed) => addressed,
+            Err(error) => return self.sender().settle().await.and(Err(error)),
+        };
+        if self.own.def.options.owned
+            && let Some(replica) = self.node.replica()
+        {
+            self.node.record_types.cautions.note_edit(&replica, target.id, &key);
+        }
+
+        match self.lookup().with_table(|_, _, layout| checker(&self.own, layout, &change))? {
+            Checker::Table => {}
+            Checker::Layout if self.sender().is_decided_at(LAYOUTS) => target.names_layout = true,
+            Checker::Path if self.sender().is_decided_at(DECLARATIONS) => target.names_layout = true,
+            Checker::Type if self.own.def.options.local_content => target.names_layout = true,
+            Checker::Layout | Checker::Path | Checker::Type => {
+                return Box::pin(self.change_here(key, change)).await.map(Some);
             }
-            let committed =
-                self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
-            Ok(committed.results.first().cloned())
-        })
+        }
+        let committed = self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
+        Ok(committed.results.first().cloned())
     }
 
     /// Computes the change on this node, in a transaction that queues with the others for the record.
@@ -305,7 +315,7 @@ impl<R: Record> Table<R> {
         item: &I,
         otherwise: Option<&R>,
     ) -> Result<u64, WriteError> {
-        let change = append::<R, WriteError>(&self.own, field, |of| of.value_of(item), otherwise)?;
+        let change = append::<R, WriteError>(&self.own, field, |of| of.value_of(item), otherwise);
         match self.change(bytes(key.to_key()), change).await? {
             Some(OpResult::Count(length)) => Ok(length),
             _ => Ok(0),

@@ -1,21 +1,17 @@
 //! Writes of single records of a typed table.
 
-use std::sync::Arc;
-use std::time::Duration;
-
-use tabularaft_engine::base::runtime::{self, Boxed};
+use tabularaft_engine::base::runtime::Boxed;
 use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
-use tabularaft_engine::write::{Committed, Guard, Rejection, Request};
-use tabularaft_schema::__private::Declaration;
+use tabularaft_engine::write::{Committed, Rejection, Request};
 use tabularaft_schema::{KeyFor, Layout, Record, TableDef, TableId};
 use tabularaft_store::OpResult;
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::lookup::TableLookup;
 pub(crate) use super::requests::{bytes, parts};
+use super::sender::TableSender;
 use super::{Table, requests};
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
-use crate::node::shared::NodeShared;
 
 /// # Conditional writes and deletions
 impl<R: Record> Table<R> {
@@ -35,7 +31,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn insert_new(&self, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::insert_new(record)?).await.map(version)
+        self.write(requests::insert_new(record)).await.map(version)
     }
 
     /// Replaces the record if its version is still `expected` (0: if there is none). Returns the new version.
@@ -56,7 +52,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn compare_and_swap(&self, expected: u64, record: &R) -> Result<u64, WriteError> {
-        self.write(requests::compare_and_swap(expected, record)?).await.map(version)
+        self.write(requests::compare_and_swap(expected, record)).await.map(version)
     }
 
     /// Deletes the record under the key if its version is still `expected`.
@@ -73,7 +69,7 @@ impl<R: Record> Table<R> {
         expected: u64,
         key: impl KeyFor<R::Key>,
     ) -> Result<u64, WriteError> {
-        self.write(requests::compare_and_delete::<R>(expected, key.to_key())?).await.map(count)
+        self.write(requests::compare_and_delete::<R>(expected, key.to_key())).await.map(count)
     }
 
     /// Deletes exactly this record, of a bag or a set. Returns whether it was there.
@@ -86,7 +82,7 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn delete_object(&self, record: &R) -> Result<bool, WriteError> {
-        Ok(count(self.write(requests::delete_object(record)?).await?) > 0)
+        Ok(count(self.write(requests::delete_object(record)).await?) > 0)
     }
 
     /// Deletes every record. Returns how many there were.
@@ -99,21 +95,26 @@ impl<R: Record> Table<R> {
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn clear(&self) -> Result<u64, WriteError> {
-        self.write(requests::clear()).await.map(count)
+        self.write(Ok(requests::clear())).await.map(count)
     }
 
-    pub(super) async fn write(
+    /// A call that consists of one request.
+    pub(super) fn write(
         &self,
-        request: impl FnOnce(TableId) -> Request,
-    ) -> Result<Committed, WriteError> {
-        let target = self.target()?;
-        self.send(request(target.id), target).await
+        request: Result<impl FnOnce(TableId) -> Request, WriteError>,
+    ) -> Boxed<'_, Result<Committed, WriteError>> {
+        let addressed = request.and_then(|request| self.target().map(|target| (request(target.id), target)));
+        self.sender().send(addressed, CallSpan::write(self.name()))
     }
 
-    /// Sends a request whose records are encoded as the record type encodes them.
+    /// One request of a longer call. Its records are encoded as the record type encodes them.
     pub(super) fn send(&self, request: Request, target: Target) -> Boxed<'_, Result<Committed, WriteError>> {
-        let request = request.with_durability(self.durability);
-        send(&self.node, &self.own, &self.guards, request, target, self.timeout)
+        self.sender().send(Ok((request, target)), CallSpan::none())
+    }
+
+    pub(super) fn sender(&self) -> TableSender<'_> {
+        let Self { node, own, guards, durability, timeout, .. } = self;
+        TableSender { node, own, guards, durability: *durability, timeout: *timeout }
     }
 
     pub(super) fn target(&self) -> Result<Target, WriteError> {
@@ -136,7 +137,7 @@ impl TableLookup<'_> {
         read: impl FnOnce(TableId, &TableDef, &Layout) -> T,
     ) -> Result<T, WriteError> {
         let replica = self.node.replica_guard();
-        let view = replica.as_ref().ok_or(WriteError::Stopped)?.store.read();
+        let view = replica.as_ref().ok_or_else(|| self.node.write_error_without_replica())?.store.read();
         if let Some(copy) = self.known_copy(&view) {
             return Ok(read(copy.id(), copy.def(), copy.layout()));
         }
@@ -150,7 +151,7 @@ impl TableLookup<'_> {
 pub(super) struct Target {
     pub(super) id: TableId,
     /// The version of its stored records.
-    version: u32,
+    pub(super) version: u32,
     /// Whether the request carries the layout of the record type, so that the leader converts or checks its records.
     pub(super) names_layout: bool,
 }
@@ -165,6 +166,7 @@ pub(crate) fn write_error(error: ReadError) -> WriteError {
         ReadError::Remote(error) => WriteError::Remote(error),
         ReadError::NoLeader | ReadError::Behind { .. } => WriteError::NoLeader,
         ReadError::Stopped => WriteError::Stopped,
+        ReadError::NoCluster { why } => WriteError::NoCluster { why },
         ReadError::NotMember { reason } => WriteError::NotMember { reason },
         ReadError::Unknown { why } => WriteError::Unknown { why },
         ReadError::Loading(table) => Rejection::TableLoading { table: table.to_string() }.into(),
@@ -185,45 +187,4 @@ pub(crate) fn count(committed: Committed) -> u64 {
         Some(OpResult::Count(count)) => *count,
         _ => 0,
     }
-}
-
-/// Not generic, so that it is compiled once; see decision 0030.
-fn send<'a>(
-    node: &'a NodeShared,
-    own: &'a Declaration,
-    guards: &[Guard],
-    request: Request,
-    target: Target,
-    timeout: Duration,
-) -> Boxed<'a, Result<Committed, WriteError>> {
-    let Target { id, version, mut names_layout } = target;
-    let deadline = runtime::after(timeout);
-    let mut request = request.with_record_version(id, version);
-    if !guards.is_empty() {
-        request.guards.splice(..0, guards.iter().cloned());
-    }
-    Box::pin(async move {
-        loop {
-            if std::mem::take(&mut names_layout) {
-                let layout = if is_decided_at(node, own, DECLARATIONS) { &own.layout } else { &own.bare };
-                request.guards.insert(0, Guard::Writes { table: id, layout: Arc::clone(layout) });
-            }
-            let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
-            match node.write_lent(&mut request, deadline).await {
-                // The table was expanded while the request was on its way.
-                Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
-                    if !is_named && is_decided_at(node, own, LAYOUTS) =>
-                {
-                    names_layout = true;
-                }
-                outcome => return outcome,
-            }
-        }
-    })
-}
-
-/// Whether the node that decides the table's writes understands a feature level.
-pub(super) fn is_decided_at(node: &NodeShared, own: &Declaration, needed: u8) -> bool {
-    let level = node.replica().map(|replica| replica.store.read().system().feature_level());
-    own.def.options.local_content || level >= Some(needed)
 }

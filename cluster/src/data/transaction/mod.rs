@@ -30,7 +30,7 @@ mod read_table;
 mod reading;
 mod reading_index;
 mod reads;
-mod run;
+pub(crate) mod run;
 mod scan;
 mod state;
 mod tx;

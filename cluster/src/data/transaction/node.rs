@@ -1,5 +1,7 @@
 //! Transactions and views of a node.
 
+use std::pin::pin;
+
 use tabularaft_engine::error::ReadError;
 
 use super::error::{TransactionError, TxError};
@@ -7,6 +9,7 @@ use super::options::{Transacted, TransactionOptions};
 use super::run;
 use super::tx::Tx;
 use super::view::ReadView;
+use crate::node::call_span::CallSpan;
 use crate::node::example::example;
 use crate::node::handle::Node;
 
@@ -88,7 +91,8 @@ impl Node {
         options: TransactionOptions,
         body: impl FnMut(&Tx) -> Result<T, TxError>,
     ) -> Result<Transacted<T>, TransactionError> {
-        run::run(&self.inner, options, body).await
+        let span = CallSpan::transaction(None);
+        span.around(pin!(run::run(&self.inner, options, &span, body))).await
     }
 
     /// As [`Node::transaction`], for a closure that returns the application's own error. Any error aborts the transaction, and

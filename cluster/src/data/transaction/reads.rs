@@ -84,6 +84,11 @@ impl Reads {
         }
     }
 
+    pub(super) fn tables(&self) -> impl Iterator<Item = TableId> {
+        let of_records = self.records.keys().chain(self.contents.keys()).map(|(table, _)| *table);
+        of_records.chain(self.ranges.iter().map(|range| range.table))
+    }
+
     pub(super) fn count(&self) -> usize {
         self.records.len() + self.contents.len() + self.ranges.len()
     }

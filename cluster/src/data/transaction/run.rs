@@ -19,6 +19,7 @@ use super::reads::Range;
 use super::state::TxState;
 use super::tx::Tx;
 use crate::data::plain_reads::PlainReads;
+use crate::node::call_span::CallSpan;
 use crate::node::handle::LAST_ATTEMPT;
 use crate::node::shared::NodeShared;
 
@@ -32,6 +33,7 @@ const CONFLICTS_BEFORE_TURN: u32 = 4;
 /// A transaction that has not been accepted yet.
 struct Run<'n> {
     node: &'n Arc<NodeShared>,
+    span: &'n CallSpan,
     deadline: Instant,
     attempts_max: u32,
     attempts: u32,
@@ -72,12 +74,15 @@ enum Verdict {
 }
 
 /// Runs the closure until what it read is still valid at the moment of its writes.
-pub(super) async fn run<T>(
+pub(crate) async fn run<T>(
     node: &Arc<NodeShared>,
     options: TransactionOptions,
+    span: &CallSpan,
     mut body: impl FnMut(&Tx) -> Result<T, TxError>,
 ) -> Result<Transacted<T>, TransactionError> {
-    let mut run = Run::new(node, options);
+    let mut run = Run::new(node, options, span);
+    node.settle(run.deadline).await?;
+
     // Only this loop is compiled again for each closure.
     loop {
         if !run.keys.is_empty() {
@@ -95,9 +100,10 @@ pub(super) async fn run<T>(
 type Step<'r, T> = Boxed<'r, Result<T, TransactionError>>;
 
 impl<'n> Run<'n> {
-    fn new(node: &'n Arc<NodeShared>, options: TransactionOptions) -> Self {
+    fn new(node: &'n Arc<NodeShared>, options: TransactionOptions, span: &'n CallSpan) -> Self {
         Self {
             node,
+            span,
             deadline: runtime::after(options.timeout.unwrap_or(node.config.write_timeout())),
             attempts_max: options.attempts_max.unwrap_or(node.config.transaction_attempts_max),
             attempts: 1,
@@ -113,7 +119,7 @@ impl<'n> Run<'n> {
     fn await_lease(&mut self) -> Step<'_, ()> {
         Box::pin(async move {
             let Some(first) = self.keys.first() else { return Ok(()) };
-            let replica = self.node.replica().ok_or(WriteError::Stopped)?;
+            let replica = self.node.replica_to_write()?;
 
             let lease = replica.hot_records.wait_for_lease(self.keys.clone(), self.deadline).await;
             if lease.is_none() && runtime::now() >= self.deadline {
@@ -144,6 +150,7 @@ impl<'n> Run<'n> {
         let mut state = tx.into_state();
         state.warn_of_slips(&self.node.record_types.cautions, &replica, &plain_reads.into_tables());
 
+        self.span.note_tables(&|| state.table_names(&view));
         state.note_record_versions(&view);
         // If an update does not fit its record, the leader says so, and the records stay as they are.
         let left = state.left(&view).unwrap_or_default();

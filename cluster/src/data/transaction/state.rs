@@ -8,7 +8,7 @@ use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::{ReadError, TooLarge};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::write::{Durability, Guard, Op, RecordKey};
-use tabularaft_schema::TableId;
+use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LogIndex, TableView, View};
 
 use super::Reading;
@@ -81,6 +81,12 @@ impl TxState {
         for table in written {
             replica.store.view().table(*table).inspect(|copy| cautions.note_plain_read(copy));
         }
+    }
+
+    /// The tables that were read or written, perhaps more than once.
+    pub(super) fn table_names(&self, view: &View) -> Vec<TableName> {
+        let tables = self.reads.tables().chain(self.writes.tables());
+        tables.filter_map(|table| Some(view.table(table)?.def().name.clone())).collect()
     }
 
     pub(super) fn note_record_versions(&mut self, view: &View) {

@@ -5,6 +5,7 @@ use tabularaft_engine::rpc::member_outcome::{Joined, RemoveOptions, Removed};
 use tabularaft_schema::NodeName;
 
 use crate::membership::changes::{self, LocalData};
+use crate::node::call_span::yield_if_retryable;
 use crate::node::example::example;
 use crate::node::handle::Node;
 use crate::node::reason::Reason;
@@ -44,8 +45,11 @@ impl Node {
     ///
     /// As [`Node::join`].
     pub async fn join_with(&self, peer: &str, local_data: LocalData) -> Result<Joined, JoinError> {
-        let _suspended = self.inner.membership.formation.suspend().await;
-        changes::join(&self.inner, peer, local_data, Reason::Join).await
+        yield_if_retryable(async {
+            let _suspended = self.inner.membership.formation.suspend().await;
+            changes::join(&self.inner, peer, local_data, Reason::Join).await
+        })
+        .await
     }
 
     /// Leaves the cluster: its data stays there, and this node serves alone and empty.
@@ -59,7 +63,7 @@ impl Node {
     ///
     /// Once polled, it completes in the background, as [`Node::join`].
     pub async fn leave(&self) -> Result<(), MembershipError> {
-        changes::leave(&self.inner).await
+        yield_if_retryable(changes::leave(&self.inner)).await
     }
 
     /// Removes another node from the cluster. Its id is never used again. The removal is refused if the node

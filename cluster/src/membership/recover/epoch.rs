@@ -21,7 +21,7 @@ impl Node {
     ///
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     pub fn epoch(&self) -> Result<u16, ReadError> {
-        Ok(self.inner.replica().ok_or(ReadError::Stopped)?.store.view().system().epoch())
+        Ok(self.inner.replica_to_read()?.store.view().system().epoch())
     }
 
     /// The random id of the cluster. A local read.
@@ -33,7 +33,7 @@ impl Node {
     ///
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     pub fn cluster_id(&self) -> Result<u128, ReadError> {
-        let view = self.inner.replica().ok_or(ReadError::Stopped)?.store.view();
+        let view = self.inner.replica_to_read()?.store.view();
         view.system().cluster.as_ref().map(|cluster| cluster.id).ok_or(ReadError::Stopped)
     }
 }
@@ -46,7 +46,7 @@ pub(crate) fn raise(
     not_before_unix_ms: u64,
 ) -> BoxFuture<'_, Result<u16, WriteError>> {
     Box::pin(async move {
-        let replica = node.replica().ok_or(WriteError::Stopped)?;
+        let replica = node.replica_to_write()?;
         // Checked here too, since a leader of an older release could not decode the request.
         let allowed = replica.store.view().system().require_level(feature_level::EPOCHS, "raising the epoch");
         allowed.map_err(Rejection::bad_member_change)?;

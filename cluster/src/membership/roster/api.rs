@@ -22,6 +22,7 @@ use crate::membership::changes;
 use crate::membership::changes::incarnation::run_again;
 use crate::membership::failure_detector::reachability::{Reachability, ReachabilityEvent};
 use crate::membership::standing::removal_watch::other_members;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
@@ -40,7 +41,7 @@ impl Node {
     ///
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     pub fn membership(&self) -> Result<Membership, ReadError> {
-        Ok(Membership::of(&self.inner.replica().ok_or(ReadError::Stopped)?.store.view()))
+        Ok(Membership::of(&self.inner.replica_to_read()?.store.view()))
     }
 
     /// The members as of now, and every change of them from then on. The [guide](crate::guide::member_events) has
@@ -50,7 +51,7 @@ impl Node {
     ///
     /// As [`Node::subscribe`].
     pub fn subscribe_members(&self) -> Result<(Membership, MemberSubscription), SubscribeError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
+        let replica = self.inner.replica_to_read()?;
         let view = replica.store.view();
         let (feed, snapshot) =
             (Feed::begin(&replica, Selector::Members, view.applied())?, Membership::of(&view));
@@ -175,7 +176,7 @@ impl Node {
     ///
     /// From the prepare hooks on, it completes in the background.
     pub async fn set_address(&self, address: &str) -> Result<(), MembershipError> {
-        set_address(Arc::clone(&self.inner), address.to_owned()).await
+        yield_if_retryable(set_address(Arc::clone(&self.inner), address.to_owned())).await
     }
 
     /// Gives the free space in this node's database file back to the file system. The node restarts its store
@@ -194,7 +195,7 @@ impl Node {
     ///
     /// From the prepare hooks on, it completes in the background.
     pub async fn compact(&self) -> Result<(), MembershipError> {
-        compact(Arc::clone(&self.inner)).await
+        yield_if_retryable(compact(Arc::clone(&self.inner))).await
     }
 
     /// Makes that voter the leader; without a name, the best other voter. Writes wait for one election.

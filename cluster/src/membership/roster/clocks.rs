@@ -10,6 +10,7 @@ use tabularaft_schema::__private::LeanSort;
 use tabularaft_store::View;
 
 use super::details::Reported;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 
 /// Clocks that differ by less agree.
@@ -43,8 +44,11 @@ impl Node {
     ///
     /// Cancel-safe: the call changes nothing.
     pub async fn majority_time(&self) -> Result<MajorityTime, ReadError> {
-        let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
-        majority_time::read(&replica).await.ok_or(ReadError::NoLeader)
+        yield_if_retryable(async {
+            let replica = self.inner.replica_to_read()?;
+            majority_time::read(&replica).await.ok_or(ReadError::NoLeader)
+        })
+        .await
     }
 }
 

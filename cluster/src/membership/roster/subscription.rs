@@ -6,6 +6,7 @@ use tabularaft_engine::error::ReadError;
 use crate::data::events::{ClusterPosition, Feed, SubscribeError};
 use crate::data::member_view::event::{MemberEvent, MemberEventKind};
 use crate::data::member_view::snapshot::Membership;
+use crate::node::call_span::yield_if_retryable;
 
 /// The changes of the members, each once and in the order of the log. Dropping it unsubscribes.
 ///
@@ -61,7 +62,8 @@ impl MemberSubscription {
     ///
     /// Safe: dropping the future drops the subscription.
     pub async fn after(mut self, position: ClusterPosition) -> Result<Self, SubscribeError> {
-        self.feed.resume(position, runtime::now() + crate::data::events::RESUME_TIMEOUT).await?;
+        let deadline = runtime::now() + crate::data::events::RESUME_TIMEOUT;
+        yield_if_retryable(self.feed.resume(position, deadline)).await?;
         self.events.clear();
         Ok(self)
     }

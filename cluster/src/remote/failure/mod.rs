@@ -130,9 +130,10 @@ impl From<WriteError> for Failure {
             WriteError::NoLeader => Self::NoLeader,
             WriteError::Store(why) => Self::Store(why),
             WriteError::Remote(error) => Self::Remote(error),
-            WriteError::NotMember { .. } | WriteError::Overloaded { .. } | WriteError::Stopped => {
-                Self::unavailable(error)
-            }
+            WriteError::NotMember { .. }
+            | WriteError::Overloaded { .. }
+            | WriteError::Stopped
+            | WriteError::NoCluster { .. } => Self::unavailable(error),
             other => Self::invalid(other),
         }
     }

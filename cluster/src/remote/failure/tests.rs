@@ -42,6 +42,7 @@ fn write_errors() -> Vec<WriteError> {
         WriteError::NoLeader,
         WriteError::Overloaded { waiting: 1 },
         WriteError::Stopped,
+        WriteError::NoCluster { why: String::new() },
         WriteError::NoSuchTable(name()),
         WriteError::Definition { table: name(), differences: Vec::new() },
         WriteError::Store(text()),
@@ -60,6 +61,7 @@ fn read_errors() -> Vec<ReadError> {
         ReadError::Behind { wanted: LogIndex(2), applied: LogIndex(1) },
         ReadError::Cursor,
         ReadError::Stopped,
+        ReadError::NoCluster { why: String::new() },
         ReadError::Store(text()),
         ReadError::Refused(Rejection::KeyExists { table: text(), version: 1 }),
     ];

@@ -262,7 +262,7 @@ fn table_of_guard(guard: &Guard) -> Option<TableId> {
         | Guard::Value { table, .. }
         | Guard::Empty { table }
         | Guard::Writes { table, .. } => Some(*table),
-        Guard::Term(_) | Guard::InOrder { .. } | Guard::Token(_) => None,
+        Guard::Term(_) | Guard::InOrder { .. } | Guard::GivenUp(_) | Guard::Token(_) => None,
     }
 }
 

@@ -15,13 +15,14 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::Answer;
 
 use super::access::Sender;
+use super::fitness::is_fit;
 use super::tables::{Origin, open, seen};
 use super::{changes, definitions, reads, writes};
 use crate::admin::auth::admission::Admitted;
 use crate::admin::auth::caller::Caller;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
-use crate::remote::message::{Ask, Head, Outcome, Reply, decode_request};
+use crate::remote::message::{self, Ask, Head, Outcome, Reply, decode_request};
 use crate::remote::seen::Seen;
 
 /// How long a node tries to reach the sender's position, before the sender tries another.
@@ -89,12 +90,12 @@ pub(in crate::remote) fn encode_refusal(failure: Failure) -> Vec<u8> {
 }
 
 fn encode_reply(reply: &Reply) -> Vec<u8> {
-    let answer = Answer::Remote(encode_message(reply).expect("it has plain values").into());
+    let answer = Answer::Remote(message::encode_reply(reply).expect("it has plain values").into());
     encode_message(&answer).expect("bytes can be encoded")
 }
 
 fn refusal(failure: Failure) -> Reply {
-    Reply { at: None, is_fit: false, voters: Vec::new(), outcome: Err(failure) }
+    Reply { at: None, is_fit: false, voters: Vec::new(), outcome: Err(failure), feature_level: None }
 }
 
 /// A request on a node that has reached the state which the sender has seen.
@@ -192,15 +193,17 @@ impl<'a> Serving<'a> {
     /// `read_at` is the state that a read has seen.
     fn reply(&self, outcome: Result<Outcome, Failure>, read_at: Option<Seen>) -> Reply {
         let Self { node, replica, head, .. } = self;
-        let at = read_at.unwrap_or_else(|| seen(&replica.store.read()));
-        let is_fit = self.has_leader() && !node.lifecycle.is_draining() && !node.is_stopping();
+        let view = replica.store.read();
+        let (at, feature_level) = (read_at.unwrap_or_else(|| seen(&view)), view.system().feature_level());
+        drop(view);
+        let is_fit = self.sender.is_some() && is_fit(node, replica);
 
         // Only a holder of the secret can dial the voters.
         let wants_voters =
             head.wants_voters || head.after.is_some_and(|after| after.applied.term < at.applied.term);
         let tells_voters = wants_voters && !matches!(self.sender, Some(Sender::Tunnel(_)));
         let voters = if tells_voters { voters(node, replica) } else { Vec::new() };
-        Reply { at: Some(at), is_fit, voters, outcome }
+        Reply { at: Some(at), is_fit, voters, outcome, feature_level: Some(feature_level) }
     }
 
     fn has_leader(&self) -> bool {
@@ -255,6 +258,6 @@ async fn reach(replica: &Replica, after: Option<Seen>) -> Result<(), Failure> {
 }
 
 async fn linearize(replica: &Replica, deadline: Instant) -> Result<Outcome, Failure> {
-    replica.read_index().ok_or(Failure::NoLeader)?.wait(deadline).await?;
+    replica.linearize(deadline).await?;
     Ok(Outcome::Done)
 }

@@ -11,6 +11,7 @@ use tabularaft_engine::replica::readable::ready;
 use tabularaft_schema::{Layout, TableDef, TableKind};
 use tabularaft_store::{IndexBounds, TableEvent, bag_storage_key, key_of_storage_key};
 
+use super::fitness::is_fit;
 use super::reads::check_fence;
 use crate::admin::handlers::watch::{Gathered, watched_kind};
 use crate::admin::protocol::{PAGE_BYTES_MAX, WatchCursor};
@@ -92,9 +93,7 @@ pub(super) async fn watch(
 /// Resolves when the subscriber had better ask another node, or another shard.
 async fn no_longer_serves(node: &NodeShared, replica: &Replica, fence: Option<&Fence>) {
     runtime::sleep(POLL_WAIT_MIN).await;
-    while replica.hearing().leader(replica.node()).is_some()
-        && !node.lifecycle.is_draining()
-        && !node.is_stopping()
+    while is_fit(node, replica)
         && fence.is_none_or(|fence| check_fence(&replica.store.read(), Some(fence)).is_ok())
     {
         // All polls check at the same moment, so that thousands of them wake the node only once.

@@ -13,6 +13,7 @@ mod answer;
 mod changes;
 mod definitions;
 mod digest;
+mod fitness;
 mod reads;
 mod seating;
 mod shard_tables;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft_engine::write::{Guard, Op, Rejection, Request, Space, Update, not_applicable};
+use tabularaft_engine::write::{GIVEN_UP_MAX, Guard, Op, Rejection, Request, Space, Update, not_applicable};
 use tabularaft_schema::__private::{Fit, LeanCollect};
 use tabularaft_schema::{Layout, Schema, TableDef, TableId};
 
@@ -73,7 +73,10 @@ fn check_write(schema: &Schema, known: &[Known], request: &Request) -> Result<()
             | Guard::Present { .. }
             | Guard::Value { .. }
             | Guard::Token(_) => {}
-            Guard::Empty { .. } | Guard::Term(_) | Guard::InOrder { .. } => return Err(only_records()),
+            Guard::GivenUp(numbers) if numbers.above_floor.len() <= GIVEN_UP_MAX => {}
+            Guard::Empty { .. } | Guard::Term(_) | Guard::InOrder { .. } | Guard::GivenUp(_) => {
+                return Err(only_records());
+            }
         }
     }
 

@@ -79,6 +79,12 @@ fn check(view: &View, tables: &[Known], request: &Request, origin: Origin) -> Re
             )));
         }
     }
+    // An older leader could not read the batch, and so would decide no write of this node.
+    if request.guards.iter().any(|guard| matches!(guard, Guard::GivenUp(_))) {
+        let level = view.system().require_level(feature_level::GIVEN_UP_WRITES, "naming single writes");
+        level.map_err(Failure::unavailable)?;
+    }
+
     let is_allowed = |op: &Op| match op {
         Op::Nothing => true,
         Op::DeleteIfUnchanged { .. } | Op::Rewrite { .. } => false,

@@ -2,6 +2,7 @@
 
 mod abandoned_writes;
 pub(crate) mod basics;
+mod client_failover;
 pub(crate) mod copied_data;
 mod crashed_voters;
 pub(crate) mod cut_changes;
@@ -32,6 +33,7 @@ pub(crate) mod record_ends;
 mod renamed_tables;
 mod rescue_advice;
 mod restores_at_learners;
+mod settling;
 mod stalled_leaders;
 mod tight_volumes;
 mod time_to_live;

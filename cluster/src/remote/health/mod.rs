@@ -11,9 +11,12 @@ use super::carrier::{ATTEMPT, silent};
 use super::distances::VoterDistances;
 use super::failure::Failure;
 use super::message::Reply;
+use super::seen::Seen;
 
 /// A node that leaves a request unanswered for this long is greeted, to tell a slow request from a hung node.
-const SUSPECTED_AFTER: Duration = Duration::from_secs(1);
+pub(super) const SUSPECTED_AFTER: Duration = Duration::from_secs(1);
+/// While a write is overdue, the client asks this often whether the cluster has a new leader.
+pub(super) const NEWS_AGE_MAX: Duration = Duration::from_millis(500);
 /// The shortest pause between two greetings of one node.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// How long a node that has failed may take for a greeting. No request goes there meanwhile, and an overloaded node must be able
@@ -27,6 +30,8 @@ pub(super) struct NodeHealth {
     /// The leader's address is the first.
     voters: Vec<Arc<str>>,
     voters_told_at: Option<Instant>,
+    /// The newest state that a fit node has shown.
+    newest: Seen,
     /// Exactly the seeds and the voters.
     nodes: LiteMap<Arc<str>, WatchedNode>,
     pub(super) distances: VoterDistances,
@@ -77,6 +82,7 @@ impl NodeHealth {
             seeds,
             voters: Vec::new(),
             voters_told_at: None,
+            newest: Seen::default(),
             nodes,
             distances: VoterDistances::default(),
             home,
@@ -115,6 +121,30 @@ impl NodeHealth {
 
     fn is_fit(&self, address: &str) -> bool {
         self.nodes.get(address).is_some_and(|node| matches!(node.condition, Condition::Fit))
+    }
+
+    pub(super) fn has_fitter_node(&self, address: &str) -> bool {
+        !self.is_fit(address) && self.home().is_some()
+    }
+
+    /// Whether a write that was sent to this node in this term, and has `waited` since, will hardly be answered.
+    pub(super) fn is_outrun(&self, address: &str, term: u64, waited: Duration) -> bool {
+        let has_left = match self.nodes.get(address).map(|node| &node.condition) {
+            Some(Condition::Fit) => false,
+            Some(Condition::Failed(_)) => true,
+            // A leader that drains is unfit and unlisted too, but completes its writes.
+            _ => waited >= SUSPECTED_AFTER + ATTEMPT,
+        };
+        has_left && self.newest.applied.term > term
+    }
+
+    /// Has the node greeted that can tell what [`is_outrun`](Self::is_outrun) does not know yet.
+    pub(super) fn want_news_of_leader(&mut self, address: &str, term: u64, now: Instant) {
+        let other = self.answering(true).into_iter().find(|other| **other != *address);
+        let asked = if self.newest.applied.term > term { Some(address) } else { other.as_deref() };
+        if let Some(node) = asked.and_then(|asked| self.nodes.get_mut(asked)) {
+            node.is_wanted |= now >= node.noted_at + NEWS_AGE_MAX;
+        }
     }
 
     /// Whether this is a seed that does not serve well and is no voter: a load balancer there may know a better node.
@@ -180,6 +210,10 @@ impl NodeHealth {
         end: Result<&Reply, &Failure>,
         now: Instant,
     ) -> bool {
+        if let Ok(Reply { at: Some(at), is_fit: true, .. }) = end {
+            self.newest = self.newest.max(*at);
+        }
+
         let Some(node) = self.nodes.get_mut(address) else { return false };
         let condition = match end {
             // Only a request can tell the caller of the loss, so requests must reach this node.
@@ -335,75 +369,4 @@ impl WatchedNode {
 }
 
 #[cfg(test)]
-mod tests {
-    use tabularaft_engine::base::runtime;
-
-    use super::*;
-    use crate::remote::message::Outcome;
-
-    const IDLE: Duration = Duration::from_secs(15);
-
-    fn fit() -> Reply {
-        Reply { at: None, is_fit: true, voters: vec!["a".into(), "b".into()], outcome: Ok(Outcome::Done) }
-    }
-
-    /// Runs the greetings that are due, which only these nodes answer. Returns who was greeted.
-    fn greet(health: &mut NodeHealth, now: Instant, answering: &[&str]) -> String {
-        let mut greeted = String::new();
-        for DueGreeting { address, .. } in health.begin_greetings(now).0 {
-            let end = if answering.contains(&&*address) { Ok(fit()) } else { Err(silent(&address)) };
-            health.end_greeting(&address);
-            health.note_end(&address, now, end.as_ref(), now);
-            greeted += &address;
-        }
-        greeted
-    }
-
-    /// A client with the seed `s` and the home `b`, after its first greetings.
-    fn greeted(now: Instant, answering: &[&str]) -> NodeHealth {
-        let mut health = NodeHealth::new(vec!["s".into()], 1, IDLE, now);
-        assert_eq!(greet(&mut health, now, answering), "s");
-        assert_eq!(greet(&mut health, now, answering), "ab");
-        health
-    }
-
-    #[test]
-    fn an_idle_client_greets_only_its_home_and_rarely() {
-        let now = runtime::now();
-        let mut health = greeted(now, &["s", "a", "b"]);
-        assert_eq!(health.begin_greetings(now).1, now + IDLE);
-        assert_eq!(greet(&mut health, now + IDLE, &["s", "a", "b"]), "b");
-    }
-
-    #[test]
-    fn a_node_that_leaves_a_request_and_then_a_greeting_unanswered_gets_no_request() {
-        let now = runtime::now();
-        let mut health = greeted(now, &["s", "a", "b"]);
-        health.begin_greetings(now);
-        assert!(health.note_request("a", true, now), "the sleeping watcher is woken");
-        assert!(!health.note_request("a", true, now), "but only once");
-
-        assert_eq!(greet(&mut health, now + SUSPECTED_AFTER, &["s", "b"]), "a");
-        assert_eq!(health.answering(false).concat(), "bs");
-    }
-
-    #[test]
-    fn a_client_uses_its_home_and_for_a_while_the_node_that_it_has_written_to() {
-        let now = runtime::now();
-        let mut health = greeted(now, &["s", "a", "b"]);
-        health.note_request("a", false, now);
-        assert_eq!(health.unused(now).concat(), "as");
-
-        health.note_request("a", true, now);
-        assert_eq!(health.unused(now).concat(), "s");
-        assert_eq!(health.unused(now + IDLE).concat(), "as");
-    }
-
-    #[test]
-    fn silent_voters_get_no_request_however_long_ago_they_failed() {
-        let now = runtime::now();
-        let mut health = greeted(now, &["s"]);
-        assert_eq!(health.begin_greetings(now + 4 * IDLE).0.len(), 3);
-        assert_eq!(health.answering(true).concat(), "s");
-    }
-}
+mod tests;

@@ -1,0 +1,98 @@
+//! Settles the writes that a caller has given up, before the caller's next request that may write; see decision 0052.
+
+use std::time::Instant;
+
+use futures::future::BoxFuture;
+use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::{RemoteError, WriteError};
+use tabularaft_engine::write::{Guard, Op, Request};
+use tabularaft_store::feature_level::GIVEN_UP_WRITES;
+
+use super::failure::Failure;
+use super::link::Link;
+use super::message::Ask;
+use super::source::Source;
+
+impl Link {
+    /// Settles if the request may write or is linearizable. Other reads never wait.
+    pub(super) async fn settle_before(&self, ask: &Ask, deadline: Instant) -> Result<(), Failure> {
+        match ask {
+            // The request of `tell_leader`.
+            Ask::Write { tables, .. } if tables.is_empty() => Ok(()),
+            _ if ask.writes_records() => self.settle_for_write(deadline).await,
+            Ask::Write { .. } | Ask::Linearize => self.settle(deadline).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// For a call that may write, but sends no write: afterwards no write that was given up so far can take effect.
+    pub(super) async fn settle(&self, deadline: Instant) -> Result<(), Failure> {
+        if simulation::has(Mutation::UnsettledAtClients) {
+            return Ok(());
+        }
+
+        match self.settle_for_write(deadline).await {
+            // Below feature level 6, settling needs the right to write. The writes of such a token were refused as well.
+            Err(Failure::Remote(RemoteError::Forbidden(_)))
+                if self.feature_level() < Some(GIVEN_UP_WRITES) =>
+            {
+                Ok(())
+            }
+            settled => settled,
+        }
+    }
+
+    async fn settle_for_write(&self, deadline: Instant) -> Result<(), Failure> {
+        match self.member() {
+            // A member's writes pass its proposer. Without a replica, the member still reads at the voters.
+            Some(node) if node.replica_guard().is_some() => Ok(node.settle(deadline).await?),
+            None if !self.order.is_settled() => self.tell_leader(deadline).await,
+            _ => Ok(()),
+        }
+    }
+
+    fn tell_leader(&self, deadline: Instant) -> BoxFuture<'_, Result<(), Failure>> {
+        Box::pin(async move {
+            if self.feature_level().is_none() {
+                self.ask(&Ask::Greet, deadline).await?;
+            }
+
+            let unsettled = self.order.unsettled();
+            let request = if self.feature_level() >= Some(GIVEN_UP_WRITES) {
+                Request::transaction(vec![Guard::GivenUp(unsettled.numbers.clone())], Vec::new(), None)
+            } else {
+                // An older leader notes only the floor of a request that has an operation.
+                Request::one(Op::Nothing)
+            };
+
+            let ask = Ask::Write { tables: Vec::new(), request };
+            loop {
+                match self.ask(&ask, deadline).await {
+                    Ok(_) => break,
+                    // The request changes nothing, and the caller's own request has not been sent.
+                    Err(Failure::Unknown(_)) if runtime::now() < deadline => tokio::task::yield_now().await,
+                    Err(Failure::Unknown(_)) => return Err(Failure::NoLeader),
+                    Err(failure) => return Err(failure),
+                }
+            }
+
+            self.order.note_settled(&unsettled);
+            Ok(())
+        })
+    }
+}
+
+impl Source {
+    pub(super) async fn settle(&self) -> Result<(), WriteError> {
+        Ok(self.link.settle(self.deadline()).await?)
+    }
+
+    /// A request that cannot be made never reaches the link, which would settle.
+    pub(super) async fn settle_on_error<T>(&self, request: Result<T, WriteError>) -> Result<T, WriteError> {
+        match request {
+            Ok(request) => Ok(request),
+            Err(error) => Box::pin(self.settle()).await.and(Err(error)),
+        }
+    }
+}
