@@ -7,6 +7,7 @@ use quote::{ToTokens as _, quote, quote_spanned};
 use syn::{DeriveInput, Error, Ident, Member, Result};
 
 use crate::attributes::field::{self, Field};
+use crate::attributes::misplaced;
 use crate::attributes::serde_attributes::Serde;
 use crate::attributes::stored_field;
 use crate::attributes::struct_index::{IndexedField, StructIndex};
@@ -37,8 +38,11 @@ pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
     let key = key(&table, &fields);
     let declaration = declaration(&table, &fields, &serde);
     let handles = handles(input, &table, &fields)?;
+    let unlisted = unlisted_if_internal();
+    let warnings = misplaced::index_option_warnings(input, &fields);
     Ok(quote! {
         #[automatically_derived]
+        #unlisted
         impl #root::Record for #ident {
             type Key = #key_type;
 
@@ -64,7 +68,16 @@ pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
         }
 
         #handles
+        #warnings
     })
+}
+
+/// Keeps the store's own records out of the compiler's error for a type without the derive. An application does not get the
+/// attribute, which would fail to compile beside a module with the name `diagnostic`.
+fn unlisted_if_internal() -> Option<TokenStream> {
+    let compiled = std::env::var("CARGO_CRATE_NAME").unwrap_or_default();
+    let is_internal = ["tabularaft", "tabularaft_engine", "tabularaft_shards"].contains(&compiled.as_str());
+    is_internal.then(|| quote!(#[diagnostic::do_not_recommend]))
 }
 
 fn keys(fields: &[Field]) -> impl Iterator<Item = &Field> {

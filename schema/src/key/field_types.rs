@@ -38,7 +38,8 @@ use crate::record::stored::StoredKey;
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be part of a key or be indexed",
     label = "not a key type",
-    note = "keys may consist of numbers, text, bytes, times, addresses, UUIDs, enums without data, and newtypes and options of these; for several fields write #[key] above each"
+    note = "keys may consist of numbers, text, bytes, times, addresses, UUIDs, enums without data, and newtypes and options of these; for several fields write #[key] above each",
+    note = "to index the items of a list or a set one by one, write #[index(each)]"
 )]
 pub trait KeyField: FieldShape {
     /// False for an implementation by hand, whose keys are checked at each write.

@@ -46,7 +46,8 @@ impl Stored for u8 {
 #[diagnostic::on_unimplemented(
     message = "`{Self}` cannot be part of a key or be indexed",
     label = "not a key type",
-    note = "keys may consist of numbers, text, bytes, times, addresses, UUIDs, enums without data, and newtypes and options of these; for several fields write #[key] above each"
+    note = "keys may consist of numbers, text, bytes, times, addresses, UUIDs, enums without data, and newtypes and options of these; for several fields write #[key] above each",
+    note = "to index the items of a list or a set one by one, write #[index(each)]"
 )]
 #[expect(missing_docs, reason = "`KeyField` describes them")]
 pub trait StoredKey: Stored {

@@ -73,6 +73,11 @@ use crate::table::definition::TableDef;
 /// * serialise, with `postcard`, to the bytes of `table_def().shape`, in the order of its fields;
 /// * return the same definition always, and `TABLE` as its name;
 /// * return as `key` what `table_def().key_of_record` makes of the encoded record.
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` is not the record of a table",
+    label = "not a record",
+    note = "above the struct write #[derive(Record, Serialize, Deserialize)] and #[record(table = \"…\")], and above its key field #[key]"
+)]
 pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// What identifies a record: the type of the one key field, or a tuple of the types of several.
     type Key: KeyFor<Self::Key> + Send + Sync + 'static;

@@ -6,6 +6,7 @@ use syn::ext::IdentExt as _;
 use syn::spanned::Spanned as _;
 use syn::{ExprPath, Fields, LitStr, Member, Path, Result, Type, Visibility};
 
+use crate::attributes::misplaced;
 use crate::attributes::serde_attributes::{Serde, field_name};
 
 pub(crate) struct StoredField {
@@ -33,8 +34,7 @@ impl StoredField {
             for attribute in field.attrs.iter().filter(|attribute| attribute.path().is_ident("record")) {
                 attribute.parse_nested_meta(|meta| {
                     is_json = true;
-                    let elsewhere = "this property of #[record(…)] belongs to the struct; a field may have #[record(serde)]";
-                    if meta.path.is_ident("serde") { Ok(()) } else { Err(meta.error(elsewhere)) }
+                    if meta.path.is_ident("serde") { Ok(()) } else { Err(misplaced::above_field(&meta)) }
                 })?;
             }
             if !serde.skip {

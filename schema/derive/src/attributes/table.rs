@@ -5,6 +5,7 @@ use quote::{format_ident, quote};
 use syn::meta::ParseNestedMeta;
 use syn::{Attribute, DeriveInput, Error, LitInt, LitStr, Path, Result, parse_quote};
 
+use crate::attributes::misplaced;
 use crate::attributes::struct_index::StructIndex;
 use crate::name;
 
@@ -28,6 +29,26 @@ pub(crate) struct Table {
     /// Secondary indexes over functions and over several fields; the others are declared at their fields.
     pub(crate) indexes: Vec<StructIndex>,
 }
+
+/// What `#[record(…)]` accepts above the struct.
+pub(crate) const PROPERTIES: [&str; 16] = [
+    "table",
+    "kind",
+    "copy",
+    "version",
+    "owned",
+    "local_content",
+    "stored_indexes",
+    "load_order",
+    "record_bytes_max",
+    "read_only",
+    "ttl",
+    "ttl_ms",
+    "records_max",
+    "bytes_max",
+    "index",
+    "crate",
+];
 
 const KINDS: [(&str, &str); 3] = [("set", "Set"), ("ordered-set", "OrderedSet"), ("bag", "Bag")];
 const COPIES: [(&str, &str); 3] = [("ram", "Ram"), ("disc", "Disc"), ("disc-only", "DiscOnly")];
@@ -71,7 +92,7 @@ impl Table {
     fn read(&mut self, attribute: &Attribute) -> Result<()> {
         attribute.parse_nested_meta(|meta| {
             let Some(property) = meta.path.get_ident().map(ToString::to_string) else {
-                return Err(unknown(&meta));
+                return Err(misplaced::above_struct(&meta));
             };
             match property.as_str() {
                 "table" => self.name = table_name(&meta)?,
@@ -98,7 +119,7 @@ impl Table {
                     let path: LitStr = meta.value()?.parse()?;
                     self.crate_path = path.parse_with(Path::parse_mod_style)?;
                 }
-                _ => return Err(unknown(&meta)),
+                _ => return Err(misplaced::above_struct(&meta)),
             }
             Ok(())
         })
@@ -145,13 +166,6 @@ fn or_none<T: quote::ToTokens>(value: Option<T>) -> TokenStream {
         Some(value) => quote!(::core::option::Option::Some(#value)),
         None => quote!(::core::option::Option::None),
     }
-}
-
-fn unknown(meta: &ParseNestedMeta<'_>) -> Error {
-    meta.error(
-        "unknown property: expected table, kind, copy, version, owned, local_content, stored_indexes, \
-         load_order, record_bytes_max, read_only, ttl, ttl_ms, records_max, bytes_max, index or crate",
-    )
 }
 
 fn table_name(meta: &ParseNestedMeta<'_>) -> Result<String> {
