@@ -379,7 +379,7 @@ pub(super) async fn resolve(addr: &str, config: &TransportConfig) -> Result<Vec<
         Some(simulated) => simulated.map_err(Arc::new),
         None => config.resolutions.resolve(addr, socket::resolve(addr.to_owned())).await,
     };
-    let mut targets = resolved.map_err(|error| ConnectError::Resolve { addr: addr.to_owned(), error })?;
+    let mut targets = resolved.map_err(|error| unresolved(addr, error))?;
     if config.secret.is_none() {
         targets.retain(|target| target.ip().to_canonical().is_loopback());
         if targets.is_empty() {
@@ -388,6 +388,13 @@ pub(super) async fn resolve(addr: &str, config: &TransportConfig) -> Result<Vec<
     }
     targets.iter().for_each(|target| config.known_addresses.note(target.ip()));
     Ok(targets)
+}
+
+/// The resolver does not say what is wrong with a malformed address, such as a missing port.
+fn unresolved(addr: &str, of_resolver: Arc<std::io::Error>) -> ConnectError {
+    let malformed = |why| Arc::new(std::io::Error::new(std::io::ErrorKind::InvalidInput, why));
+    let error = crate::transport::split_address(addr).err().map_or(of_resolver, malformed);
+    ConnectError::Resolve { addr: addr.to_owned(), error }
 }
 
 async fn connect(
