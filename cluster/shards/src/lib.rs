@@ -29,6 +29,7 @@ mod bulk;
 mod catalog_change;
 mod changes;
 mod checkup;
+mod compiler_hints;
 mod definitions;
 mod directory;
 mod error;

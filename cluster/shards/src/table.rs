@@ -242,7 +242,7 @@ impl<R: Record> ShardedTable<R> {
     }
 
     /// A secondary index, merged over all shards.
-    pub fn by<V>(&self, index: IndexHandle<R, V>) -> RemoteIndex<R, V> {
+    pub fn by<V>(&self, index: IndexHandle<R, V> /* from `R::indexes()` */) -> RemoteIndex<R, V> {
         raw::index(Arc::<Parts>::clone(&self.parts), index.name())
     }
 }
@@ -253,6 +253,7 @@ impl<R: Record> ShardedTable<R> {
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
+    #[doc(alias = "put")]
     pub async fn insert(&self, record: &R) -> Result<Version, WriteError> {
         self.at(record.key(), |table, _, epoch| async move {
             Ok(Version::new(epoch, table.insert(record).await?))
@@ -308,6 +309,7 @@ impl<R: Record> ShardedTable<R> {
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
+    #[doc(alias = "remove")]
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
         self.at(key.to_key(), |table, key, _| async move { table.delete(key).await }).await
     }

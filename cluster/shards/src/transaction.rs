@@ -64,7 +64,7 @@ impl<R: Record> ShardedTable<R> {
         body: impl FnMut(ShardedTx) -> F,
     ) -> Result<T, TransactionError>
     where
-        F: Future<Output = Result<T, TxError>>,
+        F: Future<Output = Result<T, TxError>>, // Write `async |tx| { … }`.
     {
         self.check(partition).map_err(TxError::from)?;
         let body = &Mutex::new(body);

@@ -290,7 +290,7 @@ impl Client {
     /// A write whose future is dropped may or may not happen, but never twice.
     pub async fn transaction<T, F>(&self, body: impl FnMut(RemoteTx) -> F) -> Result<T, TransactionError>
     where
-        F: Future<Output = Result<T, TxError>>,
+        F: Future<Output = Result<T, TxError>>, // Write `async |tx| { … }`.
     {
         let span = CallSpan::transaction(None);
         span.around(pin!(Run::new(Arc::clone(&self.link), self.timeout).repeat_in(&span, body))).await

@@ -225,7 +225,7 @@ impl<R: Record> RemoteQuery<R> {
     }
 
     /// Only records that meet this filter and those set before.
-    pub fn filter(mut self, filter: Filter) -> Self {
+    pub fn filter(mut self, filter: Filter /* no closure: use `R::fields()` */) -> Self {
         if let Path::Planned { filters, .. } | Path::Ordered { filters, .. } = &mut self.0.path {
             filters.push(filter.into());
         }
@@ -254,7 +254,8 @@ impl<R: Record> RemoteQuery<R> {
     }
 
     /// Only records that have this value in an index.
-    pub fn by<V>(self, index: IndexHandle<R, V>, value: impl ValueFor<V>) -> Self {
+    #[rustfmt::skip] // The compiler's error for a wrong argument shows only the line with the name.
+    pub fn by<V>(self, index: IndexHandle<R, V> /* `R::indexes()` */, value: impl ValueFor<V>) -> Self {
         self.filter(by_index(index.name()).eq(value.into_value()))
     }
 

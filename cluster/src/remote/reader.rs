@@ -157,7 +157,7 @@ impl<R: Record> RemoteReader<R> {
     }
 
     /// A secondary index that the record type declares; [`Record::indexes`] has the handles.
-    pub fn by<V>(&self, index: IndexHandle<R, V>) -> RemoteIndex<R, V> {
+    pub fn by<V>(&self, index: IndexHandle<R, V> /* from `R::indexes()` */) -> RemoteIndex<R, V> {
         RemoteIndex::new(Scanned::Table(self.source.clone()), index.name())
     }
 }

@@ -124,6 +124,7 @@ impl<R: Record> RemoteTable<R> {
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
+    #[doc(alias = "put")]
     pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
         self.write(requests::insert(record)).await.map(version)
     }
@@ -219,6 +220,7 @@ impl<R: Record> RemoteTable<R> {
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
+    #[doc(alias = "remove")]
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
         self.write(Ok(requests::delete(key.to_key()))).await.map(count)
     }

@@ -48,6 +48,7 @@ impl<R: Record> RemoteTxTable<R> {
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
+    #[doc(alias = "put")]
     pub async fn insert(&self, record: &R) -> Result<(), TxError> {
         let key = bytes(record.key());
         let mut value = record.encode()?;
@@ -168,6 +169,7 @@ impl<R: Record> RemoteTxTable<R> {
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
+    #[doc(alias = "remove")]
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), TxError> {
         self.push(Op::Delete { table: self.table.known.id, key: bytes(key.to_key()) })
     }

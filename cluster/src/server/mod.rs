@@ -6,6 +6,7 @@ pub(crate) mod background;
 mod backups;
 mod bring_up;
 pub(crate) mod builder;
+mod compiler_hints;
 mod contained;
 #[cfg(feature = "test-hooks")]
 #[doc(hidden)]

@@ -7,6 +7,7 @@ mod configuration;
 mod errors;
 mod guide;
 mod limits;
+mod mistakes;
 mod printed_blocks;
 mod recipes;
 mod rows;

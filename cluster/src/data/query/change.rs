@@ -68,6 +68,7 @@ impl<R: Record> Query<'_, R> {
     /// # Cancel safety
     ///
     /// If the future is dropped, the steps that were already sent may have happened.
+    #[doc(alias = "remove")]
     pub async fn delete(&self) -> Result<u64, BulkError> {
         self.change(None).await
     }
@@ -234,6 +235,7 @@ impl<R: Record> ReadQuery<'_, R> {
     /// # Errors
     ///
     /// As [`Query::records`], or when the transaction has become too large. A query of a view is refused.
+    #[doc(alias = "remove")]
     pub fn delete(&self) -> Result<u64, TxError> {
         self.change(None)
     }

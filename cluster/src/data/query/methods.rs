@@ -18,7 +18,7 @@ use crate::data::table::{Cursor, Page, key_bounds};
 macro_rules! query_methods {
     () => {
         /// Only records that meet this filter and those set before.
-        pub fn filter(mut self, filter: Filter) -> Self {
+        pub fn filter(mut self, filter: Filter /* for a closure, call `filter_fn` */) -> Self {
             let before = std::mem::replace(&mut self.wanted.filter, Filter::All(Vec::new()));
             self.wanted.filter = before.and(filter);
             self
@@ -37,7 +37,8 @@ macro_rules! query_methods {
         }
 
         /// Only records that have this value in an index.
-        pub fn by<V>(self, index: IndexHandle<R, V>, value: impl ValueFor<V>) -> Self {
+        #[rustfmt::skip] // The compiler's error for a wrong argument shows only the line with the name.
+        pub fn by<V>(self, index: IndexHandle<R, V> /* `R::indexes()` */, value: impl ValueFor<V>) -> Self {
             self.filter(by_index(index.name()).eq(value.into_value()))
         }
 

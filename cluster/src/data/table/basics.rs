@@ -38,6 +38,7 @@ impl<R: Record> Table<R> {
     /// # Cancel safety
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
+    #[doc(alias = "put")]
     pub async fn insert(&self, record: &R) -> Result<u64, WriteError> {
         self.write(requests::insert(record)).await.map(version)
     }
@@ -56,6 +57,7 @@ impl<R: Record> Table<R> {
     /// # Cancel safety
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
+    #[doc(alias = "remove")]
     pub async fn delete(&self, key: impl KeyFor<R::Key>) -> Result<u64, WriteError> {
         self.write(Ok(requests::delete(key.to_key()))).await.map(count)
     }

@@ -45,7 +45,7 @@ impl_debug!(Index<'t, R>, name);
 /// # Secondary indexes
 impl<R: Record> Table<R> {
     /// A secondary index that the record type declares; [`Record::indexes`] has the handles.
-    pub fn by<V>(&self, index: IndexHandle<R, V>) -> TypedIndex<'_, R, V> {
+    pub fn by<V>(&self, index: IndexHandle<R, V> /* from `R::indexes()` */) -> TypedIndex<'_, R, V> {
         TypedIndex::new(IndexScan::in_table(self, index.name()))
     }
 

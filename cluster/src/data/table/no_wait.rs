@@ -94,8 +94,9 @@ impl<R: Record> NoWait<R> {
     ///
     /// [`WriteError::Overloaded`] if the queue is full; others if the record does not fit its table. The write
     /// does not happen then.
+    #[doc(alias = "put")]
     pub fn insert(&self, record: &R) -> Result<(), WriteError> {
-        self.push(self.put(record)?, self.room()?)
+        self.push(self.put_op(record)?, self.room()?)
     }
 
     /// As [`NoWait::insert`], but waits for room.
@@ -109,7 +110,7 @@ impl<R: Record> NoWait<R> {
     /// A write whose future is dropped while it waits for room does not happen.
     pub async fn insert_when_free(&self, record: &R) -> Result<(), WriteError> {
         yield_if_retryable(async {
-            let put = self.put(record)?;
+            let put = self.put_op(record)?;
             let room = Arc::clone(&self.room).acquire_owned().await.map_err(|_| WriteError::Stopped)?;
             self.push(put, room)
         })
@@ -121,6 +122,7 @@ impl<R: Record> NoWait<R> {
     /// # Errors
     ///
     /// As [`NoWait::insert`].
+    #[doc(alias = "remove")]
     pub fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), WriteError> {
         let (table, key) = (self.table.target()?.id, bytes(key.to_key()));
         self.push((Op::Delete { table, key: key.clone() }, key), self.room()?)
@@ -159,7 +161,7 @@ impl<R: Record> NoWait<R> {
         Arc::clone(&self.room).try_acquire_owned().map_err(full)
     }
 
-    fn put(&self, record: &R) -> Result<(Op, Bytes), WriteError> {
+    fn put_op(&self, record: &R) -> Result<(Op, Bytes), WriteError> {
         let (table, (key, value)) = (self.table.target()?.id, parts(record)?);
         Ok((Op::Put { table, key: key.clone(), value }, key))
     }

@@ -70,7 +70,7 @@ impl Node {
     /// ```
     pub async fn transaction<T>(
         &self,
-        body: impl FnMut(&Tx) -> Result<T, TxError>,
+        body: impl FnMut(&Tx) -> Result<T, TxError>, // Not `async`: inside, nothing is awaited.
     ) -> Result<T, TransactionError> {
         let transacted = self.transaction_with(TransactionOptions::default(), body).await?;
         Ok(transacted.value)
@@ -89,7 +89,7 @@ impl Node {
     pub async fn transaction_with<T>(
         &self,
         options: TransactionOptions,
-        body: impl FnMut(&Tx) -> Result<T, TxError>,
+        body: impl FnMut(&Tx) -> Result<T, TxError>, // Not `async`: inside, nothing is awaited.
     ) -> Result<Transacted<T>, TransactionError> {
         let span = CallSpan::transaction(None);
         span.around(pin!(run::run(&self.inner, options, &span, body))).await
@@ -116,7 +116,7 @@ impl Node {
     /// As [`Node::transaction`].
     pub async fn try_transaction<T, E: From<TransactionError>>(
         &self,
-        mut body: impl FnMut(&Tx) -> Result<T, E>,
+        mut body: impl FnMut(&Tx) -> Result<T, E>, // Not `async`: inside, nothing is awaited.
     ) -> Result<T, E> {
         let mut own = None;
         let outcome = self.transaction(|tx| {

@@ -220,7 +220,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     }
 
     /// A secondary index that the record type declares, read as by [`ReadTable::index`].
-    pub fn by<V>(&self, index: IndexHandle<R, V>) -> TypedIndex<'t, R, V> {
+    pub fn by<V>(&self, index: IndexHandle<R, V> /* from `R::indexes()` */) -> TypedIndex<'t, R, V> {
         TypedIndex::new(self.index(index.name()))
     }
 

@@ -98,6 +98,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     /// # Errors
     ///
     /// When the record cannot be encoded, or the transaction has become too large.
+    #[doc(alias = "put")]
     pub fn insert(&self, record: &R) -> Result<(), TxError> {
         self.writing().insert(record.key(), record.encode()?)
     }
@@ -188,6 +189,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     /// # Errors
     ///
     /// When the transaction has become too large.
+    #[doc(alias = "remove")]
     pub fn delete(&self, key: impl KeyFor<R::Key>) -> Result<(), TxError> {
         let key = key.to_key().into_bytes().into();
         self.push(Op::Delete { table: self.id(), key })

@@ -11,7 +11,7 @@ use std::{env, fs};
 use serde::Deserialize;
 
 /// The libraries that a build has made.
-pub(super) struct Libraries(Vec<Artifact>);
+pub(crate) struct Libraries(Vec<Artifact>);
 
 /// A message of `cargo build --message-format=json`.
 #[derive(Deserialize)]
@@ -51,7 +51,7 @@ struct Dependency {
 }
 
 impl Libraries {
-    pub(super) fn from_messages(messages: &str) -> Self {
+    pub(crate) fn from_messages(messages: &str) -> Self {
         let artifacts = messages.lines().filter_map(|line| serde_json::from_str::<Artifact>(line).ok());
         Self(artifacts.filter(|artifact| artifact.library().is_some()).collect())
     }
@@ -71,10 +71,37 @@ impl Libraries {
             let library = self.library_for(dependency);
             rustc.arg(format!("--extern={}={}", dependency.name, library.display()));
         }
+        stdout_of(rustc.args(self.search_paths()));
+    }
+
+    /// What the compiler prints for a library with this source, which may use the named crates.
+    pub(crate) fn diagnostics(&self, source: &str, crates: &[&str]) -> String {
+        let project = tempfile::tempdir().unwrap();
+        fs::write(project.path().join("lib.rs"), source).unwrap();
+
+        let mut rustc = Command::new(tool("rustc"));
+        // The compiler quotes lines of the libraries, whose paths are relative to the workspace.
+        rustc.current_dir(crate::blocks::root());
+        rustc.arg(project.path().join("lib.rs")).arg("--out-dir").arg(project.path());
+        rustc.args([
+            "--edition=2024",
+            "--crate-type=lib",
+            "--emit=metadata",
+            "--diagnostic-width=200",
+            "-Aunused",
+        ]);
+        for name in crates {
+            let named = self.0.iter().filter(|artifact| artifact.target.name == *name);
+            let library = named.max_by_key(|artifact| artifact.features.len()).and_then(Artifact::library);
+            rustc.arg(format!("--extern={name}={}", library.unwrap().display()));
+        }
+        String::from_utf8(rustc.args(self.search_paths()).output().unwrap().stderr).unwrap()
+    }
+
+    fn search_paths(&self) -> Vec<String> {
         let folders: BTreeSet<_> =
             self.0.iter().filter_map(|artifact| artifact.library()?.parent()).collect();
-        rustc.args(folders.iter().map(|folder| format!("-Ldependency={}", folder.display())));
-        stdout_of(&mut rustc);
+        folders.iter().map(|folder| format!("-Ldependency={}", folder.display())).collect()
     }
 
     /// A library may have been built a second time, for build scripts and macros, and then with fewer features.

@@ -9,7 +9,7 @@
 //! Three things differ from a reader's session. The ports are free ports. `cargo install` is left to `.ci/run`, and the
 //! `store-admin` under test takes the place of the installed one. `cargo build` uses the libraries that are built already.
 
-mod libraries;
+pub(crate) mod libraries;
 mod output;
 mod terminal;
 
@@ -27,7 +27,7 @@ use terminal::Terminal;
 pub(crate) const PAGE: &str = "docs/guide/tutorial.md";
 
 /// Names a file with the JSON messages of the cargo build that has made this test. `cargo xtask trials` sets it.
-const BUILD_MESSAGES: &str = "TABULARAFT_BUILD_MESSAGES";
+pub(crate) const BUILD_MESSAGES: &str = "TABULARAFT_BUILD_MESSAGES";
 
 /// Commands that change nothing, and report what other nodes may learn a moment later.
 const REPORTS: [&str; 4] = ["cluster status", "table list", "table info", "verify"];
