@@ -48,5 +48,10 @@ pub async fn run(arguments: Vec<std::ffi::OsString>) -> ExitCode {
 
 /// The box keeps a program that calls [`run`] from compiling all commands again; see decision 0030.
 fn run_boxed(arguments: Vec<std::ffi::OsString>) -> LocalBoxFuture<'static, ExitCode> {
-    Box::pin(async { failure::exit_code(commands::run(Cli::read(arguments)).await) })
+    Box::pin(async move {
+        match Cli::read(&arguments) {
+            Ok(cli) => failure::exit_code(commands::run(cli).await),
+            Err(usage) => commands::member_tips::exit_with(*usage).await,
+        }
+    })
 }

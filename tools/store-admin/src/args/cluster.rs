@@ -103,7 +103,7 @@ pub enum ClusterCommand {
     /// returns to a preferred node.
     TransferLeader {
         /// The next leader [default: the best other voter]
-        #[arg(value_name = "NAME@HOST")]
+        #[arg(value_name = "NAME@HOST", value_parser = super::values::member)]
         name: Option<NodeName>,
     },
     /// Prepares the whole cluster for a planned shutdown.
@@ -129,7 +129,7 @@ pub enum ClusterCommand {
 #[derive(Debug, Args)]
 pub struct MemberArgs {
     /// The member's name, as `cluster status` shows it
-    #[arg(value_name = "NAME@HOST")]
+    #[arg(value_name = "NAME@HOST", value_parser = super::values::member)]
     pub name: NodeName,
 }
 
@@ -168,7 +168,7 @@ pub struct JoinArgs {
 #[derive(Debug, Args)]
 pub struct RemoveArgs {
     /// The name of the node to remove, as `cluster status` shows it
-    #[arg(value_name = "NAME@HOST")]
+    #[arg(value_name = "NAME@HOST", value_parser = super::values::member)]
     pub name: NodeName,
     /// Remove the node even if it is running.
     ///

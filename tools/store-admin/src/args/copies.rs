@@ -3,17 +3,17 @@
 use clap::Args;
 use tabularaft::schema::{CopyMode, NodeName, TableName};
 
-use super::JsonFlag;
+use super::{JsonFlag, values};
 
 #[derive(Debug, Args)]
 pub(crate) struct CopyTableArgs {
     /// The table to copy
     pub(crate) table: TableName,
     /// The node that gets the copy
-    #[arg(long, value_name = "NAME@HOST")]
+    #[arg(long, value_name = "NAME@HOST", value_parser = values::member)]
     pub(crate) to: NodeName,
     /// The preferred source [default: any node that has a copy]
-    #[arg(long, value_name = "NAME@HOST")]
+    #[arg(long, value_name = "NAME@HOST", value_parser = values::member)]
     pub(crate) from: Option<NodeName>,
     /// The copy mode on that node: ram, disc or disc-only.
     ///
@@ -42,7 +42,7 @@ pub(crate) struct DelCopyArgs {
     /// The table whose copy is deleted
     pub(crate) table: TableName,
     /// The learner that loses its copy
-    #[arg(long, value_name = "NAME@HOST")]
+    #[arg(long, value_name = "NAME@HOST", value_parser = values::member)]
     pub(crate) on: NodeName,
 }
 
@@ -51,10 +51,10 @@ pub(crate) struct MoveCopyArgs {
     /// The table whose copy is moved
     pub(crate) table: TableName,
     /// The learner that loses its copy
-    #[arg(long, value_name = "NAME@HOST")]
+    #[arg(long, value_name = "NAME@HOST", value_parser = values::member)]
     pub(crate) from: NodeName,
     /// The node that gets the copy, in the same copy mode
-    #[arg(long, value_name = "NAME@HOST")]
+    #[arg(long, value_name = "NAME@HOST", value_parser = values::member)]
     pub(crate) to: NodeName,
     #[command(flatten)]
     pub(crate) flags: CopyFlags,

@@ -9,6 +9,7 @@ mod demo;
 mod discovery;
 mod examples;
 mod help;
+mod hints;
 mod index;
 mod listing;
 mod locks;
@@ -27,6 +28,7 @@ mod table;
 mod token;
 mod values;
 mod watch;
+mod wrong_usage;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -42,6 +44,7 @@ pub(crate) use copies::{CopyFlags, CopyTableArgs, DelCopyArgs, MoveCopyArgs, Ver
 pub(crate) use demo::DemoArgs;
 pub use discovery::DiscoveryCommand;
 pub use help::wrap_long_help;
+pub(crate) use hints::add_tip;
 pub(crate) use index::{AddIndexArgs, IndexCommand, over_path};
 pub(crate) use listing::ListingArgs;
 pub(crate) use locks::{BreakArgs, LocksCommand};
@@ -61,6 +64,7 @@ pub(crate) use table::{
 };
 pub(crate) use token::TokenCommand;
 pub(crate) use watch::WatchArgs;
+pub(crate) use wrong_usage::WrongUsage;
 
 /// The release, and the commit from which this program was built.
 pub const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (", env!("BUILT_FROM"), ")");
@@ -132,11 +136,12 @@ pub(crate) struct JsonFlag {
 }
 
 impl Cli {
-    /// Reads the command line, or ends the process with what is wrong with it and exit code 2.
-    pub(crate) fn read(arguments: Vec<std::ffi::OsString>) -> Self {
-        let command = wrap_long_help(examples::added_to(Self::command()));
-        let matches = negatives_are_values(command).get_matches_from(arguments);
-        Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    /// Reads the command line.
+    pub(crate) fn read(arguments: &[std::ffi::OsString]) -> Result<Self, Box<WrongUsage>> {
+        let mut command = negatives_are_values(wrap_long_help(examples::added_to(Self::command())));
+        let read =
+            command.try_get_matches_from_mut(arguments).and_then(|matches| Self::from_arg_matches(&matches));
+        read.map_err(|error| Box::new(WrongUsage::new(error, &command, arguments)))
     }
 }
 

@@ -20,7 +20,7 @@ pub(crate) enum SingletonsCommand {
         /// The name of the singleton or job
         name: String,
         /// The node that runs the singleton from now on, as NAME@HOST
-        #[arg(long, value_name = "NODE", required_unless_present = "unpin")]
+        #[arg(long, value_name = "NODE", value_parser = super::values::member, required_unless_present = "unpin")]
         to: Option<NodeName>,
         /// Remove the pin, so that the cluster chooses the node again
         #[arg(long, conflicts_with = "to")]

@@ -1,9 +1,12 @@
 //! Values of flags that several commands take, and the errors for invalid ones.
 
+use std::fmt;
 use std::net::SocketAddr;
 use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
+use tabularaft::NodeName;
+use tabularaft::schema::InvalidName;
 use tabularaft::transport::{check_address, split_address};
 use tabularaft_http::toolkit::check_url;
 
@@ -22,6 +25,23 @@ pub(super) fn join_peer(text: &str) -> Result<String, String> {
         Some((_, rest)) => check_address(rest).map(|()| text.to_owned()),
     }
 }
+
+/// The name of a member of the cluster at --node.
+pub(super) fn member(text: &str) -> Result<NodeName, NoMemberName> {
+    text.parse().map_err(NoMemberName)
+}
+
+/// The error of [`member`]. By this type the command knows that the list of the members would help.
+#[derive(Debug)]
+pub(super) struct NoMemberName(InvalidName);
+
+impl fmt::Display for NoMemberName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl std::error::Error for NoMemberName {}
 
 /// `HOST:PORT` of a node, or the URL of its HTTP port.
 pub(super) fn address_or_url(text: &str) -> Result<String, String> {

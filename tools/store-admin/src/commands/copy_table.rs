@@ -81,7 +81,7 @@ impl CopyCommand<'_> {
             self.client.make_copy(&self.order, progress).await
         });
         match made.await {
-            Ok(result) => self.show_result(result, warnings).await,
+            Ok(result) => self.show_result(result, former_mode, warnings).await,
             Err(error) if is_refused && self.has_changed_nothing(&error, ordered_before).await => {
                 Err(error.into())
             }
@@ -195,7 +195,12 @@ impl CopyCommand<'_> {
     }
 
     /// `warnings` are printed already.
-    async fn show_result(&self, result: CopyResult, mut warnings: Vec<String>) -> Outcome {
+    async fn show_result(
+        &self,
+        result: CopyResult,
+        former_mode: Option<CopyMode>,
+        mut warnings: Vec<String>,
+    ) -> Outcome {
         let table = &result.renamed_to.clone().unwrap_or_else(|| self.order.table().clone());
         let mut further = self.consequences.clone();
         further.extend(
@@ -207,6 +212,15 @@ impl CopyCommand<'_> {
         further.extend(few_disks(&self.client, Some(table)).await);
         warn_of(&further);
         warnings.extend(further);
+
+        // A move still takes the source's copy away.
+        if former_mode == Some(self.mode) && self.moved_from().is_none() {
+            output::note(&format!(
+                "nothing has changed: {} already held {table} as {}; --copy chooses another copy mode",
+                self.order.target(),
+                self.mode
+            ));
+        }
 
         let document = CopyDocument {
             table,
@@ -242,10 +256,14 @@ pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
     let client = connect(global).await?;
     let named = NamedTable::resolve(&client, &args.table).await?;
     let warnings = CopyReview::new(client.detailed_status().await?).deletion(&args.table, &args.on);
+    let had_no_copy = client.table(&args.table).await.is_ok_and(|table| mode_on(&table, &args.on).is_none());
     named.check(&client).await?;
     let title = format!("delete the copy of {} on {}", args.table, args.on);
     with_bar(&title, global, async |progress| client.delete_copy(&args.table, &args.on, progress).await)
         .await?;
+    if had_no_copy {
+        output::note(&format!("nothing was deleted: {} had no copy of {}", args.on, args.table));
+    }
     warn_of(&warnings);
     warn_of_few_disks(&client, Some(&args.table)).await;
     output::print(&format!("{} no longer holds {}\n", args.on, args.table))

@@ -14,6 +14,7 @@ mod index;
 mod live_majority;
 mod load;
 mod locks;
+pub(crate) mod member_tips;
 mod migrate;
 mod named_table;
 pub(crate) mod node;

@@ -65,3 +65,17 @@ fn an_order_that_is_refused_as_planned_says_nothing_about_a_running_copy() {
     let refusal = voter.refused("copy-table t --to n9@127.0.0.1");
     assert!(refusal.contains("n9@127.0.0.1") && !refusal.contains("continue"), "{refusal}");
 }
+
+#[test]
+fn the_deletion_of_a_copy_that_is_not_there_says_so() {
+    let (voter, _learner) = voter_and_learner();
+    let delete = || {
+        let output = voter.admin("del-copy t --on n2@127.0.0.1");
+        assert_eq!(String::from_utf8(output.stdout).unwrap(), "n2@127.0.0.1 no longer holds t\n");
+        String::from_utf8(output.stderr).unwrap()
+    };
+
+    assert_says(&delete(), &["note: nothing was deleted: n2@127.0.0.1 had no copy of t"]);
+    voter.done("copy-table t --to n2@127.0.0.1");
+    assert!(!delete().contains("nothing was deleted"));
+}

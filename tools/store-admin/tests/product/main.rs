@@ -19,4 +19,5 @@ mod recovery;
 mod recovery_guards;
 mod scans;
 mod settings;
+mod usage_tips;
 mod watching;
