@@ -5,6 +5,7 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures::FutureExt as _;
 use tabularaft_engine::error::fate::{Applied, Classified, Fate};
 use tabularaft_schema::TableName;
 use tracing::field::Empty;
@@ -91,18 +92,16 @@ impl CallSpan {
 /// Yields before a retryable error. A stopped node fails at once, so a caller that retries would never let its runtime end.
 ///
 /// Other errors return at once: they may be told only once, and the caller might drop the future during the yield.
-pub(crate) async fn yield_if_retryable<T, E: Classified>(
+pub(crate) fn yield_if_retryable<T, E: Classified>(
     call: impl Future<Output = Result<T, E>>,
-) -> Result<T, E> {
-    let error = match call.await {
-        Ok(value) => return Ok(value),
-        Err(error) => error,
-    };
-
-    if error.fate().is_retryable() {
-        tokio::task::yield_now().await;
-    }
-    Err(error)
+) -> impl Future<Output = Result<T, E>> {
+    // An `async fn` would have room for the call twice.
+    call.then(|outcome| async {
+        if outcome.as_ref().is_err_and(|error| error.fate().is_retryable()) {
+            tokio::task::yield_now().await;
+        }
+        outcome
+    })
 }
 
 impl Cancellation<'_> {

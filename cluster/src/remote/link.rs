@@ -233,9 +233,7 @@ impl Link {
         let mut tried = Vec::new();
         let mut stale_answer = None;
         // The watcher may learn more during an attempt, so the next node is chosen only after it.
-        while let Some(address) =
-            self.route.addresses(ask).into_iter().find(|address| !tried.contains(address))
-        {
+        while let Some(address) = self.route.next_node(ask, &tried) {
             let now = runtime::now();
             if now >= deadline {
                 break;

@@ -39,9 +39,24 @@ impl Route {
         if let Self::Url { token_changes, .. } = self { token_changes.load(Ordering::SeqCst) } else { 0 }
     }
 
-    /// The nodes to try, the best first. A member writes only through its own proposer.
-    pub(super) fn addresses(&self, ask: &Ask) -> Vec<Arc<str>> {
+    /// The best node that has not been tried.
+    pub(super) fn next_node(&self, ask: &Ask, tried: &[Arc<str>]) -> Option<Arc<str>> {
         let reads = matches!(ask, Ask::Read(_) | Ask::Watch { .. });
+        if let Self::Watched(watcher) = self {
+            watcher.keep_running();
+            // The usual write needs no list of all nodes.
+            if !reads
+                && tried.is_empty()
+                && let Some(leader) = watcher.health().fit_leader()
+            {
+                return Some(leader);
+            }
+        }
+        self.addresses(reads).into_iter().find(|address| !tried.contains(address))
+    }
+
+    /// The nodes to try, the best first. A member writes only through its own proposer.
+    fn addresses(&self, reads: bool) -> Vec<Arc<str>> {
         match self {
             Self::Member(node) if reads => {
                 let mut voters = other_voters(node);
@@ -52,10 +67,7 @@ impl Route {
                 voters
             }
             Self::Member(_) => Vec::new(),
-            Self::Watched(watcher) => {
-                watcher.keep_running();
-                watcher.health().answering(reads)
-            }
+            Self::Watched(watcher) => watcher.health().answering(reads),
             Self::Url { url, .. } => vec![Arc::clone(url)],
         }
     }

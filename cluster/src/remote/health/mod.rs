@@ -111,6 +111,10 @@ impl NodeHealth {
         addresses
     }
 
+    pub(super) fn fit_leader(&self) -> Option<Arc<str>> {
+        self.voters.first().filter(|leader| self.is_fit(leader)).cloned()
+    }
+
     pub(super) fn voters(&self) -> &[Arc<str>] {
         &self.voters
     }
