@@ -40,8 +40,11 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> tracing_subscriber::Layer<S> for Ex
         }
     }
 
-    fn on_close(&self, id: Id, _: Context<'_, S>) {
-        CLOSED.lock().extend(OPEN.lock().remove(&id.into_u64()).map(|text| text.replace('"', "")));
+    fn on_close(&self, id: Id, context: Context<'_, S>) {
+        let closed = OPEN.lock().remove(&id.into_u64());
+        if !context.metadata(&id).unwrap().target().starts_with("openraft") {
+            CLOSED.lock().extend(closed.map(|text| text.replace('"', "")));
+        }
     }
 }
 

@@ -238,7 +238,9 @@ impl Link {
             if now >= deadline {
                 break;
             }
-            let until = if ask.changes() { deadline } else { deadline.min(now + *patience) };
+            // Settling waits for the leader's entries in flight, so it may take as long as a write.
+            let until =
+                if ask.changes() || ask.is_settling() { deadline } else { deadline.min(now + *patience) };
             let token_changes = self.route.token_changes();
             match self.attempt(&address, ask, until).await {
                 // The refusal may be of the former token, which a waiting poll still carries. The next round has the new token.
@@ -283,15 +285,18 @@ impl Link {
                 let keeps_connection = !matches!(ask, Ask::Open { .. } | Ask::Read(_));
                 watcher.note_request(address, keeps_connection);
             }
-            match head.after.filter(|_| ask.changes()) {
-                Some(seen) => runtime::unless(self.route.until_outrun(address, seen.applied.term), exchange)
+            let term = head.after.unwrap_or_default().applied.term;
+            if ask.changes() {
+                let outrun = || {
+                    Failure::Unknown(format!("{address} has not answered, and the cluster has a new leader"))
+                };
+                runtime::unless(self.route.until_outrun(address, term), exchange).await.ok_or_else(outrun)?
+            } else if ask.is_settling() {
+                runtime::unless(self.route.until_left(address, term), exchange)
                     .await
-                    .ok_or_else(|| {
-                        Failure::Unknown(format!(
-                            "{address} has not answered, and the cluster has a new leader"
-                        ))
-                    })?,
-                None => exchange.await,
+                    .ok_or_else(|| silent(address))?
+            } else {
+                exchange.await
             }
         };
 

@@ -92,6 +92,11 @@ impl Ask {
         matches!(self, Self::Write { request, .. } if request.ops.iter().any(|op| !matches!(op, Op::Nothing)))
     }
 
+    /// Whether the request only tells the leader of the writes that were given up.
+    pub(super) fn is_settling(&self) -> bool {
+        matches!(self, Self::Write { tables, .. } if tables.is_empty())
+    }
+
     /// Whether the request only brings the client's floor to a leader below feature level 6.
     pub(super) fn carries_floor(&self) -> bool {
         matches!(self, Self::Write { request, .. } if matches!(*request.ops, [Op::Nothing]))

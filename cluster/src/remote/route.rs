@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use tabularaft_engine::base::host::Host;
-use tabularaft_engine::base::runtime;
+use tabularaft_engine::base::runtime::{self, Boxed};
 
 use super::carrier::{Carrier, Tunnel};
 use super::failure::Failure;
@@ -92,6 +92,11 @@ impl Route {
             Self::Watched(watcher) => watcher.until_outrun(address, term).await,
             Self::Member(_) | Self::Url { .. } => pending().await,
         }
+    }
+
+    /// Waits until a long request that can be repeated had better go to another node.
+    pub(super) fn until_left<'a>(&'a self, address: &'a Arc<str>, term: u64) -> Boxed<'a, Option<()>> {
+        runtime::boxed(runtime::unless(self.until_silent(address), self.until_outrun(address, term)))
     }
 
     /// Whether a read had better be repeated at another node, because this node does not follow the log.

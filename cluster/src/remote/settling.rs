@@ -18,8 +18,8 @@ impl Link {
     /// Settles if the request may write or is linearizable. Other reads never wait.
     pub(super) async fn settle_before(&self, ask: &Ask, deadline: Instant) -> Result<(), Failure> {
         match ask {
-            // The request of `tell_leader`.
-            Ask::Write { tables, .. } if tables.is_empty() => Ok(()),
+            // A member's requests settle where they enter its replica, which may restart between two attempts.
+            _ if ask.is_settling() || self.member().is_some() => Ok(()),
             _ if ask.writes_records() => self.settle_for_write(deadline).await,
             Ask::Write { .. } | Ask::Linearize => self.settle(deadline).await,
             _ => Ok(()),
@@ -32,8 +32,12 @@ impl Link {
             return Ok(());
         }
 
+        if let Some(node) = self.member() {
+            return Ok(node.settle(deadline).await?);
+        }
+
         match self.settle_for_write(deadline).await {
-            // Below feature level 6, settling needs the right to write. The writes of such a token were refused as well.
+            // Below feature level 6, settling needs the right to write. A token without that right has sent no write that could happen.
             Err(Failure::Remote(RemoteError::Forbidden(_)))
                 if self.feature_level() < Some(GIVEN_UP_WRITES) =>
             {
@@ -44,12 +48,7 @@ impl Link {
     }
 
     async fn settle_for_write(&self, deadline: Instant) -> Result<(), Failure> {
-        match self.member() {
-            // A member's writes pass its proposer. Without a replica, the member still reads at the voters.
-            Some(node) if node.replica_guard().is_some() => Ok(node.settle(deadline).await?),
-            None if !self.order.is_settled() => self.tell_leader(deadline).await,
-            _ => Ok(()),
-        }
+        if self.order.is_settled() { Ok(()) } else { self.tell_leader(deadline).await }
     }
 
     fn tell_leader(&self, deadline: Instant) -> BoxFuture<'_, Result<(), Failure>> {
@@ -84,7 +83,11 @@ impl Link {
 }
 
 impl Source {
+    /// Local content needs no quorum, and its writes take turns anyway.
     pub(super) async fn settle(&self) -> Result<(), WriteError> {
+        if self.opened().shape.def.options.local_content {
+            return Ok(());
+        }
         Ok(self.link.settle(self.deadline()).await?)
     }
 

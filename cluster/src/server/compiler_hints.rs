@@ -13,7 +13,7 @@ use crate::data::query::{Query, ReadQuery};
 use crate::data::table::{NoWait, Table};
 use crate::data::transaction::{TxError, TxTable};
 use crate::node::handle::Node;
-use crate::remote::{RemoteQuery, RemoteScan, RemoteTable, RemoteTxTable};
+use crate::remote::{Client, RemoteQuery, RemoteScan, RemoteTable, RemoteTxTable};
 use crate::server::builder::NodeBuilder;
 
 /// The compiler ignores the `doc(alias)` of another crate's method, but shows the line of a private method. A private
@@ -36,6 +36,17 @@ macro_rules! point_to_method {
 point_to_method!(insert: Table<R>, NoWait<R>, TxTable<'_, R>, RemoteTable<R>, RemoteTxTable<R>);
 point_to_method!(delete: Table<R>, NoWait<R>, TxTable<'_, R>, RemoteTable<R>, RemoteTxTable<R>);
 point_to_method!(delete: Query<'_, R>, ReadQuery<'_, R>);
+
+#[expect(dead_code, reason = "only the compiler's error shows the methods")]
+impl<R> RemoteQuery<R> {
+    fn delete(&self) {} // A remote query only reads: delete its records inside `Client::transaction`.
+    fn update(&self) {} // A remote query only reads: change its records inside `Client::transaction`.
+}
+
+#[expect(dead_code, reason = "only the compiler's error shows the method")]
+impl Client {
+    fn linearize(&self) {} // Call `linearize` on any table of this client, which covers all its tables.
+}
 
 /// No type implements this trait. For `?` the compiler prints only the label.
 #[diagnostic::on_unimplemented(

@@ -154,6 +154,7 @@ fn the_retry_column_agrees_with_is_retryable() {
         ReadError::NoLeader,
         ReadError::Behind { wanted: Default::default(), applied: Default::default() },
         ReadError::Stopped,
+        ReadError::NoCluster { why: String::new() },
         ReadError::NoCopy(table()),
         ReadError::NoSuchTable(table()),
         ReadError::Query(String::new()),
@@ -163,6 +164,7 @@ fn the_retry_column_agrees_with_is_retryable() {
         WriteError::NoLeader,
         WriteError::Overloaded { waiting: 0 },
         WriteError::Stopped,
+        WriteError::NoCluster { why: String::new() },
         WriteError::Unknown { why: String::new() },
         WriteError::Store(String::new()),
     ];

@@ -41,6 +41,8 @@ const MISTAKES: &[(&[&str], &str, &str)] = &[
     (LOCAL_QUERIES, "$.remove();", "call `delete`"),
     (LOCAL_QUERIES, "$.filter(|session: &Session| session.id > 7);", "for a closure, call `filter_fn`"),
     (REMOTE_QUERIES, "$.filter(|session: &Session| session.id > 7);", "no closure: use `R::fields()`"),
+    (&["delete", "update"], "remote.query().$();", "inside `Client::transaction`"),
+    (&["client"], "$.linearize();", "on any table of this client"),
     (INDEXED_HANDLES, r#"$.by("user");"#, "R::indexes()"),
     (INDEXED_HANDLES, "$.by(Session::fields().user);", "R::indexes()"),
     (LOCAL_QUERIES, r#"$.by("user", "ann");"#, "R::indexes()"),

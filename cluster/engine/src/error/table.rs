@@ -197,7 +197,7 @@ pub enum ReadError {
         differences: Vec<Difference>,
     },
     /// The node is stopping or restarting, or has done so since this view of a disc-only table was taken.
-    #[error("this node is not running at the moment")]
+    #[error("this node is not running at the moment, or is in no cluster")]
     Stopped,
     /// The node runs, and waits for its first cluster.
     #[error("{why}; `Node::wait_for_tables` waits for the cluster")]

@@ -129,14 +129,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_request_that_wasgiven_up_is_never_sent() {
+    fn a_request_that_was_given_up_is_never_sent() {
         let sender = OutcomeSender::default();
         assert!(sender.receiver().give_up());
         assert!(!sender.mark_sent(true));
     }
 
     #[test]
-    fn a_request_that_was_sent_cannot_begiven_up_and_is_sent_again_however_late() {
+    fn a_request_that_was_sent_cannot_be_given_up_and_is_sent_again_however_late() {
         let sender = OutcomeSender::default();
         assert!(!sender.mark_sent(false));
         assert!(sender.mark_sent(true));

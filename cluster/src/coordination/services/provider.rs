@@ -11,6 +11,7 @@ use tabularaft_store::{Incarnation, View};
 use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::data::events::{SubscribeError, Subscription};
 use crate::data::table::record_iter::Records;
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -144,9 +145,11 @@ impl Node {
         &self,
         name: &str,
     ) -> Result<(Records<ServiceRecord>, Subscription<ServiceRecord>), SubscribeError> {
-        create_system_table(&self.inner, ServiceRecord::table_def())
-            .await
-            .map_err(|_| ReadError::NoLeader)?;
-        self.table::<ServiceRecord>()?.subscribe_prefix(&serde_json::json!([name]).to_string())
+        yield_if_retryable(async {
+            let created = create_system_table(&self.inner, ServiceRecord::table_def()).await;
+            created.map_err(|_| self.inner.replica_to_read().err().unwrap_or(ReadError::NoLeader))?;
+            self.table::<ServiceRecord>()?.subscribe_prefix(&serde_json::json!([name]).to_string())
+        })
+        .await
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::TryFutureExt as _;
 use futures::future::BoxFuture;
 use tabularaft_engine::base::host::Host;
 use tabularaft_engine::base::{runtime, system};
@@ -12,6 +13,7 @@ use tabularaft_store::{Incarnation, Member, MemberChange, MemberStatus};
 
 use super::{planned_stop, safety};
 use crate::membership::roster::{details, leadership};
+use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
@@ -67,7 +69,8 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn await_safe_to_stop(&self, timeout: Duration) -> Result<(), MembershipError> {
-        await_safe_to_stop(&self.inner, timeout).await.map_err(MembershipError::NotSafeToStop)
+        yield_if_retryable(await_safe_to_stop(&self.inner, timeout).map_err(MembershipError::NotSafeToStop))
+            .await
     }
 
     /// Everything that comes before a planned stop behind a load balancer, such as the stop of a pod. Call [`Node::shutdown`] afterwards.
@@ -89,7 +92,7 @@ impl Node {
         serve_for: Duration,
         wait_at_most: Duration,
     ) -> Result<(), MembershipError> {
-        planned_stop::prepare(Arc::clone(&self.inner), serve_for, wait_at_most).await
+        yield_if_retryable(planned_stop::prepare(Arc::clone(&self.inner), serve_for, wait_at_most)).await
     }
 
     /// Prepares the stop of the whole cluster. Until it restarts, each member admits, downs and replaces no node.

@@ -21,7 +21,7 @@ impl Node {
     ///
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     pub fn epoch(&self) -> Result<u16, ReadError> {
-        Ok(self.inner.replica_to_read()?.store.view().system().epoch())
+        Ok(self.inner.replica().ok_or(ReadError::Stopped)?.store.view().system().epoch())
     }
 
     /// The random id of the cluster. A local read.
@@ -33,7 +33,7 @@ impl Node {
     ///
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     pub fn cluster_id(&self) -> Result<u128, ReadError> {
-        let view = self.inner.replica_to_read()?.store.view();
+        let view = self.inner.replica().ok_or(ReadError::Stopped)?.store.view();
         view.system().cluster.as_ref().map(|cluster| cluster.id).ok_or(ReadError::Stopped)
     }
 }

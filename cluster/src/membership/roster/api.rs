@@ -41,7 +41,7 @@ impl Node {
     ///
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     pub fn membership(&self) -> Result<Membership, ReadError> {
-        Ok(Membership::of(&self.inner.replica_to_read()?.store.view()))
+        Ok(Membership::of(&self.inner.replica().ok_or(ReadError::Stopped)?.store.view()))
     }
 
     /// The members as of now, and every change of them from then on. The [guide](crate::guide::member_events) has

@@ -45,7 +45,7 @@ impl Node {
     /// Cancel-safe: the call changes nothing.
     pub async fn majority_time(&self) -> Result<MajorityTime, ReadError> {
         yield_if_retryable(async {
-            let replica = self.inner.replica_to_read()?;
+            let replica = self.inner.replica().ok_or(ReadError::Stopped)?;
             majority_time::read(&replica).await.ok_or(ReadError::NoLeader)
         })
         .await

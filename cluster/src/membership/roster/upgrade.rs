@@ -25,7 +25,7 @@ impl Node {
     ///
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     pub fn feature_level(&self) -> Result<u32, ReadError> {
-        Ok(self.inner.replica_to_read()?.store.view().system().feature_level().into())
+        Ok(self.inner.replica().ok_or(ReadError::Stopped)?.store.view().system().feature_level().into())
     }
 
     /// Raises the cluster to the newest feature level that this node understands, and returns the level. This is the

@@ -24,6 +24,13 @@ pub(super) async fn write(
     origin: Origin,
     deadline: Instant,
 ) -> Result<Outcome, Failure> {
+    if origin == Origin::ThisNode
+        && replica.has_unsettled_writes()
+        && !has_local_content(&replica.store.read(), tables)
+    {
+        replica.settle(deadline).await?;
+    }
+
     check(&replica.store.read(), tables, request, origin)?;
     // A stopping node waits for the writes of its own program too, and refuses none: shutdown hooks may still write.
     let _accepted = if origin == Origin::ThisNode { node.admin.accept_write() } else { None };
@@ -45,6 +52,13 @@ pub(super) async fn write(
         }
         written => Ok(Outcome::Written(written?)),
     }
+}
+
+fn has_local_content(view: &View, tables: &[Known]) -> bool {
+    tables
+        .iter()
+        .filter_map(|known| view.schema().table_by_id(known.id))
+        .any(|table| table.def.options.local_content)
 }
 
 /// An older client sends no stamp, and an older leader reads none. The write is then bound only to its term.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use tabularaft::remote::RemoteTable;
+use tabularaft::simulation::{self, NodeFault};
 use tabularaft::{NodeConfig, WriteError};
 
 use super::basics::form_with;
@@ -126,4 +127,23 @@ fn the_cancellations_of_other_tasks_do_not_refuse_a_large_write() {
     })
     .unwrap();
     assert!(world.now_ms() - began_ms < 3_000, "{} ms", world.now_ms() - began_ms);
+}
+
+#[test]
+fn settling_waits_as_long_as_a_slow_commit() {
+    let mut world = formed();
+    let words = words(&mut world);
+    simulation::inject(NodeFault::Starved, node(&world, 0).unwrap().standing().unwrap().node);
+
+    let linearizing = world.machine(OUTSIDE).spawn(|_| async move {
+        drop(tokio::time::timeout(Duration::from_millis(50), words.insert(&DiscWord::new("k", 1))).await);
+        words.linearize().await.unwrap();
+        words.get("k").await
+    });
+    let linearizing = linearizing.unwrap();
+    assert!(!world.wait(3_000, |_| linearizing.is_finished()));
+
+    simulation::clear(NodeFault::Starved);
+    assert!(world.wait(200, |_| linearizing.is_finished()));
+    assert_eq!(linearizing.now_or_never().unwrap().unwrap(), Ok(Some(DiscWord::new("k", 1))));
 }

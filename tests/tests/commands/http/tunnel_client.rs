@@ -86,6 +86,10 @@ async fn a_write_that_may_have_arrived_is_not_sent_again() {
         let written = words.insert(&DiscWord::new("k", status.as_str())).await;
         assert!(matches!(written, Err(WriteError::Unknown { .. })), "{written:?}");
         assert_eq!(balancer.passed.load(Ordering::SeqCst), before + 1);
+
+        // The next write would settle first, and that request would meet the fault.
+        words.linearize().await.unwrap();
+        assert_eq!(words.get("k").await, Ok(Some(DiscWord::new("k", status.as_str()))));
     }
 }
 

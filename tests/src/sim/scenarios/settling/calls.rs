@@ -1,5 +1,7 @@
 //! One use of each asynchronous method that may write or is linearizable. No use changes the record that was given up.
 
+use std::time::Duration;
+
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
@@ -109,6 +111,21 @@ pub(super) fn of_node() -> Vec<Call<Node>> {
         add_index: node.add_index(&absent(), index()),
         add_index_with: node.add_index_with(&absent(), index(), &|_| ()),
         drop_index: node.drop_index(&absent(), "visits"),
+    })
+}
+
+/// These calls do not settle, but must yield like the others.
+pub(super) fn that_change_no_table() -> Vec<Call<Node>> {
+    calls!("Node", |node: Node| {
+        wait_for_tables: node.wait_for_tables(&[], Duration::ZERO),
+        wait_applied: node.wait_applied(node.applied(), Duration::ZERO),
+        watch_service: node.watch_service("prices"),
+        majority_time: node.majority_time(),
+        await_safe_to_stop: node.await_safe_to_stop(Duration::ZERO),
+        prepare_stop: node.prepare_stop(Duration::ZERO, Duration::ZERO),
+        reset_job: node.reset_job("nightly"),
+        lock: node.lock("one").acquire(Duration::ZERO),
+        remote_table: node.remote_table::<Login>(),
     })
 }
 

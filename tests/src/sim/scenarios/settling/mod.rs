@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use tabularaft::remote::Client;
 use tabularaft::simulation::{self, Mutation, NodeFault};
-use tabularaft::{Error, Node};
+use tabularaft::{Error, Node, Record};
 use tabularaft_shards::Shards;
 
 use self::calls::{Call, Login, login};
@@ -122,7 +122,12 @@ fn unsettled_at_client(world: &mut World) -> Vec<&'static str> {
     let open = |world: &mut World| {
         let client = new_client(world);
         let opening = client.clone();
-        let table = in_time(world, OUTSIDE, |_| async move { opening.table::<Login>().await.unwrap() });
+        let table = in_time(world, OUTSIDE, |_| async move {
+            // All clients of this machine are one caller, so this write settles those of the earlier clients.
+            let table = opening.table::<Login>().await.unwrap();
+            table.delete(1).await.unwrap();
+            table
+        });
         let writer = table.clone();
         (client, table, held_insertion!(writer))
     };
@@ -185,6 +190,29 @@ fn after_each_call_of_a_sharded_table_the_write_that_was_given_up_is_refused() {
     }
 }
 
+#[derive(Record, serde::Serialize, serde::Deserialize)]
+#[record(table = "draft", copy = "ram", local_content)]
+struct Draft {
+    #[key]
+    id: u64,
+}
+
+#[test]
+fn local_content_needs_no_quorum_after_a_write_was_given_up() {
+    let mut world = formed(None);
+    in_time(&mut world, 1, |node| async move { node.create_table::<Draft>().await }).unwrap();
+    world.partition(&[1]);
+
+    in_time(&mut world, 1, |node| async move {
+        give_up(node.table().unwrap().insert(&login(1))).await;
+        node.table().unwrap().insert(&Draft { id: 1 }).await.unwrap();
+
+        let remote = node.remote_table().await.unwrap();
+        remote.insert(&Draft { id: 2 }).await.unwrap();
+        remote.insert_many([Draft { id: 3 }]).await.unwrap();
+    });
+}
+
 #[test]
 fn settling_needs_no_log_entry() {
     let mut world = formed(None);
@@ -215,6 +243,7 @@ fn each_call_of_a_stopped_node_yields_before_its_error() {
         [
             spinning(calls::of_table(), &table),
             spinning(calls::of_node(), &node),
+            spinning(calls::that_change_no_table(), &node),
             spinning(calls::of_remote_table(), &remote),
             spinning(calls::of_client(), &node.client()),
         ]
