@@ -30,9 +30,9 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 18] = [
     (Mutation::MemoryDropped, Some(30)),
     (Mutation::MissingFilesCreated, None),
     (Mutation::PagesTrusted, None),
-    (Mutation::LateClientWritesDecided, Some(5)),
+    (Mutation::LateClientWritesDecided, Some(23)),
     (Mutation::UnsettledAtMembers, Some(0)),
-    (Mutation::UnsettledAtClients, Some(0)),
+    (Mutation::UnsettledAtClients, Some(13)),
 ];
 
 /// The bugs that only runs with an operator find.
