@@ -18,6 +18,7 @@ use crate::clients::full_queues::FullQueues;
 use crate::clients::jobs::Orphans;
 use crate::clients::own_changes::OwnChanges;
 use crate::clients::pending_wills::PendingWills;
+use crate::clients::quota_breaches::QuotaBreaches;
 use crate::clients::registry::Registry;
 use crate::clock::ExpiryClock;
 use crate::config::Config;
@@ -73,6 +74,7 @@ pub(crate) struct Broker {
     pub(crate) broadcasts: Broadcasts,
     pub(crate) orphans: Arc<Orphans>,
     pub(crate) pending_wills: PendingWills,
+    pub(crate) quota_breaches: QuotaBreaches,
     started_at: Instant,
 }
 
@@ -106,6 +108,7 @@ impl Broker {
             full_queues: FullQueues::default(),
             broadcasts: Broadcasts::default(),
             pending_wills: PendingWills::default(),
+            quota_breaches: QuotaBreaches::default(),
             started_at: Instant::now(),
             config,
             node,

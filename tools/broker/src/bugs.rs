@@ -29,6 +29,12 @@ pub enum Bug {
     OwnClockTrusted,
     /// A durable session keeps a retained message that a will or a replay has passed.
     StaleTopicKept,
+    /// A large batch of retained messages has several commits, and one stamp.
+    RetainedBatchSplit,
+    /// A session keeps the jobs of a group that it has left.
+    LeftJobsKept,
+    /// A broker serves although another broker's messages do not reach it.
+    BrokenLinkIgnored,
 }
 
 #[cfg(feature = "test-hooks")]

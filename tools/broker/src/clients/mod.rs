@@ -7,4 +7,5 @@ pub(crate) mod jobs;
 pub(crate) mod mailbox;
 pub(crate) mod own_changes;
 pub(crate) mod pending_wills;
+pub(crate) mod quota_breaches;
 pub(crate) mod registry;

@@ -8,6 +8,8 @@ use tabularaft::LogIndex;
 use super::attachment::Attachment;
 use super::wire::Wire;
 use crate::access::acl::Action;
+use crate::bugs::Bug;
+use crate::chunks::CHUNK_BYTES;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
@@ -16,6 +18,7 @@ use crate::mqtt::stamp::Stamp;
 use crate::mqtt::topic;
 use crate::publish::{Publication, RetainedBatch, fan_out};
 use crate::store::messages::Write;
+use crate::store::retained;
 use crate::store::tables::InFlight;
 
 #[derive(Default)]
@@ -30,8 +33,8 @@ pub(super) struct Inbound {
     /// Messages that have arrived together are published together.
     batch: Vec<Publication>,
     ids: Vec<u16>,
-    /// How many of the batch have QoS 1.
-    unacknowledged: usize,
+    /// What the batch adds to the commit of its retained messages.
+    retained_bytes: usize,
 }
 
 impl Inbound {
@@ -58,6 +61,11 @@ impl Inbound {
 
     pub(super) fn is_duplicate(&self, id: u16, message: &Message) -> bool {
         message.qos == 2 && self.unreleased.contains(&id)
+    }
+
+    /// A batch has one stamp, so the batch must end where the commit of its retained messages ends.
+    pub(super) fn is_full(&self) -> bool {
+        self.retained_bytes >= CHUNK_BYTES && !Bug::RetainedBatchSplit.is_back()
     }
 
     /// A duplicate is answered at once, so the batch must have been flushed before it.
@@ -87,13 +95,9 @@ impl Inbound {
         if self.is_duplicate(id, &message) {
             return wire.send(&Outgoing::Ack { kind: Ack::Pubrec, id, code: 0 });
         }
-        let is_at_quota = self.unacknowledged + self.unreleased.len()
-            >= usize::from(limits.receive_maximum) + self.restored;
-        match message.qos {
-            0 => {}
-            _ if is_at_quota && of.client.version == Version::V5 => return Err(Reason::ReceiveMaximum),
-            1 => self.unacknowledged += 1,
-            _ => drop(self.unreleased.insert(id)),
+        if message.qos == 2 {
+            self.check_quota(of)?;
+            self.unreleased.insert(id);
         }
         let refusal =
             (!broker.allows(&of.client, Action::Publish, &message.topic)).then_some(Reason::NotAuthorized);
@@ -108,8 +112,21 @@ impl Inbound {
         publication.packet_id = session.map(|session| {
             Box::new(InFlight { session, is_incoming: true, id, order: self.generation, delivery: None })
         });
+        if publication.is_to_be_retained() {
+            self.retained_bytes += retained::commit_bytes(&publication.message);
+        }
         self.batch.push(publication);
         self.ids.push(id);
+        Ok(())
+    }
+
+    /// Only the packet ids of QoS 2 are kept. A burst of QoS 1 waits in the socket until a round reads and answers it.
+    fn check_quota(&self, of: &Attachment<'_>) -> Result<(), Reason> {
+        let quota = usize::from(of.broker.config.limits.receive_maximum) + self.restored;
+        let is_exceeded = of.client.version == Version::V5 && self.unreleased.len() >= quota;
+        if is_exceeded && of.broker.quota_breaches.is_first(&of.client.id) {
+            return Err(Reason::ReceiveMaximum);
+        }
         Ok(())
     }
 
@@ -125,7 +142,7 @@ impl Inbound {
         }
         let mut batch = std::mem::take(&mut self.batch);
         let mut ids = std::mem::take(&mut self.ids).into_iter();
-        self.unacknowledged = 0;
+        self.retained_bytes = 0;
         of.broker.counters.messages_received.add(batch.len());
 
         // A message of QoS 0 takes no queue, and a retained message has its own commits. Neither may overtake earlier copies.

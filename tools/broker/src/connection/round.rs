@@ -199,7 +199,8 @@ impl<'c, 'a> Connection<'c, 'a> {
             // Packets take effect in their order.
             match &packet {
                 Incoming::Publish { .. } if self.needs_sync => self.commit().await?,
-                Incoming::Publish { id, message, .. } if !self.inbound.is_duplicate(*id, message) => {}
+                Incoming::Publish { id, message, .. }
+                    if !self.inbound.is_duplicate(*id, message) && !self.inbound.is_full() => {}
                 Incoming::Ack { kind, .. } if *kind != Ack::Pubrel => {}
                 _ => self.publish().await?,
             }

@@ -52,7 +52,7 @@ reasons! {
     TakenOver              "taken_over"               0x8E "another connection uses this client id",
     FilterInvalid          "filter_invalid"           0x8F "the topic filter is invalid or too long",
     TopicInvalid           "topic_invalid"            0x90 "the topic is invalid or too long",
-    ReceiveMaximum         "receive_maximum"          0x93 "more messages are unacknowledged than the receive maximum",
+    ReceiveMaximum         "receive_maximum"          0x93 "more messages of QoS 2 wait for their PUBREL than the receive maximum",
     TopicAliasInvalid      "topic_alias_invalid"      0x94 "the topic alias is out of range",
     PacketTooLarge         "packet_too_large"         0x95 "a packet is larger than the maximum packet size",
     ConnectionLimit        "connection_limit"         0x97 "the listener has connections_max connections",

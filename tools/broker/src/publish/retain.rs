@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft::LogIndex;
+use tabularaft::{LogIndex, Transacted};
 use tokio::time::Instant;
 
 use super::committed::fan_out_committed;
@@ -10,7 +10,7 @@ use super::fan_out::Publication;
 use super::unconfirmed::UnconfirmedMessages;
 use crate::broker::Broker;
 use crate::bugs::Bug;
-use crate::chunks::chunks;
+use crate::chunks::chunk_length;
 use crate::clients::client::Client;
 use crate::mqtt::reason::Reason;
 use crate::mqtt::stamp::Stamp;
@@ -68,20 +68,24 @@ impl RetainedBatch {
         committed.and(sent).map(|()| self)
     }
 
-    /// Commits, and waits for the broadcasts of the messages that are replaced. After an error some messages may be stored.
+    /// Commits, and waits for the broadcasts of the messages that are replaced. After an error the messages may be stored.
     async fn commit(&self, broker: &Broker, own: &OwnBroadcast<'_>) -> Result<LogIndex, Reason> {
         let to_retain = self.publications.iter().filter(|publication| publication.is_to_be_retained());
         let messages: Vec<_> = to_retain.map(|publication| Arc::clone(&publication.message)).collect();
         let holder = self.has_claim.then_some(&self.channel);
 
-        let mut index = LogIndex(0);
-        let mut replaced = Vec::new();
-        for chunk in chunks(&messages, |message| message.bytes() + 2 * message.topic.len()) {
-            let mut committed = retained::commit(&broker.node, holder, chunk, &own.broadcast).await?;
-            replaced.append(&mut committed.value);
-            index = committed.index;
+        let mut messages = messages.as_slice();
+        while Bug::RetainedBatchSplit.is_back()
+            && let length = chunk_length(messages.iter().map(|message| retained::commit_bytes(message)))
+            && length < messages.len()
+            && let Some(first) = messages.split_off(..length)
+        {
+            retained::commit(&broker.node, holder, first, &own.broadcast).await?;
         }
 
+        // The messages share a stamp, so no commit of another client may come between them.
+        let Transacted { value: replaced, index, .. } =
+            retained::commit(&broker.node, holder, messages, &own.broadcast).await?;
         own.follow(replaced, &broker.node, &broker.forwarder).await;
         Ok(index)
     }

@@ -25,6 +25,11 @@ pub(crate) struct Broadcast {
     pub(crate) until_ms: u64,
 }
 
+/// What a message adds to a commit, in key and record.
+pub(crate) fn commit_bytes(message: &Message) -> usize {
+    message.bytes() + 2 * message.topic.len()
+}
+
 /// Commits all messages or none; with a `holder`, only while that has its client id. Returns the broadcasts of those that
 /// they replace.
 pub(crate) async fn commit(

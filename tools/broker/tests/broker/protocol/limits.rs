@@ -174,16 +174,31 @@ async fn the_connack_states_the_limits_and_what_they_have_lowered() {
 }
 
 #[tokio::test]
-async fn only_version_5_is_held_to_the_receive_maximum() {
+async fn only_the_packet_ids_of_qos_2_in_version_5_are_held_to_the_receive_maximum_and_only_once() {
     let broker = Broker::start("limits.receive_maximum = 2").await;
-    let mut peer = Peer::new(&broker).await;
+    let connect = "10 ('MQTT' 05 02 0000 () 'gateway')";
+    let mut peer = Peer::with(&broker, connect).await;
     peer.ask("34('a' 0001 ()) 34('a' 0002 ()) 3C('a' 0002 ()) 30('a' ())", "50(0001) 50(0002) 50(0002)")
         .await;
     peer.ask("62(0001) 34('a' 0003 ())", "70(0001) 50(0003)").await;
-    assert_eq!(peer.say("32('a' 0004 ())").await.end().await, Some(0x93));
+    peer.ask("32('a' 0004 ()) 32('a' 0005 ()) 32('a' 0006 ())", "40(0004) 40(0005) 40(0006)").await;
+    assert_eq!(peer.say("34('a' 0007 ())").await.end().await, Some(0x93));
     assert_eq!(broker.metric("disconnects/receive_maximum").await, 1);
+
+    let mut returned = Peer::with(&broker, connect).await;
+    returned.ask("34('a' 0001 ()) 34('a' 0002 ()) 34('a' 0003 ())", "50(0001) 50(0002) 50(0003)").await;
     let mut peer = Peer::with(&broker, CONNECT_3).await;
     peer.ask("34('a' 0001) 34('a' 0002) 34('a' 0003)", "50(0001) 50(0002) 50(0003)").await;
+}
+
+#[tokio::test]
+async fn a_burst_of_qos_1_above_the_receive_maximum_is_answered_in_order() {
+    let broker = Broker::start("").await;
+    let burst: Vec<_> = (1..=1_000).map(|id| format!("33('point/{id}' {id:04X} () <on>)")).collect();
+    let answers: Vec<_> = (1..=1_000).map(|id| format!("40({id:04X})")).collect();
+
+    Peer::new(&broker).await.ask(&burst.join(" "), &answers.join(" ")).await;
+    assert_eq!(broker.metric("cluster_retained").await, 1_000);
 }
 
 #[tokio::test]
