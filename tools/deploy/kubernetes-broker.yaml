@@ -27,6 +27,10 @@ data:
     address = "0.0.0.0:8883"
     tls = { certificate_file = "/etc/tabularaft/tls/tls.crt", key_file = "/etc/tabularaft/tls/tls.key" }
 
+    # Some client libraries never return after a DISCONNECT, as at a rollout.
+    [connect]
+    when_unavailable = "close-always"
+
     [metrics]
     listen = "0.0.0.0:9100"
 

@@ -28,6 +28,7 @@ use crate::mqtt::reason::Reason;
 use crate::routing::broadcasts::Broadcasts;
 use crate::routing::forwarder::Forwarder;
 use crate::routing::inbox::Inbox;
+use crate::routing::incoming::IncomingLinks;
 use crate::routing::order::DeliveryOrder;
 use crate::routing::registration::BrokerRegistration;
 use crate::routing::route_writer::RouteWriter;
@@ -56,6 +57,7 @@ pub(crate) struct Broker {
     pub(crate) forwarder: Forwarder,
     pub(crate) registration: BrokerRegistration,
     pub(crate) inbox: Inbox,
+    pub(crate) incoming_links: IncomingLinks,
     pub(crate) order: DeliveryOrder,
     pub(crate) stalls: StallDetector,
     pub(crate) arrivals: ArrivalLine,
@@ -95,6 +97,7 @@ impl Broker {
             forwarder: Forwarder::new(node.clone(), Arc::clone(&counters), Arc::clone(&orphans)),
             registration: BrokerRegistration::default(),
             inbox: Inbox::default(),
+            incoming_links: IncomingLinks::default(),
             order: DeliveryOrder::default(),
             stalls: StallDetector::new(node.clone()),
             arrivals: ArrivalLine::default(),

@@ -94,8 +94,8 @@ pub(crate) struct ConnectSettings {
     pub(crate) when_unavailable: WhenUnavailable,
 }
 
-/// How a broker that cannot serve for now answers a CONNECT.
-#[derive(Debug, Clone, Copy, Default, Deserialize)]
+/// What a broker that cannot serve for now tells a client.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum WhenUnavailable {
     /// `Close` for MQTT 3.1.1, and `Connack` for MQTT 5.
@@ -104,6 +104,8 @@ pub(crate) enum WhenUnavailable {
     /// The socket is closed without a CONNACK, as if the broker were killed.
     Close,
     Connack,
+    /// As `Close`, and a connection ends without a DISCONNECT if its client should return.
+    CloseAlways,
 }
 
 #[derive(Debug, Deserialize)]

@@ -1,6 +1,6 @@
 //! Whether this broker takes clients. The store is asked each time, so the answer is right after a restart too.
 
-use tabularaft::ReadError;
+use tabularaft::{NodeName, ReadError};
 
 use crate::broker::Broker;
 use crate::mqtt::reason::Reason;
@@ -14,6 +14,8 @@ pub(crate) enum Obstacle {
     OutsideCluster,
     /// The error names the table.
     TableMissing(ReadError),
+    /// The messages of this other broker do not arrive, so subscribers would be deaf.
+    BrokenLink(NodeName),
 }
 
 impl Obstacle {
@@ -21,6 +23,7 @@ impl Obstacle {
         match self {
             Self::OutsideCluster => Reason::Moved,
             Self::TableMissing(_) => Reason::TableMissing,
+            Self::BrokenLink(_) => Reason::CutOff,
         }
     }
 
@@ -32,6 +35,10 @@ impl Obstacle {
                     .to_owned()
             }
             Self::TableMissing(error) => error.to_string(),
+            Self::BrokenLink(sender) => format!(
+                "the messages that {sender} keeps for this broker do not arrive; repair the network between the two brokers, \
+                 or stop one of them"
+            ),
         }
     }
 }
@@ -45,6 +52,18 @@ impl Broker {
         if self.status.suspension().is_some() {
             return None;
         }
+        self.missing_table().or_else(|| self.broken_link())
+    }
+
+    /// Without a quorum, the partition policy decides instead.
+    fn broken_link(&self) -> Option<Obstacle> {
+        self.incoming_links
+            .broken()
+            .filter(|_| self.status.quorum() != Quorum::Lost)
+            .map(Obstacle::BrokenLink)
+    }
+
+    fn missing_table(&self) -> Option<Obstacle> {
         match self.node.view().and_then(|view| tables::check_readable(&view)).err()? {
             error @ (ReadError::NoSuchTable(_) | ReadError::NoCopy(_)) => Some(Obstacle::TableMissing(error)),
             // Clients wait for a copy as long as for an election.

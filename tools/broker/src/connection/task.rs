@@ -248,13 +248,21 @@ async fn finish(
     counter.add(reason, 1);
     if matches!(
         reason,
-        Reason::Abandoned | Reason::TakenOver | Reason::Unavailable | Reason::Moved | Reason::ShuttingDown
+        Reason::Abandoned
+            | Reason::TakenOver
+            | Reason::Unavailable
+            | Reason::CutOff
+            | Reason::Moved
+            | Reason::ShuttingDown
     ) {
         report_unread(broker, attachment.as_ref(), &mut wire, reason);
     }
 
     let is_silent = matches!(reason, Reason::Normal | Reason::ConnectionLost | Reason::Abandoned)
-        || (!is_accepted && closes_unanswered(broker, reason, wire.encoder.version));
+        || match is_accepted {
+            true => closes_without_disconnect(broker, reason),
+            false => closes_unanswered(broker, reason, wire.encoder.version),
+        };
     let last = (!is_silent).then_some(last);
     let release = futures::future::OptionFuture::from(attachment.as_mut().map(Attachment::close));
     let tap = wire.tap.clone();
@@ -266,9 +274,14 @@ fn closes_unanswered(broker: &Broker, reason: Reason, version: Version) -> bool 
     encode::is_unavailable(reason)
         && match broker.config.connect.when_unavailable {
             WhenUnavailable::ByVersion => version == Version::V3 && !Bug::UnavailableAnswered.is_back(),
-            WhenUnavailable::Close => true,
+            WhenUnavailable::Close | WhenUnavailable::CloseAlways => true,
             WhenUnavailable::Connack => false,
         }
+}
+
+/// Some clients also give up after a DISCONNECT, whatever its code.
+fn closes_without_disconnect(broker: &Broker, reason: Reason) -> bool {
+    broker.config.connect.when_unavailable == WhenUnavailable::CloseAlways && reason.invites_return()
 }
 
 /// Counts the messages that a connection leaves in its socket. Those of an abandoned CONNECT are logged, since no client learns of them.

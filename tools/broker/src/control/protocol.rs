@@ -62,6 +62,8 @@ pub(crate) enum State {
     ServesLocally,
     /// It cannot read one of the broker's tables.
     LacksTable,
+    /// The messages of another broker do not reach it.
+    CutOff,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -94,6 +94,7 @@ impl Call {
             (Some(Reason::Moved), ..) => State::Drained,
             (Some(Reason::ShuttingDown), ..) => State::Stopping,
             (Some(Reason::TableMissing), ..) => State::LacksTable,
+            (Some(Reason::CutOff), ..) => State::CutOff,
             (_, Quorum::Lost, PartitionPolicy::ServeLocal) => State::ServesLocally,
             _ => State::NoQuorum,
         };

@@ -44,6 +44,7 @@ reasons! {
     NotAuthorized          "not_authorized"           0x87 "the client is not authorized",
     Unavailable            "unavailable"              0x88 "this node has no quorum; try another node",
     TableMissing           "table_missing"            0x88 "this node lacks one of the broker's tables; try another node",
+    CutOff                 "cut_off"                  0x88 "the messages of another node do not reach this node; try another node",
     Busy                   "busy"                     0x89 "too many connections wait for this client id, or for a password check",
     Banned                 "banned"                   0x8A "the client is banned",
     ShuttingDown           "shutting_down"            0x8B "this node is stopping",
@@ -73,6 +74,37 @@ reasons! {
     MessagesMissed         "messages_missed"          0x80 "messages for this client may be lost; connect and subscribe again",
     Overtaken              "overtaken"                0x80 "a newer message has reached the broker of a subscriber first",
     Abandoned              "abandoned"                0x80 "the client has closed this connection, and may have a later connection",
+}
+
+impl Reason {
+    /// Whether a client that is disconnected for this reason should connect again, unchanged.
+    pub(crate) fn invites_return(self) -> bool {
+        match self {
+            // The broker cannot serve for now.
+            Self::Internal
+            | Self::Unavailable
+            | Self::TableMissing
+            | Self::CutOff
+            | Self::ShuttingDown
+            | Self::Moved => true,
+            Self::Busy | Self::ConnectionLimit | Self::ConnectionRate | Self::SessionLimit => true,
+            Self::QueueFull | Self::StoreFull | Self::NodeUnreachable => true,
+            // A new connection repairs what has gone wrong.
+            Self::Restored | Self::MessagesMissed | Self::Overtaken | Self::ReceiveMaximum => true,
+            Self::ConnectionLost | Self::Timeout | Self::KeepAlive | Self::SlowConsumer => true,
+            // Somebody has wanted this end.
+            Self::Normal | Self::Abandoned | Self::TakenOver | Self::Kicked | Self::Banned => false,
+            // The next connection would end in the same way.
+            Self::Handshake | Self::Certificate | Self::BadCredentials | Self::NotAuthorized => false,
+            Self::UnsupportedVersion | Self::AuthenticationMethod | Self::ClientIdInvalid => false,
+            Self::MalformedPacket | Self::ProtocolError | Self::PayloadFormat | Self::PacketTooLarge => false,
+            Self::FilterInvalid | Self::TopicInvalid | Self::TopicAliasInvalid | Self::SubscriptionLimit => {
+                false
+            }
+            // These end no connection.
+            Self::Expired | Self::NoMember | Self::MemberGone => false,
+        }
+    }
 }
 
 impl From<ReadError> for Reason {

@@ -7,6 +7,7 @@ pub(crate) mod broadcasts;
 mod call_size;
 pub(crate) mod forwarder;
 pub(crate) mod inbox;
+pub(crate) mod incoming;
 pub(crate) mod order;
 pub(crate) mod registration;
 pub(crate) mod route_writer;

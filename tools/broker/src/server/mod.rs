@@ -1,6 +1,7 @@
 //! The broker as a process: its start, and the tasks beside the connections.
 
 mod absences;
+mod broken_links;
 pub(crate) mod hooks;
 mod http;
 mod losses;

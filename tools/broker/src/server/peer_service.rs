@@ -75,7 +75,14 @@ impl ShipmentReceiver {
             });
         }
 
-        let answer = links.entry(context.caller).or_default().receive(&broker, shipment);
+        let link = links.entry(context.caller.clone()).or_default();
+        let before = (link.link, link.number);
+        let answer = link.receive(&broker, shipment);
+        // A repeated shipment shows that the answers are lost, so its sender does not get on.
+        if let Some(sender) = context.caller.filter(|_| (link.link, link.number) != before) {
+            broker.incoming_links.note_messages_from(&sender);
+        }
+
         async move {
             broker.inbox.until_room().await;
             Ok(answer)

@@ -13,7 +13,7 @@ use tokio::net::TcpSocket;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 
-use super::{hooks, http, losses, monitor, peer_service, reload, sweeper, voters_clocks};
+use super::{broken_links, hooks, http, losses, monitor, peer_service, reload, sweeper, voters_clocks};
 use crate::access::passwords::Passwords;
 use crate::broker::Broker;
 use crate::config::{Config, NodeSettings};
@@ -176,6 +176,7 @@ pub(crate) async fn open(broker: &Arc<Broker>, listeners: Vec<Arc<Listener>>, ta
     tasks.spawn(losses::follow_senders(shared()));
     tasks.spawn(losses::follow_silent_senders(shared()));
     tasks.spawn(losses::announce_backlogs(shared()));
+    tasks.spawn(broken_links::run(shared()));
     tasks.spawn(held::run(shared()));
     tasks.spawn(hand_over::run(shared()));
     tasks.spawn(sweeper::run(shared()));

@@ -37,6 +37,10 @@ pub(super) async fn status(remote: &Remote) -> Outcome {
             "{node} lacks one of the broker's tables, and takes no clients; its log and its /readyz name the table, and \
              `broker ctl store copy-table` makes a copy"
         ),
+        Some(State::CutOff) => format!(
+            "{node} does not get the messages of another broker, and takes no clients; its log and its /readyz name that \
+             broker. Repair the network between the two brokers, or stop one of them"
+        ),
         Some(State::Stopping) | None => format!("{node} is stopping, or joining another cluster"),
         Some(State::NoQuorum) => format!("{node} has no quorum, and takes no clients: {}", why().await?),
         Some(State::ServesLocally) => {

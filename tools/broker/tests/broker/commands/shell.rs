@@ -37,6 +37,7 @@ pub(crate) async fn ctl_with(broker: &Broker, line: &str, stdin: &str) -> Ran {
 }
 
 pub(crate) async fn run(mut command: Command, broker: &Broker, stdin: &str) -> Ran {
+    command.envs(broker.secret_file().map(|file| ("STORE_SECRET_FILE", file)));
     let mut child =
         command.env("STORE_NODE", broker.store.to_string()).current_dir(&broker.dir).spawn().unwrap();
     child.stdin.take().unwrap().write_all(stdin.as_bytes()).await.unwrap();

@@ -225,8 +225,12 @@ impl Broker {
         Options::transient(id).connect(self).await
     }
 
+    pub(crate) fn secret_file(&self) -> Option<&PathBuf> {
+        self.machine.secret_file.as_ref()
+    }
+
     pub(crate) async fn admin(&self) -> AdminClient {
-        let secret = self.machine.secret_file.as_ref().map(|file| Secret::load(file).unwrap());
+        let secret = self.secret_file().map(|file| Secret::load(file).unwrap());
         AdminClient::connect(&self.store.to_string(), secret, PATIENCE).await.unwrap()
     }
 

@@ -102,9 +102,12 @@ async fn the_section_http_serves_the_store_and_leaves_the_port_of_the_metrics_as
 
 #[tokio::test]
 async fn a_setting_chooses_which_versions_get_a_connack_from_a_broker_that_cannot_serve() {
-    for (choice, answers) in
-        [(None, [None, Some(0x97)]), (Some("close"), [None, None]), (Some("connack"), [Some(3), Some(0x97)])]
-    {
+    for (choice, answers) in [
+        (None, [None, Some(0x97)]),
+        (Some("close"), [None, None]),
+        (Some("close-always"), [None, None]),
+        (Some("connack"), [Some(3), Some(0x97)]),
+    ] {
         let setting =
             choice.map(|choice| format!("connect.when_unavailable = '{choice}'")).unwrap_or_default();
         let broker = Broker::start(&format!("limits.sessions_max = 0\n{setting}")).await;
@@ -115,5 +118,20 @@ async fn a_setting_chooses_which_versions_get_a_connack_from_a_broker_that_canno
         {
             assert_eq!(Peer::open(broker.mqtt).await.connect(connect).await, answer, "{choice:?}");
         }
+    }
+}
+
+#[tokio::test]
+async fn close_always_sends_no_disconnect_to_a_client_that_should_return() {
+    for (choice, at_stop) in [("close", Some(0x8B)), ("close-always", None)] {
+        let mut broker = Broker::start(&format!("connect.when_unavailable = '{choice}'")).await;
+        let connect = "10 ('MQTT' 05 02 0000 () 'device')";
+        let mut replaced = Peer::with(&broker, connect).await;
+        let mut device = Peer::with(&broker, connect).await;
+
+        assert_eq!(replaced.end().await, Some(0x8E), "{choice}");
+        assert_eq!(Peer::new(&broker).await.say("30('a/#' ())").await.end().await, Some(0x90), "{choice}");
+        broker.stop().await;
+        assert_eq!(device.end().await, at_stop, "{choice}");
     }
 }

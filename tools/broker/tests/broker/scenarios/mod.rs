@@ -19,6 +19,7 @@
 //! | restores, and the loss of all disks | `restores` |
 
 mod abandoned;
+mod broken_link;
 mod chaos;
 mod crowds;
 mod durability;
