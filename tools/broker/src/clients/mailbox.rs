@@ -11,6 +11,7 @@ use crate::config::{Limits, SlowConsumerPolicy};
 use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
 use crate::mqtt::stamp::Stamp;
+use crate::mqtt::topic::Filter;
 
 /// The room that an empty mailbox keeps.
 const CAPACITY_KEPT: usize = 16;
@@ -138,6 +139,18 @@ impl Mailbox {
         std::iter::from_fn(|| content.remove(0)).filter_map(Letter::into_job).collect()
     }
 
+    /// Takes the jobs of a group that the client has left.
+    pub(crate) fn take_jobs_of(&self, share: &Filter) -> Vec<Job> {
+        let mut content = self.content.lock();
+        let (taken, others): (VecDeque<_>, _) = std::mem::take(&mut content.letters)
+            .into_iter()
+            .partition(|(_, letter)| letter.delivery.share.as_deref() == Some(share));
+        content.letters = others;
+
+        taken.iter().for_each(|(_, letter)| content.note_removed(letter));
+        taken.into_iter().filter_map(|(_, letter)| letter.into_job()).collect()
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.content.lock().letters.len()
     }
@@ -238,8 +251,12 @@ impl Content {
 
     fn remove(&mut self, position: usize) -> Option<Letter> {
         let (_, letter) = self.letters.remove(position)?;
+        self.note_removed(&letter);
+        Some(letter)
+    }
+
+    fn note_removed(&mut self, letter: &Letter) {
         self.bytes -= letter.delivery.message.bytes();
         self.expendable -= usize::from(letter.delivery.terms.qos == 0);
-        Some(letter)
     }
 }

@@ -7,6 +7,7 @@ mod abandoned;
 mod attachment;
 mod exit_check;
 mod inbound;
+mod left_jobs;
 mod outbound;
 mod release;
 mod round;

@@ -115,7 +115,10 @@ impl<'c, 'a> Connection<'c, 'a> {
             }
             let poll_at = self.sources.is_behind.then(|| Instant::now() + CATCH_UP_POLL_INTERVAL);
             let wake_at =
-                [self.deadline().map(|(at, _)| at), paused_until, poll_at].into_iter().flatten().min();
+                [self.deadline().map(|(at, _)| at), paused_until, poll_at, self.sources.left_jobs.due_at()]
+                    .into_iter()
+                    .flatten()
+                    .min();
             if let Some(at) = wake_at.filter(|at| *at < timer.deadline() || timer.is_elapsed()) {
                 timer.as_mut().reset(at);
             }
@@ -175,6 +178,9 @@ impl<'c, 'a> Connection<'c, 'a> {
         if signals.is_unclaimed && outcome.is_ok() {
             Box::pin(self.attachment.reassert()).await?;
         }
+        if outcome.is_ok() && self.sources.left_jobs.due_at().is_some_and(|at| at <= Instant::now()) {
+            Box::pin(self.sources.left_jobs.pass_on(self.attachment, &self.subscriptions)).await?;
+        }
         outcome
     }
 
@@ -215,7 +221,7 @@ impl<'c, 'a> Connection<'c, 'a> {
     }
 
     fn handle(&mut self, packet: Incoming) -> Result<(), Reason> {
-        let Self { attachment, wire, inbound, outbound, subscriptions, writes, .. } = self;
+        let Self { attachment, wire, inbound, outbound, subscriptions, sources, writes, .. } = self;
         match packet {
             Incoming::Connect(_) => Err(Reason::ProtocolError),
             Incoming::Publish { id, alias, message } => {
@@ -233,8 +239,10 @@ impl<'c, 'a> Connection<'c, 'a> {
                 wire.send(&Outgoing::SubAck { id, codes: &codes })
             }
             Incoming::Unsubscribe { id, filters } => {
-                let codes: Vec<_> =
-                    filters.iter().map(|filter| subscriptions.remove(attachment, filter, writes)).collect();
+                let codes: Vec<_> = filters
+                    .iter()
+                    .map(|filter| subscriptions.remove(attachment, filter, &mut sources.left_jobs, writes))
+                    .collect();
                 wire.send(&Outgoing::UnsubAck { id, codes: &codes })
             }
             Incoming::Ping => wire.send(&Outgoing::Pong),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::attachment::Attachment;
 use super::exit_check::ExitCheck;
+use super::left_jobs::LeftJobs;
 use super::outbound::Outbound;
 use super::subscriptions::{Mark, Subscriptions};
 use super::wire::{DURABLE_BACKLOG_BYTES, Wire};
@@ -31,6 +32,7 @@ pub(super) struct Sources {
     pub(super) has_queued: bool,
     /// A letter waits until this node has applied more of the log.
     pub(super) is_behind: bool,
+    pub(super) left_jobs: LeftJobs,
     exit: ExitCheck,
 }
 
@@ -55,7 +57,12 @@ impl Front {
 
 impl Sources {
     pub(super) fn new() -> Self {
-        Self { has_queued: true, is_behind: false, exit: ExitCheck::default() }
+        Self {
+            has_queued: true,
+            is_behind: false,
+            left_jobs: LeftJobs::default(),
+            exit: ExitCheck::default(),
+        }
     }
 
     /// Returns whether another round would send more.
@@ -111,6 +118,9 @@ impl Sources {
             {
                 coming = None;
                 if let Some(delivery) = self.exit.open_queued(of, subscriptions, &row)? {
+                    if self.left_jobs.holds_back(subscriptions, &row, &delivery) {
+                        return Ok(true);
+                    }
                     outbound.send(of, wire, delivery, None, writes);
                 }
                 writes.push(Write::Dequeue((row.session, row.index, row.serial)));

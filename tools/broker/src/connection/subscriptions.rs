@@ -6,6 +6,7 @@ use std::sync::Arc;
 use tabularaft::ReadError;
 
 use super::attachment::Attachment;
+use super::left_jobs::LeftJobs;
 use crate::clients::mailbox::Letter;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
@@ -175,15 +176,28 @@ impl Subscriptions {
     }
 
     /// Returns the code for the UNSUBACK.
-    pub(super) fn remove(&mut self, of: &Attachment<'_>, text: &str, writes: &mut Vec<Write>) -> u8 {
+    pub(super) fn remove(
+        &mut self,
+        of: &Attachment<'_>,
+        text: &str,
+        left_jobs: &mut LeftJobs,
+        writes: &mut Vec<Write>,
+    ) -> u8 {
         let Some(filter) = Filter::parse(text) else { return Reason::FilterInvalid.code() };
         if self.filters.remove(&filter).is_none() {
             return NO_SUBSCRIPTION_EXISTED;
         }
         self.replays.retain(|replay| replay.filter != filter);
         match of.durable {
-            Some(session) => writes.push(Write::Unsubscribe((filter.pattern, session, filter.group))),
+            Some(session) => {
+                writes.push(Write::Unsubscribe((filter.pattern.clone(), session, filter.group.clone())))
+            }
             None => of.broker.route_writer.change(|subscribers| subscribers.remove(&filter, &of.client)),
+        }
+
+        // This comes last, so that the jobs do not return to the mailbox.
+        if filter.group.is_some() {
+            left_jobs.note_unsubscribed(of, &filter);
         }
         0
     }
@@ -236,6 +250,10 @@ impl Subscriptions {
     fn matching(&self, message: &Message) -> impl Iterator<Item = &FilterState> {
         let unshared = self.filters.iter().filter(|(filter, _)| filter.group.is_none());
         unshared.filter(|(filter, _)| topic::covers(&filter.pattern, &message.topic)).map(|(_, state)| state)
+    }
+
+    pub(super) fn contains(&self, filter: &Filter) -> bool {
+        self.filters.contains_key(filter)
     }
 
     pub(super) fn is_empty(&self) -> bool {

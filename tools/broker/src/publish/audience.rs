@@ -25,6 +25,8 @@ pub(super) enum Scope {
     Job(Arc<Filter>),
     /// A job whose member is away. It stays there unless a connected one takes it.
     SpareJob(Arc<Filter>),
+    /// A job whose session has left the group. It stays there unless a member takes it, which may be away.
+    LeftJob(Arc<Filter>),
 }
 
 #[derive(Default)]
@@ -70,12 +72,13 @@ impl<'v> Audience<'v> {
     ) -> Result<Self, Reason> {
         let Matches { exact, mut filters, mut durable } = broker.routes.lookup(view, &message.topic)?;
         let mut groups = take_groups(broker, view, message, &mut filters, &mut durable)?;
-        if let Scope::Job(share) | Scope::SpareJob(share) = scope {
+        if let Scope::Job(share) | Scope::SpareJob(share) | Scope::LeftJob(share) = scope {
             let group = groups.into_iter().find(|group| group.share == *share);
             let mut members = group.map(|group| group.members).unwrap_or_default();
             members.retain(|member| match (scope, member) {
                 // The member may return before the move is committed, and a mailbox cannot give the job back.
-                (Scope::SpareJob(_), Member::Transient(..)) => message.qos < 2,
+                (Scope::SpareJob(_) | Scope::LeftJob(_), Member::Transient(..)) => message.qos < 2,
+                (Scope::LeftJob(_), Member::Durable(_, terms, _)) => message.qos < 2 || terms.qos > 0,
                 (Scope::SpareJob(_), Member::Durable(_, terms, node)) => {
                     node.is_some() && (message.qos < 2 || terms.qos > 0)
                 }

@@ -78,7 +78,7 @@ impl Publication {
     }
 
     fn is_spare(&self) -> bool {
-        matches!(self.scope, Scope::SpareJob(_))
+        matches!(self.scope, Scope::SpareJob(_) | Scope::LeftJob(_))
     }
 }
 

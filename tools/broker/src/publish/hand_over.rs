@@ -9,18 +9,29 @@ use crate::broker::Broker;
 use crate::chunks::transactions;
 use crate::clients::jobs::Job;
 use crate::mqtt::reason::Reason;
+use crate::mqtt::topic::Filter;
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
 use crate::store::session_tables::SessionTables;
+use crate::store::tables::Channel;
 
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
 /// The jobs that one durable session has in the store.
 pub(crate) struct StoredJobs {
-    /// The client, if the session still exists. It keeps the jobs that no connected member takes.
-    pub(crate) absent: Option<String>,
+    pub(crate) keeper: JobKeeper,
     /// Each with the write that deletes it.
     pub(crate) jobs: Vec<(Job, Write)>,
+}
+
+/// Who keeps the stored jobs that no member takes.
+pub(crate) enum JobKeeper {
+    /// The session has ended.
+    Nobody,
+    /// The client id of a session without a connection.
+    Absent(String),
+    /// The connection of a session that has left the jobs' groups.
+    Connected(Channel),
 }
 
 /// The task for the jobs that were in memory.
@@ -68,9 +79,15 @@ async fn offer_first(broker: &Broker, waiting: &mut Vec<&Job>) -> bool {
 pub(crate) async fn move_stored(
     broker: &Broker,
     tables: Option<SessionTables>,
-    StoredJobs { absent, jobs }: StoredJobs,
+    StoredJobs { keeper, jobs }: StoredJobs,
 ) -> Result<(), Reason> {
-    let scope = if absent.is_some() { Scope::SpareJob } else { Scope::Job };
+    let (scope, holder): (fn(Arc<Filter>) -> Scope, _) = match &keeper {
+        JobKeeper::Nobody => (Scope::Job, None),
+        JobKeeper::Absent(client) => (Scope::SpareJob, Some((client.as_str(), None))),
+        JobKeeper::Connected(channel) => {
+            (Scope::LeftJob, Some((channel.client.as_str(), Some(channel.connection))))
+        }
+    };
     let (mut batch, mut deletions) = (Vec::new(), Vec::new());
     for (Job { message, share, .. }, deletion) in jobs {
         batch.push(Publication::within(message, scope(share)));
@@ -79,12 +96,12 @@ pub(crate) async fn move_stored(
     while !batch.is_empty() {
         let (routed, mut writes) = (fan_out(broker, &mut batch, true, None, None).await?, Vec::new());
         for (publication, deletion) in batch.drain(..routed).zip(deletions.drain(..routed)) {
-            if absent.is_none() || publication.is_taken() {
+            if holder.is_none() || publication.is_taken() {
                 writes.extend(publication.writes.into_iter().chain([deletion]));
             }
         }
         for chunk in transactions(&writes) {
-            let moved = messages::commit_moves(&broker.node, absent.as_deref(), tables, chunk);
+            let moved = messages::commit_moves(&broker.node, holder, tables, chunk);
             broker.status.unless_lost(moved).await?;
         }
     }

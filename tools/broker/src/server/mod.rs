@@ -4,6 +4,7 @@ mod absences;
 mod broken_links;
 pub(crate) mod hooks;
 mod http;
+mod job_holders;
 mod losses;
 mod monitor;
 mod peer_service;

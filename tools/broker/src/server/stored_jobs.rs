@@ -1,20 +1,19 @@
-//! Finds the jobs in the store whose member has gone: its session has ended, or it is away while another one is connected.
+//! Finds the jobs in the store whose session has ended, or is away while a member of their group is connected.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft::{ReadError, ReadView};
 
+use super::job_holders::{ABSENCE_MS, JobHolders};
 use crate::chunks::{CHUNK_BYTES, CHUNK_RECORDS};
 use crate::clients::jobs::Job;
 use crate::mqtt::message::Delivery;
 use crate::mqtt::topic::Filter;
-use crate::publish::hand_over::StoredJobs;
+use crate::publish::hand_over::{JobKeeper, StoredJobs};
 use crate::store::messages::{self, Write};
 use crate::store::tables::{Channel, FilterRoute, InFlight, Session, Subscription};
 
-/// A member that reconnects at once keeps its jobs.
-const ABSENCE_MS: u64 = 2_000;
 /// What one sweep moves. The next one finds the rest.
 const JOBS_MAX: usize = 4 * CHUNK_RECORDS;
 const BYTES_MAX: usize = 32 * CHUNK_BYTES;
@@ -31,20 +30,22 @@ impl FoundJobs {
     pub(super) fn add(&mut self, session: u64, absent: Option<&str>, delivery: Delivery, deletion: Write) {
         if let Some(share) = delivery.share.filter(|_| self.count < JOBS_MAX && self.bytes < BYTES_MAX) {
             (self.count, self.bytes) = (self.count + 1, self.bytes + delivery.message.bytes());
-            let new = || StoredJobs { absent: absent.map(str::to_owned), jobs: Vec::new() };
+            let keeper = || absent.map_or(JobKeeper::Nobody, |client| JobKeeper::Absent(client.to_owned()));
+            let new = || StoredJobs { keeper: keeper(), jobs: Vec::new() };
             let job = Job { message: delivery.message, share, _loan: None };
             self.by_session.entry(session).or_insert_with(new).jobs.push((job, deletion));
         }
     }
 
-    /// Adds the jobs of members that are away. `members` are all shared subscriptions of durable sessions.
+    /// Adds the jobs of sessions that are away. `members` are all shared subscriptions of durable sessions.
     pub(super) fn add_spare(
         &mut self,
         view: &ReadView,
         members: Vec<Subscription>,
+        holders: &JobHolders,
         now_ms: u64,
     ) -> Result<(), ReadError> {
-        let (mut served, mut away) = (Vec::new(), Vec::new());
+        let (mut served, mut away) = (Vec::new(), holders.groups().collect::<BTreeSet<_>>());
         for Subscription { pattern, session, group, client, .. } in members {
             let Some(stored) = view.table::<Session>()?.get(&client)?.filter(|stored| stored.id == session)
             else {
@@ -54,7 +55,7 @@ impl FoundJobs {
                 served.push(Filter { pattern, group });
             } else if stored.offline_since_ms.is_some_and(|since_ms| since_ms.abs_diff(now_ms) >= ABSENCE_MS)
             {
-                away.push((Filter { pattern, group }, session, client));
+                away.insert((Filter { pattern, group }, session, client));
             }
         }
         served.sort_unstable();

@@ -12,6 +12,7 @@ use tabularaft::{ReadError, ReadView, Record};
 use tokio::time::Instant;
 
 use super::absences::SeenAbsences;
+use super::job_holders::JobHolders;
 use super::stored_jobs::FoundJobs;
 use crate::broker::{Broker, SESSION_WRITES_MAX};
 use crate::chunks::CHUNK_RECORDS;
@@ -41,6 +42,7 @@ struct Findings {
     /// The client ids of sessions that have to change.
     due: Vec<String>,
     absences: Arc<SeenAbsences>,
+    job_holders: Arc<JobHolders>,
     /// Only a restore uses their keys again, so these need no condition but `tables`.
     deletions: Vec<Write>,
     /// How many of the deletions are of messages that have expired, and of jobs that were sent with QoS 2.
@@ -53,7 +55,7 @@ struct Findings {
 
 pub(super) async fn run(broker: Arc<Broker>) {
     let mut scan_time = Duration::ZERO;
-    let mut absences = Arc::default();
+    let (mut absences, mut job_holders) = (Arc::default(), Arc::default());
     loop {
         tokio::time::sleep((scan_time * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
         broker.status.until(Quorum::Present).await;
@@ -63,23 +65,32 @@ pub(super) async fn run(broker: Arc<Broker>) {
 
         let started = Instant::now();
         let scanning = Arc::clone(&broker);
-        let former = Arc::clone(&absences);
-        let findings =
-            runtime::blocking(move || scan(&scanning.node.view()?, &scanning.clock, &former)).await;
+        let (former, former_holders) = (Arc::clone(&absences), Arc::clone(&job_holders));
+        let findings = runtime::blocking(move || {
+            scan(&scanning.node.view()?, &scanning.clock, &former, &former_holders)
+        })
+        .await;
         scan_time = started.elapsed();
         // The next scan finds what has failed.
         if let Ok(Ok(findings)) = findings {
             absences = Arc::clone(&findings.absences);
+            job_holders = Arc::clone(&findings.job_holders);
             let _ = sweep(&broker, findings).await;
         }
     }
 }
 
-fn scan(view: &ReadView, clock: &ExpiryClock, former: &SeenAbsences) -> Result<Findings, ReadError> {
+fn scan(
+    view: &ReadView,
+    clock: &ExpiryClock,
+    former: &SeenAbsences,
+    former_holders: &JobHolders,
+) -> Result<Findings, ReadError> {
     let now = clock.now();
-    let mut absences = SeenAbsences::default();
+    let (mut absences, mut job_holders) = (SeenAbsences::default(), JobHolders::at(now.latest_ms));
     let (channels, mut due, mut live) = (view.table::<Channel>()?, Vec::new(), HashSet::new());
-    view.table::<Session>()?.scan().fold((), |(), session| {
+    view.table::<Session>()?.scan().fold(Ok(()), |read: Result<(), ReadError>, session| {
+        let read = read.and_then(|()| job_holders.note(view, &session, former_holders));
         live.insert(session.id);
         let mut advanced = Some(session.clone());
         absences.note(&session, now, former);
@@ -87,11 +98,13 @@ fn scan(view: &ReadView, clock: &ExpiryClock, former: &SeenAbsences) -> Result<F
         if advanced.as_ref() != Some(&session) && channels.contains(&session.client) == Ok(false) {
             due.push(session.client);
         }
-    })?;
+        read
+    })??;
     let mut findings = Findings {
         tables: Some(SessionTables::of(view)?),
         due,
         absences: Arc::new(absences),
+        job_holders: Arc::new(job_holders),
         retained: retained::obsolete(view, now.earliest_ms, CHUNK_RECORDS)?,
         bans: select(view, |ban: &Ban| ban.until_ms.is_some_and(|until_ms| until_ms <= now.earliest_ms))?,
         ..Findings::default()
@@ -104,7 +117,7 @@ fn scan(view: &ReadView, clock: &ExpiryClock, former: &SeenAbsences) -> Result<F
     findings
         .deletions
         .extend(ended.into_iter().map(|row| Write::Unsubscribe((row.pattern, row.session, row.group))));
-    findings.jobs.add_spare(view, members, now.latest_ms)?;
+    findings.jobs.add_spare(view, members, &findings.job_holders, now.latest_ms)?;
     Ok(findings)
 }
 

@@ -48,17 +48,17 @@ pub(crate) async fn commit_until_outcome(node: &Node, writes: &[Write]) -> Resul
     Ok(())
 }
 
-/// Commits writes that move messages out of a session: only if these are still there, in these `tables`, and the `absent`
-/// client has no connection.
+/// Commits writes that move messages out of a session: only if these are still there, in these `tables`, and the client
+/// of `holder` still has that connection, or none.
 pub(crate) async fn commit_moves(
     node: &Node,
-    absent: Option<&str>,
+    holder: Option<(&str, Option<u64>)>,
     tables: Option<SessionTables>,
     writes: &[Write],
 ) -> Result<(), TransactionError> {
     node.transaction(|tx| {
         tables.map_or(Ok(()), |tables| tables.fence(tx))?;
-        absent.map_or(Ok(()), |client| fence(tx, client, None))?;
+        holder.map_or(Ok(()), |(client, connection)| fence(tx, client, connection))?;
         writes.iter().try_for_each(|write| {
             let is_there = match write {
                 Write::Dequeue(key) => tx.table::<Queued>()?.contains(key)?,

@@ -82,6 +82,62 @@ async fn a_durable_member_that_stays_away_keeps_only_the_jobs_that_were_sent_wit
 }
 
 #[tokio::test]
+async fn the_unsent_jobs_of_a_member_that_unsubscribes_move_while_it_finishes_the_others() {
+    let cluster = Cluster::start(SETTINGS).await;
+    for (options, qos) in [
+        (Options::transient("transient"), AtLeastOnce),
+        (Options::durable("durable"), AtLeastOnce),
+        (Options::durable("exact"), ExactlyOnce),
+    ] {
+        let mut leaving = member(options, &cluster[1]).await;
+        publish_jobs(&cluster[0], qos).await;
+        let mut sent = Vec::new();
+        for _ in 0..IN_FLIGHT {
+            sent.push(leaving.receive_unacknowledged().await);
+        }
+        let mut worker = member(Options::durable("worker"), &cluster[2]).await;
+
+        leaving.unsubscribe("$share/workers/jobs").await;
+        assert_gets(&mut worker, IN_FLIGHT).await;
+        for job in &sent {
+            leaving.acknowledge(job).await;
+        }
+        leaving.subscribe("own", AtLeastOnce).await;
+        leaving.publish(message("own", AtLeastOnce, "end")).await;
+        assert_eq!(leaving.payloads_until("end").await, [""; 0]);
+
+        worker.unsubscribe("$share/workers/jobs").await;
+    }
+}
+
+#[tokio::test]
+async fn the_jobs_of_a_last_member_that_has_unsubscribed_and_gone_wait_for_the_next_member() {
+    let mut broker = Broker::start(SETTINGS).await;
+    let mut leaving = hung_member(Options::durable("leaving"), &broker, &broker, AtLeastOnce).await;
+    leaving.unsubscribe("$share/workers/jobs").await;
+    leaving.disconnect().await;
+    broker.stop().await;
+    broker.restart().await;
+
+    assert_gets(&mut member(Options::transient("worker"), &broker).await, 0).await;
+    broker.until_metric("cluster_queued", 0).await;
+}
+
+#[tokio::test]
+async fn a_last_member_that_unsubscribes_still_gets_its_jobs() {
+    let broker = Broker::start(SETTINGS).await;
+    for options in [Options::transient("transient"), Options::durable("durable")] {
+        let mut leaving = member(options, &broker).await;
+        publish_jobs(&broker, AtLeastOnce).await;
+        leaving.unsubscribe("$share/workers/jobs").await;
+
+        for job in 0..JOBS {
+            assert_eq!(leaving.receive().await.payload, job.to_string());
+        }
+    }
+}
+
+#[tokio::test]
 async fn the_jobs_of_the_last_member_are_counted_as_dropped() {
     let broker = Broker::start(SETTINGS).await;
     for (options, round) in [(Options::transient("hung"), 1), (Options::durable("hung").expiry_s(1), 2)] {
