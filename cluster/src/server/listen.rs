@@ -240,7 +240,7 @@ impl SessionFactory for PeerAdmission {
                 let sender = RaftSender { incarnation: peer.identity.incarnation, lane: peer.lane };
                 Box::new(RaftSession::open(&self.executor, sender, faults, Box::new(raft)))
             }
-            Lane::Services => Box::new(ServicesSession::open(node, peer.identity.name)),
+            Lane::Services => Box::new(ServicesSession::open(node, peer.identity.name, peer.remote)),
             Lane::Bulk => Box::new(BulkSession::open(self.executor.clone(), replica)),
             Lane::Calls | Lane::Probes => {
                 Box::new(CallsSession::open(self.executor.clone(), node, peer, faults))

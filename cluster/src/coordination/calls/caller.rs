@@ -362,6 +362,7 @@ impl Caller {
                 server::deliver(
                     node,
                     Some(node.name.clone()),
+                    None,
                     header(),
                     body.clone(),
                     Responder::Local(responder),

@@ -1,5 +1,6 @@
 //! The serving side of a call: from its arrival to its reply.
 
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -61,16 +62,17 @@ impl Responder {
 pub(crate) struct ServicesSession {
     node: Weak<NodeShared>,
     caller: Option<NodeName>,
+    remote: SocketAddr,
     number: u64,
     link: Option<Arc<Mutex<u64>>>,
 }
 
 impl ServicesSession {
-    pub(crate) fn open(node: Weak<NodeShared>, caller: Option<NodeName>) -> Self {
+    pub(crate) fn open(node: Weak<NodeShared>, caller: Option<NodeName>, remote: SocketAddr) -> Self {
         let number = node
             .upgrade()
             .map_or(0, |node| node.coordination.services.connections.fetch_add(1, Ordering::Relaxed));
-        Self { node, caller, number, link: None }
+        Self { node, caller, remote, number, link: None }
     }
 }
 
@@ -86,7 +88,7 @@ impl Session for ServicesSession {
         if self.number >= *newest {
             *newest = self.number;
             let body = if body.len() <= COPIED_BYTES_MAX { Bytes::copy_from_slice(&body) } else { body };
-            deliver(&node, self.caller.clone(), header, body, responder);
+            deliver(&node, self.caller.clone(), Some(self.remote), header, body, responder);
         }
     }
 }
@@ -95,6 +97,7 @@ impl Session for ServicesSession {
 pub(crate) fn deliver(
     node: &NodeShared,
     caller: Option<NodeName>,
+    remote: Option<SocketAddr>,
     header: RequestHeader,
     body: Bytes,
     responder: Responder,
@@ -125,6 +128,7 @@ pub(crate) fn deliver(
         Ok(handler) => {
             let context = CallContext {
                 caller,
+                remote,
                 service: header.service,
                 trace: header.trace,
                 deadline: runtime::after(header.timeout.min(service.settings.timeout_max)),

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft::services::CallContext;
 use tabularaft::{Record, TransactionError};
 
+use super::audit::AuditEntry;
 use super::gather::{Reply, gather};
 use super::protocol::{Answers, CONTROL, Change, Control, Unanswered};
 use crate::broker::Broker;
@@ -18,16 +20,28 @@ use crate::store::tables::{Ban, Retained, Session, User};
 
 const DISCARD_ATTEMPTS_MAX: usize = 8;
 
-pub(super) async fn change(broker: Arc<Broker>, change: Change, patience: Duration) -> Reply<Unanswered> {
+pub(super) async fn change(
+    broker: Arc<Broker>,
+    context: CallContext,
+    change: Change,
+    patience: Duration,
+) -> Reply<Unanswered> {
     let node = &broker.node;
-    require(broker.status.can_write().await == Ok(true), || {
-        format!(
+    let audit = AuditEntry::of_change(context, &change);
+    if broker.status.can_write().await != Ok(true) {
+        let why = format!(
             "{} has no quorum, so nothing was changed; `broker ctl status` lists the nodes it is waiting for",
             node.name()
-        )
-    })?;
+        );
+        return audit.record(node, Err(why.into()));
+    }
+
     // It runs to its end without its caller, since a discarded session may have a will to publish.
-    tokio::spawn(write(Arc::clone(&broker), change, patience)).await??;
+    let writer = Arc::clone(&broker);
+    tokio::spawn(
+        async move { audit.record(&writer.node, write(Arc::clone(&writer), change, patience).await) },
+    )
+    .await??;
     Ok(gather(node, (SERVICE, Peer::AWAIT_INDEX), &node.applied(), async { Ok(()) }, patience)
         .await?
         .unanswered)
@@ -125,8 +139,19 @@ async fn discard(broker: &Broker, client: String, patience: Duration) -> Reply<(
     Err(format!("the client {client:?} keeps reconnecting; ban it first").into())
 }
 
+/// The kick runs to its end without its caller, so that the kick is recorded.
+pub(super) async fn audited_kick(
+    broker: Arc<Broker>,
+    context: CallContext,
+    client: String,
+    patience: Duration,
+) -> Reply<Answers<bool>> {
+    let audit = AuditEntry::of_kick(context, &client);
+    tokio::spawn(async move { audit.record(&broker.node, kick(&broker, client, patience).await) }).await?
+}
+
 /// All brokers are asked: in a partition one may serve a client that the store does not know.
-pub(super) async fn kick(broker: &Broker, client: String, patience: Duration) -> Reply<Answers<bool>> {
+async fn kick(broker: &Broker, client: String, patience: Duration) -> Reply<Answers<bool>> {
     gather(&broker.node, (CONTROL, Control::KICK_HERE), &client, kick_here(broker, &client), patience).await
 }
 

@@ -1,5 +1,6 @@
 //! The service behind `broker ctl`. The broker that is asked asks the others, so an operator needs to reach only one.
 
+mod audit;
 mod changes;
 mod gather;
 pub(crate) mod listing;

@@ -41,10 +41,17 @@ pub(crate) fn service(broker: &Arc<Broker>, listeners: Arc<[Arc<Listener>]>) -> 
         .on(Control::LIST_OF, base.handler(|call, query| call.list(of_client(query))))
         .on(Control::LIST_OF_HERE, base.handler(|call, query| call.list_here(of_client(query))))
         .on(Control::RETAINED, base.handler(Call::retained))
-        .on(Control::CHANGE, base.handler(|call, change| changes::change(call.broker, change, call.patience)))
+        .on(
+            Control::CHANGE,
+            base.audited_handler(|call, context, change| {
+                changes::change(call.broker, context, change, call.patience)
+            }),
+        )
         .on(
             Control::KICK,
-            base.handler(async |call: Call, id| changes::kick(&call.broker, id, call.patience).await),
+            base.audited_handler(|call, context, id| {
+                changes::audited_kick(call.broker, context, id, call.patience)
+            }),
         )
         .on(
             Control::KICK_HERE,
@@ -68,10 +75,22 @@ impl Call {
         F: Future<Output = Reply<R>> + Send + 'static,
         H: Fn(Self, Q) -> F,
     {
+        self.audited_handler(move |call, _, request| handle(call, request))
+    }
+
+    /// The handler also gets the context, which says who has called.
+    fn audited_handler<Q, R, F, H>(
+        &self,
+        handle: H,
+    ) -> impl Fn(Q, CallContext) -> BoxFuture<'static, Result<R, String>> + use<Q, R, F, H>
+    where
+        F: Future<Output = Reply<R>> + Send + 'static,
+        H: Fn(Self, CallContext, Q) -> F,
+    {
         let base = self.clone();
         move |request, context| {
             let call = Self { patience: context.remaining() / 4, ..base.clone() };
-            handle(call, request).map_err(|error| error.to_string()).boxed()
+            handle(call, context, request).map_err(|error| error.to_string()).boxed()
         }
     }
 

@@ -3,7 +3,7 @@
 use super::shell::{ctl, ctl_with};
 use crate::harness::packets::ConnectReturnCode::{self, BadUserNamePassword, Banned, Success};
 use crate::harness::packets::Login;
-use crate::harness::{Broker, Client, Cluster, Options};
+use crate::harness::{Broker, Client, Cluster, Options, retained};
 
 pub(super) fn login(user: &str, password: &str) -> Options {
     Options { login: Some(Login::new(user, password)), ..Options::transient("phone") }
@@ -82,5 +82,47 @@ async fn a_broker_with_a_secret_answers_only_those_who_have_it() {
         ctl(&broker, line).await.fails(1, "secret");
         ctl(&broker, &format!("--secret-file wrong {line}")).await.fails(1, "secret");
         ctl(&broker, &format!("--secret-file right {line}")).await.done();
+    }
+}
+
+#[tokio::test]
+async fn each_change_leaves_an_audit_event_without_a_password_or_its_hash() {
+    let broker = Broker::start("").await;
+    let mut device = Options::durable("phone").connect(&broker).await;
+    device.publish(retained("door", "open")).await;
+    let hashed = ctl_with(&broker, "users hash bob", "swordfish\n").await;
+    std::fs::write(broker.dir.path().join("users"), hashed.done()).unwrap();
+
+    let changes = [
+        ("users add ann", "users add \"ann\""),
+        ("users set ann", "users set \"ann\""),
+        ("users import users", "users import of 1: \"bob\""),
+        ("users delete ann", "users delete \"ann\""),
+        ("ban add user eve --for 1m", "ban add \"user:eve\" --for 60s"),
+        ("ban delete user eve", "ban delete \"user:eve\""),
+        ("retained delete door", "retained delete \"door\""),
+        ("kick phone", "kick \"phone\""),
+        ("sessions discard phone", "sessions discard \"phone\""),
+    ];
+    for (line, _) in changes {
+        let stdin =
+            if line.starts_with("users add") || line.starts_with("users set") { "swordfish\n" } else { "" };
+        ctl_with(&broker, line, stdin).await.done();
+    }
+    ctl(&broker, "users delete ann").await.fails(1, "no user");
+
+    let events = ctl(&broker, "cluster events --json").await.json();
+    let audits: Vec<_> = events.as_array().unwrap().iter().filter(|event| event["kind"] == "audit").collect();
+    let (refused, done) = audits.split_last().unwrap();
+    let texts: Vec<_> = done.iter().map(|event| event["what"].as_str().unwrap()).collect();
+    assert_eq!(texts, changes.map(|(_, text)| format!("broker {text}")));
+    assert!(refused["error"].as_str().unwrap().contains("no user"), "{refused}");
+    assert!(
+        done.iter()
+            .all(|event| event["error"].is_null() && event["from"].as_str().unwrap().starts_with("127."))
+    );
+
+    for text in [events.to_string(), broker.log()] {
+        assert!(!text.contains("swordfish") && !text.contains("$argon2"), "{text}");
     }
 }
