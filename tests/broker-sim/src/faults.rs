@@ -9,7 +9,7 @@ use tabularaft_testing::sim::world::World;
 use tokio::task::JoinHandle;
 
 use crate::brokers::Brokers;
-use crate::history::FaultKind::{Cut, Deployment, Drain, FullQueue, Kill, Lag, Stall};
+use crate::history::FaultKind::{BrokenLink, Cut, Deployment, Drain, FullQueue, Kill, Lag, Stall};
 use crate::history::{Fault, FaultKind};
 
 pub(crate) const BROKERS: usize = 3;
@@ -28,21 +28,23 @@ pub(crate) enum FaultMix {
     /// With [`SHORT_GRACE_MS`].
     LongAbsences,
     FullQueues,
+    BrokenLinks,
 }
 
 impl FaultMix {
     pub(crate) fn draw(random: &mut Random) -> Self {
-        match random.below(12) {
+        match random.below(13) {
             0..4 => Self::None,
             4 => Self::LongAbsences,
             5 => Self::FullQueues,
+            12 => Self::BrokenLinks,
             _ => Self::Machines,
         }
     }
 
     pub(crate) fn settings(self) -> String {
         match self {
-            Self::None | Self::Machines => String::new(),
+            Self::None | Self::Machines | Self::BrokenLinks => String::new(),
             Self::LongAbsences => format!("store.owner_grace_ms = {SHORT_GRACE_MS}"),
             Self::FullQueues => "limits.queue_messages_max = 8".to_owned(),
         }
@@ -56,6 +58,9 @@ impl FaultMix {
             Self::None => Vec::new(),
             Self::FullQueues => {
                 vec![Fault { kind: FullQueue, lasts_ms: random.between(500, 3_000), ..first }]
+            }
+            Self::BrokenLinks => {
+                vec![Fault { kind: BrokenLink, lasts_ms: random.between(12_000, 34_000), ..first }]
             }
             Self::LongAbsences => vec![Fault { lasts_ms: SHORT_GRACE_MS + random.below(4_000), ..first }],
             Self::Machines if matches!(first.kind, Stall | Cut | Lag) && random.once_in(6) => {
@@ -104,6 +109,7 @@ impl Injection {
             Stall => world.machine(broker).stop(),
             Kill => world.machine(broker).kill(),
             Cut => cut(world, broker, random),
+            BrokenLink => break_link(world, random),
             Lag => world.lag(broker, random.between(20, 300)),
             Drain | Deployment => {
                 self.commands = world.machine(broker).spawn(|node| drain(node, kind == Deployment))
@@ -118,7 +124,7 @@ impl Injection {
         match kind {
             Stall => brokers.world.machine(broker).resume(),
             Kill => brokers.start(broker),
-            Cut => brokers.world.network.wires().heal(),
+            Cut | BrokenLink => brokers.world.network.wires().heal(),
             Lag => brokers.world.network.wires().widen(),
             Deployment if self.commands.take().is_some() => {
                 brokers.world.machine(broker).kill();
@@ -147,6 +153,17 @@ fn cut(world: &World, broker: Host, random: &mut Random) {
         if incoming {
             world.network.wires().block(other, broker);
         }
+    }
+}
+
+/// Cuts the link between the followers, in one or both directions.
+fn break_link(world: &World, random: &mut Random) {
+    let leader = world.leader().unwrap_or(0);
+    let [one, other] = [1, 2].map(|step| (leader + step) % BROKERS);
+
+    world.network.wires().block(one, other);
+    if !random.once_in(3) {
+        world.network.wires().block(other, one);
     }
 }
 

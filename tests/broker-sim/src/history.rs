@@ -1,6 +1,6 @@
 //! All that the oracle knows: what clients have sent and received, the faults, and the changes of the table `retained`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft_testing::sim::network::Host;
 
@@ -19,6 +19,8 @@ pub(crate) struct History {
     pub(crate) messages: Vec<Message>,
     /// Each with the version of its record.
     pub(crate) stored: BTreeSet<(u64, MessageId)>,
+    /// When each acknowledgement has arrived.
+    pub(crate) acknowledged_ms: BTreeMap<MessageId, u64>,
     pub(crate) faults: Vec<Fault>,
     /// When each round of traffic began. All was at rest then.
     pub(crate) rounds_ms: Vec<u64>,
@@ -77,12 +79,15 @@ pub(crate) struct Message {
     pub(crate) qos: u8,
     pub(crate) retain: bool,
     pub(crate) is_will: bool,
+    /// Bytes that follow the id in the payload.
+    pub(crate) padding: usize,
     pub(crate) sent_ms: u64,
     pub(crate) is_acknowledged: bool,
 }
 
 pub(crate) struct Delivery {
     pub(crate) message: MessageId,
+    pub(crate) at_ms: u64,
     /// The message has come from the store, for a SUBSCRIBE.
     pub(crate) is_replay: bool,
 }
@@ -101,6 +106,8 @@ pub(crate) enum FaultKind {
     Kill,
     /// Of links between brokers. Clients still reach each broker.
     Cut,
+    /// A long cut between the two followers. The fault's broker has no meaning.
+    BrokenLink,
     Lag,
     Drain,
     /// A drain and a clean restart.
@@ -165,7 +172,7 @@ impl std::fmt::Display for Connection {
 
 impl Message {
     pub(crate) fn payload(&self) -> String {
-        format!("<<{}>>", self.id)
+        format!("<<{}>>{}", self.id, " ".repeat(self.padding))
     }
 
     /// Finds a payload, also among other bytes.

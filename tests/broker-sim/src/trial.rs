@@ -114,6 +114,9 @@ impl Trial {
         let first = faults.first();
         let until_ms = from_ms + self.random.below(first.map_or(0, |fault| fault.lasts_ms) + 600);
         self.traffic = Traffic::draw(&mut self.machine, from_ms, until_ms, first.map(|fault| fault.broker));
+        if self.mix == FaultMix::None && self.random.once_in(4) {
+            self.traffic = std::mem::take(&mut self.traffic).with_large_batch();
+        }
         tracing::debug!("a round begins: {:?}", self.traffic);
         self.devices.iter_mut().for_each(|device| device.begin_round(&mut self.machine, &self.traffic));
 
@@ -129,6 +132,14 @@ impl Trial {
                         self.random.once_in(5).then(|| self.random.between(now_ms, until_ms));
                 }
             }
+        }
+
+        // The second worker is busy until it retires, so jobs wait for it.
+        let second_worker =
+            self.subscribers.iter_mut().find(|it| it.client.role == Role::Worker && it.client.number == 1);
+        if let Some(worker) = second_worker.filter(|_| self.random.once_in(3)) {
+            let at_ms = self.random.between(from_ms, until_ms);
+            (worker.busy_until_ms, worker.retires_at_ms) = (at_ms, Some(at_ms));
         }
     }
 

@@ -14,6 +14,9 @@ const REDIAL_MS: u64 = 100;
 const UNFINISHED_MAX: usize = 100;
 /// About two commits.
 const CLIMAX_LEAD_MS: u64 = 20;
+/// A large batch is several times the 1 MiB of a commit, and fits a mailbox and a queue.
+const LARGE_BATCH_MESSAGES: usize = 16;
+const LARGE_MESSAGE_BYTES: usize = 250_000;
 
 /// How the devices behave in one round. Rounds differ widely, so that each kind of race has rounds in which it is frequent.
 #[derive(Debug, Default)]
@@ -33,6 +36,8 @@ pub(crate) struct Traffic {
     will_percent: u64,
     one_shot_percent: u64,
     roaming_percent: u64,
+    /// At the climax, the first device publishes a large batch.
+    has_large_batch: bool,
 }
 
 impl Traffic {
@@ -57,6 +62,7 @@ impl Traffic {
             will_percent: machine.pick(&[0, 50, 100]),
             one_shot_percent: machine.pick(&[0, 30, 80]),
             roaming_percent: machine.pick(&[0, 20, 80]),
+            has_large_batch: false,
         };
 
         // Letters and queued messages of different brokers cross only in a flood.
@@ -71,6 +77,21 @@ impl Traffic {
             };
         }
         mixed
+    }
+
+    /// The other devices keep setting the retained topics of the large batch.
+    pub(crate) fn with_large_batch(self) -> Self {
+        Self {
+            has_large_batch: true,
+            silent_from_ms: self.until_ms,
+            topics: TOPICS.len(),
+            batch_max: 1,
+            pause_ms_max: 60,
+            batches_per_connection: 1_000,
+            retained_percent: 100,
+            one_shot_percent: 0,
+            ..self
+        }
     }
 }
 
@@ -193,11 +214,17 @@ impl Device {
     }
 
     fn publish_batch(&mut self, machine: &mut ClientMachine, id: ConnectionId, traffic: &Traffic) {
-        for _ in 0..machine.random.between(1, traffic.batch_max) {
+        let is_large = traffic.has_large_batch && self.client.number == 0 && machine.now_ms == self.climax_ms;
+        let (count, padding) = match is_large {
+            true => (LARGE_BATCH_MESSAGES, LARGE_MESSAGE_BYTES),
+            false => (machine.random.between(1, traffic.batch_max) as usize, 0),
+        };
+
+        for _ in 0..count {
             if self.unfinished.len() >= UNFINISHED_MAX {
                 return;
             }
-            let message = draw_message(machine, id, traffic);
+            let message = Message { padding, ..draw_message(machine, id, traffic) };
             self.last_packet_id += 1;
             self.unfinished.extend((message.qos > 0).then_some((self.last_packet_id, Some(message))));
             machine.publish(message, self.last_packet_id);
@@ -243,6 +270,7 @@ fn draw_message(machine: &mut ClientMachine, connection: ConnectionId, traffic: 
         qos: machine.pick(&[0, 0, 0, 1, 1, 2]),
         retain: machine.random.below(100) < traffic.retained_percent,
         is_will: false,
+        padding: 0,
         sent_ms: machine.now_ms,
         is_acknowledged: false,
     }

@@ -229,6 +229,7 @@ impl ClientMachine {
                 let message = socket.published[pkid];
                 tracing::debug!("m{message} is acknowledged");
                 self.history.messages[message].is_acknowledged = true;
+                self.history.acknowledged_ms.insert(message, self.now_ms);
             }
             _ => {}
         }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use rumqttc::v5::mqttbytes::QoS;
-use rumqttc::v5::mqttbytes::v5::{Filter, Packet, PubAck, PubComp, PubRec, Publish, Subscribe};
+use rumqttc::v5::mqttbytes::v5::{Filter, Packet, PubAck, PubComp, PubRec, Publish, Subscribe, Unsubscribe};
 use tabularaft_testing::sim::network::Host;
 
 use super::machine::{ClientMachine, EXPIRY_S, Farewell, qos};
@@ -17,6 +17,9 @@ pub(crate) struct Subscriber {
     pub(crate) answer_delay_ms: u64,
     /// The client leaves at this time, and returns.
     pub(crate) leaves_at_ms: Option<u64>,
+    /// A worker unsubscribes at this time, disconnects, and does not return.
+    pub(crate) retires_at_ms: Option<u64>,
+    has_unsubscribed: bool,
     broker: Host,
     is_roaming: bool,
     has_wildcard: bool,
@@ -36,6 +39,8 @@ impl Subscriber {
             busy_until_ms: 0,
             answer_delay_ms: 0,
             leaves_at_ms: None,
+            retires_at_ms: None,
+            has_unsubscribed: false,
             broker: client.number % BROKERS,
             is_roaming: machine.random.once_in(3),
             has_wildcard: machine.random.once_in(2) && client.qos.iter().all(|qos| *qos == client.qos[0]),
@@ -48,8 +53,14 @@ impl Subscriber {
     }
 
     pub(crate) fn is_at_rest(&self, machine: &ClientMachine) -> bool {
-        self.answers.is_empty()
-            && self.connection.is_some_and(|id| machine.connection(id).subscribed_ms.is_some())
+        match self.connection {
+            Some(id) => {
+                self.answers.is_empty()
+                    && !self.has_unsubscribed
+                    && machine.connection(id).subscribed_ms.is_some()
+            }
+            None => self.has_unsubscribed,
+        }
     }
 
     pub(crate) fn tick(&mut self, machine: &mut ClientMachine) {
@@ -61,6 +72,17 @@ impl Subscriber {
         let due = self.answers.partition_point(|(at_ms, _)| self.busy_until_ms.max(*at_ms) <= machine.now_ms);
         self.answers.drain(..due).for_each(|(_, answer)| machine.send(id, &answer));
 
+        if machine.connection(id).is_open()
+            && machine.connection(id).subscribed_ms.is_some()
+            && self.retires_at_ms.take_if(|at_ms| *at_ms <= machine.now_ms).is_some()
+        {
+            machine.send(
+                id,
+                &Packet::Unsubscribe(Unsubscribe { pkid: 2, ..Unsubscribe::new(job_filter(), None) }),
+            );
+            self.has_unsubscribed = true;
+            self.leaves_at_ms = Some(machine.now_ms + machine.pick(&[0, 30, 500]));
+        }
         if machine.connection(id).is_open()
             && self.leaves_at_ms.take_if(|at_ms| *at_ms <= machine.now_ms).is_some()
         {
@@ -76,7 +98,7 @@ impl Subscriber {
     }
 
     fn dial_if_due(&mut self, machine: &mut ClientMachine) {
-        if machine.now_ms >= self.dials_at_ms && machine.may_dial(self.client) {
+        if !self.has_unsubscribed && machine.now_ms >= self.dials_at_ms && machine.may_dial(self.client) {
             let id = machine.dial(self.client, self.broker);
             machine.send_connect(id, EXPIRY_S, Some(self.window), None);
             self.connection = Some(id);
@@ -101,7 +123,7 @@ impl Subscriber {
 
     fn subscription(&self) -> Packet {
         let patterns = match self.client.role {
-            Role::Worker => vec![format!("$share/workers/{JOB_TOPIC}")],
+            Role::Worker => vec![job_filter()],
             _ if self.has_wildcard => vec!["t/#".to_owned()],
             _ => TOPICS.map(str::to_owned).into(),
         };
@@ -117,7 +139,11 @@ impl Subscriber {
         if publish.qos != QoS::ExactlyOnce || self.unreleased.insert(publish.pkid) {
             let message = Message::id_in(&publish.payload).expect("a device has sent the payload");
             tracing::debug!(replay = publish.retain, dup = publish.dup, "c{id} gets m{message}");
-            machine.history.connections[id].deliveries.push(Delivery { message, is_replay: publish.retain });
+            machine.history.connections[id].deliveries.push(Delivery {
+                message,
+                at_ms: machine.now_ms,
+                is_replay: publish.retain,
+            });
         }
 
         match publish.qos {
@@ -126,4 +152,8 @@ impl Subscriber {
             QoS::ExactlyOnce => Some(Packet::PubRec(PubRec::new(publish.pkid, None))),
         }
     }
+}
+
+fn job_filter() -> String {
+    format!("$share/workers/{JOB_TOPIC}")
 }

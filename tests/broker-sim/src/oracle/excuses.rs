@@ -2,7 +2,7 @@
 //! Only the race of a one-shot, and the jobs of transient members, need no fault.
 
 use crate::faults::{FaultMix, SHORT_GRACE_MS};
-use crate::history::FaultKind::{Cut, Deployment, Drain, FullQueue, Kill, Lag, Stall};
+use crate::history::FaultKind::{BrokenLink, Cut, Deployment, Drain, FullQueue, Kill, Lag, Stall};
 use crate::history::{Connection, Fault, FaultKind, History, Message, Role};
 
 /// A take-over waits 1 s, and no other wait for a broker is shorter. The ordinary work of a connection adds to a fault's time.
@@ -13,6 +13,8 @@ const QUORUM_LOST_MS: u64 = 3_000;
 const RELEASE_MS: u64 = 250;
 /// An election, and the second after a stall in which a broker takes each CONNECT for an old CONNECT.
 const RECOVERY_MS: u64 = 3_000;
+/// A broker serves until a backlog for that broker has not moved for so long.
+pub(super) const BACKLOG_AGE_MS_MAX: u64 = 10_000;
 
 const MESSAGES_MISSED: u8 = 0x80;
 const USE_ANOTHER_SERVER: u8 = 0x9C;
@@ -95,7 +97,7 @@ impl<'h> Excuses<'h> {
     /// "Connections that do not wait", and "Without a quorum".
     pub(super) fn for_unserved(&self, connection: &Connection) -> Excuse {
         let is_away = [Kill, Drain, Deployment].into_iter().any(|kind| self.has(kind, connection));
-        if is_away || self.may_lose_quorum(connection) {
+        if is_away || self.may_lose_quorum(connection) || self.has_old_broken_link(connection) {
             return Some("excused: a CONNECT at a broker that is away");
         }
 
@@ -119,6 +121,9 @@ impl<'h> Excuses<'h> {
             Some(USE_ANOTHER_SERVER) if self.may_lose_quorum(connection) => {
                 Some("excused: disconnected without a quorum")
             }
+            Some(USE_ANOTHER_SERVER) if self.has_old_broken_link(connection) => {
+                Some("excused: disconnected for a broken link")
+            }
             Some(MESSAGES_MISSED) if self.may_be_purged(connection) || self.may_lose_backlog() => {
                 Some("excused: disconnected for lost messages")
             }
@@ -129,6 +134,13 @@ impl<'h> Excuses<'h> {
 
     fn has(&self, kind: FaultKind, at: &Connection) -> bool {
         self.faults.iter().any(|fault| fault.kind == kind && fault.broker == at.broker)
+    }
+
+    /// "When a link between two brokers is broken".
+    fn has_old_broken_link(&self, connection: &Connection) -> bool {
+        self.faults.iter().any(|fault| {
+            fault.kind == BrokenLink && connection.ended_ms >= Some(fault.from_ms + BACKLOG_AGE_MS_MAX)
+        })
     }
 
     /// Any broker may publish a will.
@@ -150,7 +162,7 @@ impl<'h> Excuses<'h> {
     fn long_faults(&self) -> impl Iterator<Item = &&'h Fault> {
         self.faults.iter().filter(|fault| match fault.kind {
             Kill => true,
-            Stall | Cut | Lag | FullQueue => fault.lasts_ms >= GIVEN_UP_MS,
+            Stall | Cut | BrokenLink | Lag | FullQueue => fault.lasts_ms >= GIVEN_UP_MS,
             Drain | Deployment => false,
         })
     }
@@ -164,7 +176,8 @@ impl<'h> Excuses<'h> {
         self.connections().filter(|connection| connection.client.role == Role::Device).any(|device| {
             self.may_time_out(device)
                 || self.long_faults().any(|fault| {
-                    fault.kind == Cut || (fault.broker == device.broker && fault.kind != FullQueue)
+                    matches!(fault.kind, Cut | BrokenLink)
+                        || (fault.broker == device.broker && fault.kind != FullQueue)
                 })
         })
     }

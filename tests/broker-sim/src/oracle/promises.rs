@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::counts::Counts;
-use super::excuses::{Excuse, Excuses};
+use super::excuses::{BACKLOG_AGE_MS_MAX, Excuse, Excuses};
 use crate::faults::FaultMix;
 use crate::history::{Connection, History, JOB_TOPIC, Message, MessageId, Role, TOPICS};
+
+/// A broker looks at its backlogs once a second, and needs some time to disconnect its clients.
+const DEAF_MS_MAX: u64 = BACKLOG_AGE_MS_MAX + 3_000;
 
 /// Returns what was checked and excused, or the first breach of each kind.
 pub(crate) fn judge(history: &History, mix: FaultMix) -> Result<Counts, String> {
@@ -18,6 +21,9 @@ pub(crate) fn judge(history: &History, mix: FaultMix) -> Result<Counts, String> 
         oracle.check_calm(connection);
         if connection.client.role == Role::Subscriber {
             oracle.check_order(connection);
+        }
+        if connection.client.role == Role::Subscriber && mix == FaultMix::BrokenLinks {
+            oracle.check_deafness(connection);
         }
         if connection.client.role == Role::Subscriber && connection.is_open() {
             oracle.check_state(connection);
@@ -133,6 +139,26 @@ impl<'h> Oracle<'h> {
                     .or(excuses.for_full_queue(subscriber, message));
                 let kind = if message.is_will { "Whole, a will is missing" } else { "No gap" };
                 self.report(kind, excuse, format!("{subscriber} lacks {message}"));
+            }
+        }
+    }
+
+    /// An acknowledged message arrives in time, or the connection ends. `check_gaps` finds a message that never arrives.
+    fn check_deafness(&mut self, subscriber: &'h Connection) {
+        let Some(subscribed_ms) = subscriber.subscribed_ms else { return };
+        for (&id, acknowledged_ms) in &self.history.acknowledged_ms {
+            let message = &self.history.messages[id];
+            if self.history.messages[message.original].sent_ms <= subscribed_ms {
+                continue;
+            }
+
+            self.counts.count("checked: delays beside a broken link");
+            let is_message = |id: MessageId| self.history.messages[id].original == message.original;
+            let arrived_ms =
+                subscriber.deliveries.iter().find(|it| is_message(it.message)).map(|it| it.at_ms);
+            if arrived_ms.or(subscriber.left_ms).or(subscriber.ended_ms) > Some(acknowledged_ms + DEAF_MS_MAX)
+            {
+                self.report("No gap, connected and deaf", None, format!("{subscriber} waits for {message}"));
             }
         }
     }
