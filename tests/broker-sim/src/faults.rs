@@ -29,23 +29,33 @@ pub(crate) enum FaultMix {
     LongAbsences,
     FullQueues,
     BrokenLinks,
+    /// No fault either. A simulated socket holds too little for a batch above 1 MiB, unless one packet may have that size.
+    LargeBatches,
 }
 
 impl FaultMix {
     pub(crate) fn draw(random: &mut Random) -> Self {
-        match random.below(13) {
+        match random.below(14) {
             0..4 => Self::None,
             4 => Self::LongAbsences,
             5 => Self::FullQueues,
             12 => Self::BrokenLinks,
+            13 => Self::LargeBatches,
             _ => Self::Machines,
         }
+    }
+
+    pub(crate) fn has_faults(self) -> bool {
+        !matches!(self, Self::None | Self::LargeBatches)
     }
 
     pub(crate) fn settings(self) -> String {
         match self {
             Self::None | Self::Machines | Self::BrokenLinks => String::new(),
             Self::LongAbsences => format!("store.owner_grace_ms = {SHORT_GRACE_MS}"),
+            Self::LargeBatches => {
+                "limits.packet_bytes_max = 2000000\nstore.record_bytes_max = 2097152".to_owned()
+            }
             Self::FullQueues => "limits.queue_messages_max = 8".to_owned(),
         }
     }
@@ -55,7 +65,7 @@ impl FaultMix {
         let broker = random.below(BROKERS as u64) as Host;
         let first = draw_fault(random, &KINDS, broker, from_ms);
         match self {
-            Self::None => Vec::new(),
+            Self::None | Self::LargeBatches => Vec::new(),
             Self::FullQueues => {
                 vec![Fault { kind: FullQueue, lasts_ms: random.between(500, 3_000), ..first }]
             }

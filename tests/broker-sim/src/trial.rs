@@ -79,7 +79,7 @@ impl Trial {
     fn run(mut self, report: &mut Report) -> Result<(), String> {
         self.come_to_rest(QUIET_MS)?;
 
-        let wrong_clock = (self.mix != FaultMix::None && self.random.once_in(4))
+        let wrong_clock = (self.mix.has_faults() && self.random.once_in(4))
             .then(|| self.random.below(BROKERS as u64) as usize);
         for _ in 0..ROUNDS {
             if let Some(host) = wrong_clock {
@@ -96,7 +96,7 @@ impl Trial {
                 self.tick()?;
             }
             report.counts =
-                self.come_to_rest(if self.mix == FaultMix::None { QUIET_MS } else { QUIET_AFTER_FAULT_MS })?;
+                self.come_to_rest(if self.mix.has_faults() { QUIET_AFTER_FAULT_MS } else { QUIET_MS })?;
         }
 
         report.digest = self.brokers.world.network.wires().digest().0;
@@ -114,7 +114,7 @@ impl Trial {
         let first = faults.first();
         let until_ms = from_ms + self.random.below(first.map_or(0, |fault| fault.lasts_ms) + 600);
         self.traffic = Traffic::draw(&mut self.machine, from_ms, until_ms, first.map(|fault| fault.broker));
-        if self.mix == FaultMix::None && self.random.once_in(4) {
+        if self.mix == FaultMix::LargeBatches {
             self.traffic = std::mem::take(&mut self.traffic).with_large_batch();
         }
         tracing::debug!("a round begins: {:?}", self.traffic);

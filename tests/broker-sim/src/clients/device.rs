@@ -14,9 +14,9 @@ const REDIAL_MS: u64 = 100;
 const UNFINISHED_MAX: usize = 100;
 /// About two commits.
 const CLIMAX_LEAD_MS: u64 = 20;
-/// A large batch is several times the 1 MiB of a commit, and fits a mailbox and a queue.
-const LARGE_BATCH_MESSAGES: usize = 16;
-const LARGE_MESSAGE_BYTES: usize = 250_000;
+/// In a large batch, each third message exceeds the 1 MiB of a commit. The batch fits a mailbox and a queue.
+const LARGE_BATCH_MESSAGES: u64 = 15;
+const LARGE_MESSAGE_BYTES: usize = 1_100_000;
 
 /// How the devices behave in one round. Rounds differ widely, so that each kind of race has rounds in which it is frequent.
 #[derive(Debug, Default)]
@@ -86,7 +86,7 @@ impl Traffic {
             silent_from_ms: self.until_ms,
             topics: TOPICS.len(),
             batch_max: 1,
-            pause_ms_max: 60,
+            pause_ms_max: 30,
             batches_per_connection: 1_000,
             retained_percent: 100,
             one_shot_percent: 0,
@@ -215,15 +215,14 @@ impl Device {
 
     fn publish_batch(&mut self, machine: &mut ClientMachine, id: ConnectionId, traffic: &Traffic) {
         let is_large = traffic.has_large_batch && self.client.number == 0 && machine.now_ms == self.climax_ms;
-        let (count, padding) = match is_large {
-            true => (LARGE_BATCH_MESSAGES, LARGE_MESSAGE_BYTES),
-            false => (machine.random.between(1, traffic.batch_max) as usize, 0),
-        };
+        let count =
+            if is_large { LARGE_BATCH_MESSAGES } else { machine.random.between(1, traffic.batch_max) };
 
-        for _ in 0..count {
+        for position in 0..count {
             if self.unfinished.len() >= UNFINISHED_MAX {
                 return;
             }
+            let padding = if is_large && position % 3 == 0 { LARGE_MESSAGE_BYTES } else { 0 };
             let message = Message { padding, ..draw_message(machine, id, traffic) };
             self.last_packet_id += 1;
             self.unfinished.extend((message.qos > 0).then_some((self.last_packet_id, Some(message))));
