@@ -40,8 +40,11 @@ impl AuditEntry {
 
     /// Returns the outcome.
     pub(super) fn record<T>(self, node: &Node, outcome: Reply<T>) -> Reply<T> {
-        let error = outcome.as_ref().err().map(ToString::to_string);
-        self.context.__audit(node, &format!("broker {}", self.what), error.as_deref());
+        self.record_error(node, outcome.as_ref().err().map(ToString::to_string).as_deref());
         outcome
+    }
+
+    pub(super) fn record_error(self, node: &Node, error: Option<&str>) {
+        self.context.__audit(node, &format!("broker {}", self.what), error);
     }
 }

@@ -147,7 +147,16 @@ pub(super) async fn audited_kick(
     patience: Duration,
 ) -> Reply<Answers<bool>> {
     let audit = AuditEntry::of_kick(context, &client);
-    tokio::spawn(async move { audit.record(&broker.node, kick(&broker, client, patience).await) }).await?
+    let recorded = async move {
+        match kick(&broker, client, patience).await {
+            Ok(answers) if !answers.brokers.values().any(|was_connected| *was_connected) => {
+                audit.record_error(&broker.node, Some("no broker that has answered had this client"));
+                Ok(answers)
+            }
+            outcome => audit.record(&broker.node, outcome),
+        }
+    };
+    tokio::spawn(recorded).await?
 }
 
 /// All brokers are asked: in a partition one may serve a client that the store does not know.

@@ -50,6 +50,27 @@ pub(crate) struct Report {
     pub(crate) figures: BTreeMap<String, u64>,
 }
 
+/// The figure that stands for [`State::CutOff`].
+const CUT_OFF: &str = "cut_off";
+
+impl Report {
+    /// Programs up to release 0.1.5 cannot read a report with a newer state. They see the nearest older state.
+    pub(crate) fn for_wire(mut self) -> Self {
+        if self.state == State::CutOff {
+            self.state = State::NoQuorum;
+            self.figures.insert(CUT_OFF.to_owned(), 1);
+        }
+        self
+    }
+
+    /// Undoes [`Self::for_wire`].
+    pub(crate) fn restore_state(&mut self) {
+        if self.figures.remove(CUT_OFF).is_some() {
+            self.state = State::CutOff;
+        }
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum State {
@@ -62,7 +83,7 @@ pub(crate) enum State {
     ServesLocally,
     /// It cannot read one of the broker's tables.
     LacksTable,
-    /// The messages of another broker do not reach it.
+    /// The messages of another broker do not reach it. It is never sent; see [`Report::for_wire`].
     CutOff,
 }
 

@@ -118,7 +118,8 @@ impl Call {
             _ => State::NoQuorum,
         };
         let figures = self.broker.snapshot().flattened().into_iter().collect();
-        Ok(Report { state, version: env!("CARGO_PKG_VERSION").into(), traces: tracer.count(), figures })
+        Ok(Report { state, version: env!("CARGO_PKG_VERSION").into(), traces: tracer.count(), figures }
+            .for_wire())
     }
 
     async fn list(self, query: Query) -> Reply<Listing> {
