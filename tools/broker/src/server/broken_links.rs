@@ -31,12 +31,14 @@ struct StuckBacklog {
     /// For how many of the last looks other members have reached the sender. An unreachable sender accepts no new messages,
     /// so for its backlog the one disconnect of `losses` is enough.
     reachable_looks: u32,
+    /// The subscribers have been disconnected for this backlog.
+    is_reported: bool,
 }
 
 impl StuckBacklog {
     fn after_look(self, sender: Availability) -> Self {
         let reachable_looks = if sender <= Availability::Draining { self.reachable_looks + 1 } else { 0 };
-        Self { looks: self.looks + 1, reachable_looks }
+        Self { looks: self.looks + 1, reachable_looks, ..self }
     }
 
     fn shows_broken_link(self) -> bool {
@@ -58,14 +60,21 @@ pub(super) async fn run(broker: Arc<Broker>) {
         let mut broken = None;
         let former = std::mem::take(&mut stuck);
         for (sender, is_delivered) in senders.into_iter().zip(delivered) {
-            if !is_delivered && !heard.contains(&sender.node) {
-                let backlog =
-                    former.get(&sender.incarnation).copied().unwrap_or_default().after_look(sender.state);
-                stuck.insert(sender.incarnation, backlog);
-                broken = broken.or(backlog.shows_broken_link().then_some(sender.node));
+            if is_delivered || heard.contains(&sender.node) || Bug::BrokenLinkIgnored.is_back() {
+                continue;
             }
+
+            let mut backlog =
+                former.get(&sender.incarnation).copied().unwrap_or_default().after_look(sender.state);
+            if backlog.shows_broken_link() && !broker.node.is_leader() {
+                broken.get_or_insert(sender.node);
+            } else if backlog.shows_broken_link() && !std::mem::replace(&mut backlog.is_reported, true) {
+                // A sender that does not reach the leader has no quorum, so no further message joins its backlog.
+                broker.report_gap("a broker with a backlog for this broker does not reach this broker");
+            }
+            stuck.insert(sender.incarnation, backlog);
         }
-        broker.incoming_links.set_broken(broken.filter(|_| !Bug::BrokenLinkIgnored.is_back()));
+        broker.incoming_links.set_broken(broken);
     }
 }
 
