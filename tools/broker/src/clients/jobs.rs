@@ -6,8 +6,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::client::Client;
 use crate::chunks::chunk_length;
-use crate::mqtt::message::Message;
+use crate::mqtt::message::{Message, Terms};
 use crate::mqtt::topic::Filter;
 
 /// What may wait for another member.
@@ -16,7 +17,20 @@ const WAITING_BYTES_MAX: usize = 256 << 20;
 pub(crate) struct Job {
     pub(crate) message: Arc<Message>,
     pub(crate) share: Arc<Filter>,
-    pub(crate) _loan: Option<Loan>,
+    pub(crate) loan: Option<Loan>,
+    pub(crate) leaver: Option<Box<Leaver>>,
+}
+
+/// A connected client that has left a job's group. It gets the job back if no connected member takes the job.
+pub(crate) struct Leaver {
+    pub(crate) client: Arc<Client>,
+    pub(crate) terms: Terms,
+}
+
+impl Job {
+    pub(crate) fn new(message: Arc<Message>, share: Arc<Filter>, loan: Option<Loan>) -> Self {
+        Self { message, share, loan, leaver: None }
+    }
 }
 
 /// The number of the batch in which a job has come from another broker, and its position there.
@@ -66,7 +80,7 @@ impl Orphans {
         dropped
     }
 
-    /// Waits for jobs. The caller returns them with [`Orphans::finish`].
+    /// Waits for jobs. The caller reports their bytes to [`Orphans::finish`].
     pub(crate) async fn take(&self) -> Vec<Job> {
         let _ = self.0.subscribe().wait_for(|waiting| !waiting.jobs.is_empty()).await;
         let mut taken = Vec::new();
@@ -77,8 +91,7 @@ impl Orphans {
         taken
     }
 
-    pub(crate) fn finish(&self, jobs: Vec<Job>) {
-        let bytes: usize = jobs.into_iter().map(|job| job.message.bytes()).sum();
+    pub(crate) fn finish(&self, bytes: usize) {
         self.0.send_modify(|waiting| waiting.bytes -= bytes);
     }
 

@@ -8,7 +8,7 @@ use tokio::sync::Notify;
 use super::jobs::{Job, Loan};
 use crate::clock::ExpiryClock;
 use crate::config::{Limits, SlowConsumerPolicy};
-use crate::mqtt::message::Delivery;
+use crate::mqtt::message::{Delivery, Terms};
 use crate::mqtt::reason::Reason;
 use crate::mqtt::stamp::Stamp;
 use crate::mqtt::topic::Filter;
@@ -43,7 +43,7 @@ impl Letter {
     }
 
     pub(crate) fn into_job(self) -> Option<Job> {
-        Some(Job { share: self.delivery.share?, message: self.delivery.message, _loan: self.loan })
+        Some(Job::new(self.delivery.message, self.delivery.share?, self.loan))
     }
 }
 
@@ -139,8 +139,8 @@ impl Mailbox {
         std::iter::from_fn(|| content.remove(0)).filter_map(Letter::into_job).collect()
     }
 
-    /// Takes the jobs of a group that the client has left.
-    pub(crate) fn take_jobs_of(&self, share: &Filter) -> Vec<Job> {
+    /// Takes the letters of a group that the client has left.
+    pub(crate) fn take_letters_of(&self, share: &Filter) -> Vec<Letter> {
         let mut content = self.content.lock();
         let (taken, others): (VecDeque<_>, _) = std::mem::take(&mut content.letters)
             .into_iter()
@@ -148,7 +148,28 @@ impl Mailbox {
         content.letters = others;
 
         taken.iter().for_each(|(_, letter)| content.note_removed(letter));
-        taken.into_iter().filter_map(|(_, letter)| letter.into_job()).collect()
+        taken.into_iter().map(|(_, letter)| letter).collect()
+    }
+
+    /// Takes back a job of [`Self::take_letters_of`], whatever the limits are. Returns the job if the connection is ending.
+    pub(crate) fn return_job(&self, job: Job, terms: Terms) -> Option<Job> {
+        let mut content = self.content.lock();
+        if content.signals.close.is_some() {
+            return Some(job);
+        }
+
+        let delivery = Delivery { message: job.message, terms, share: Some(job.share) };
+        content.add(Letter {
+            delivery,
+            after: 0,
+            stamp: None,
+            is_sorted: false,
+            was_held: false,
+            loan: job.loan,
+        });
+        drop(content);
+        self.changed.notify_one();
+        None
     }
 
     pub(crate) fn len(&self) -> usize {

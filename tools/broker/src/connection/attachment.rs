@@ -13,6 +13,7 @@ use super::unfinished::UnfinishedCommit;
 use super::wire::Wire;
 use crate::broker::Broker;
 use crate::clients::client::Client;
+use crate::mqtt::packet::Connect;
 use crate::mqtt::reason::Reason;
 use crate::publish::unconfirmed::UnconfirmedMessages;
 use crate::publish::wills::update_session;
@@ -39,6 +40,8 @@ pub(super) struct Attachment<'a> {
     /// The earliest moment at which the connection may have begun.
     pub(super) arrived: Moment,
     pub(super) is_bridge: bool,
+    /// The CONNECT had an empty client id.
+    pub(super) has_assigned_id: bool,
     /// A claim was sent, so the store may have it.
     pub(super) has_claimed: bool,
     /// The store has got its session, if that needs a record.
@@ -54,7 +57,7 @@ impl<'a> Attachment<'a> {
         client: Arc<Client>,
         session: Session,
         arrived: Moment,
-        is_bridge: bool,
+        connect: &Connect,
     ) -> Self {
         let channel = Channel {
             client: session.client.clone(),
@@ -69,7 +72,8 @@ impl<'a> Attachment<'a> {
             durable: None,
             epoch: None,
             arrived,
-            is_bridge,
+            is_bridge: connect.is_bridge,
+            has_assigned_id: connect.client.is_empty(),
             has_claimed: false,
             is_stored: false,
             is_open: false,

@@ -10,6 +10,7 @@ use super::wire::Wire;
 use crate::access::acl::Action;
 use crate::bugs::Bug;
 use crate::chunks::CHUNK_BYTES;
+use crate::clients::quota_breaches::ReturningClient;
 use crate::metrics::{Incident, Party};
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
@@ -124,7 +125,11 @@ impl Inbound {
     fn check_quota(&self, of: &Attachment<'_>) -> Result<(), Reason> {
         let quota = usize::from(of.broker.config.limits.receive_maximum) + self.restored;
         let is_exceeded = of.client.version == Version::V5 && self.unreleased.len() >= quota;
-        if is_exceeded && of.broker.quota_breaches.is_first(&of.client.id) {
+        let client = || match of.has_assigned_id {
+            true => ReturningClient::Address(of.client.address.ip()),
+            false => ReturningClient::Id(Arc::clone(&of.client.id)),
+        };
+        if is_exceeded && of.broker.quota_breaches.is_first(client()) {
             return Err(Reason::ReceiveMaximum);
         }
         Ok(())

@@ -1,31 +1,34 @@
-//! Passes on the unsent jobs of the groups that a connected client has left. A job that no member takes is sent to the client.
+//! Passes on the unsent jobs of the groups that a connected client has left. A job that no connected member takes is sent to the client.
 //!
 //! The connection moves its queued jobs itself, between its rounds. Another task could move a job that a round is sending.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tabularaft::{ReadError, ReadView};
 use tokio::time::Instant;
 
 use super::attachment::Attachment;
 use super::subscriptions::Subscriptions;
 use crate::bugs::Bug;
-use crate::clients::jobs::Job;
+use crate::clients::jobs::{Job, Leaver};
 use crate::mqtt::message::Delivery;
 use crate::mqtt::reason::Reason;
 use crate::mqtt::topic::Filter;
 use crate::publish::hand_over::{JobKeeper, StoredJobs, move_stored};
 use crate::status::Quorum;
 use crate::store::messages::{self, Write};
-use crate::store::tables::{FilterRoute, Queued, Subscription};
+use crate::store::tables::Queued;
 
 /// A publisher that has not seen the UNSUBSCRIBE yet may still queue a job. So the queue is searched again after this pause,
 /// and then after pauses that double.
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// The searches end when the pause has reached this length, and no job is left.
+const LAST_PAUSE: Duration = Duration::from_secs(32);
+/// The longest pause while jobs wait for a member.
+const WAITING_PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// Empty for most connections, which never leave a group.
-#[derive(Default)]
+/// Empty while no search is planned.
 pub(super) struct LeftJobs(Option<Box<QueueSearch>>);
 
 struct QueueSearch {
@@ -36,17 +39,25 @@ struct QueueSearch {
 }
 
 impl LeftJobs {
+    /// A resumed session may have left a group in an earlier connection, so its queue is searched once.
+    pub(super) fn new(of: &Attachment<'_>) -> Self {
+        let search =
+            || QueueSearch { due_at: Instant::now(), next_pause: LAST_PAUSE, offered: BTreeSet::new() };
+        Self(of.durable.map(|_| Box::new(search())))
+    }
+
     /// To be called when the client has left the group.
     pub(super) fn note_unsubscribed(&mut self, of: &Attachment<'_>, share: &Filter) {
         if Bug::LeftJobsKept.is_back() {
             return;
         }
 
-        let broker = of.broker;
-        if broker.node.view().and_then(|view| has_other_member(&view, share, &of.client.id)) == Ok(true) {
-            let dropped = broker.orphans.add(of.client.mailbox.take_jobs_of(share));
-            broker.counters.messages_dropped.add(Reason::NoMember, dropped);
-        }
+        let jobs = of.client.mailbox.take_letters_of(share).into_iter().filter_map(|letter| {
+            let leaver = Leaver { client: Arc::clone(&of.client), terms: letter.delivery.terms.clone() };
+            Some(Job { leaver: Some(Box::new(leaver)), ..letter.into_job()? })
+        });
+        of.broker.counters.messages_dropped.add(Reason::NoMember, of.broker.orphans.add(jobs.collect()));
+
         if of.durable.is_some() {
             self.search_now();
         }
@@ -83,11 +94,10 @@ impl LeftJobs {
         subscriptions: &Subscriptions,
     ) -> Result<(), Reason> {
         let (Some(search), Some(session)) = (&mut self.0, of.durable) else { return Ok(()) };
-        search.due_at = Instant::now() + search.next_pause;
         if of.broker.status.quorum() != Quorum::Present {
+            search.due_at = Instant::now() + FIRST_PAUSE;
             return Ok(());
         }
-        search.next_pause *= 2;
 
         let mut jobs = Vec::new();
         search.offered.clear();
@@ -100,10 +110,18 @@ impl LeftJobs {
                     && let Some(share) = delivery.share
                 {
                     search.offered.insert((index, serial));
-                    jobs.push((Job { message: delivery.message, share, _loan: None }, Write::Dequeue(key)));
+                    jobs.push((Job::new(delivery.message, share, None), Write::Dequeue(key)));
                 }
             },
         )?;
+
+        if jobs.is_empty() && search.next_pause >= LAST_PAUSE {
+            self.0 = None;
+            return Ok(());
+        }
+        let pause =
+            if jobs.is_empty() { search.next_pause } else { search.next_pause.min(WAITING_PAUSE_MAX) };
+        (search.due_at, search.next_pause) = (Instant::now() + pause, 2 * pause);
 
         let jobs = StoredJobs { keeper: JobKeeper::Connected(of.channel.clone()), jobs };
         match move_stored(of.broker, of.durable_tables(), jobs).await {
@@ -118,19 +136,4 @@ impl LeftJobs {
 fn is_left(subscriptions: &Subscriptions, delivery: &Delivery) -> bool {
     delivery.share.as_ref().is_some_and(|share| !subscriptions.contains(share))
         && !Bug::LeftJobsKept.is_back()
-}
-
-fn has_other_member(
-    view: &ReadView,
-    Filter { pattern, group }: &Filter,
-    client: &str,
-) -> Result<bool, ReadError> {
-    let (routes, stored) = (view.table::<FilterRoute>()?, view.table::<Subscription>()?);
-    let has_transient = routes.scan().leading(&**pattern..=&**pattern).fold(false, |any, route| {
-        any || (route.group == *group && route.client.as_deref() != Some(client))
-    })?;
-    stored
-        .scan()
-        .leading(&**pattern..=&**pattern)
-        .fold(has_transient, |any, row| any || (row.group == *group && row.client != client))
 }

@@ -131,8 +131,7 @@ impl Outbound {
         if transmit(of, wire, id, false, &delivery) && id != 0 {
             self.track(id, Some(&delivery), writes);
             if let Some(share) = delivery.share.filter(|_| self.durable.is_none()) {
-                self.jobs
-                    .insert(id, (self.last_order, Job { message: delivery.message, share, _loan: loan }));
+                self.jobs.insert(id, (self.last_order, Job::new(delivery.message, share, loan)));
             }
         }
     }

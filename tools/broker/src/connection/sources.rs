@@ -56,13 +56,8 @@ impl Front {
 }
 
 impl Sources {
-    pub(super) fn new() -> Self {
-        Self {
-            has_queued: true,
-            is_behind: false,
-            left_jobs: LeftJobs::default(),
-            exit: ExitCheck::default(),
-        }
+    pub(super) fn new(of: &Attachment<'_>) -> Self {
+        Self { has_queued: true, is_behind: false, left_jobs: LeftJobs::new(of), exit: ExitCheck::default() }
     }
 
     /// Returns whether another round would send more.

@@ -176,7 +176,7 @@ async fn admit<'a>(
         will: connect.will.as_ref().map(to_field),
         offline_since_ms: None,
     };
-    Ok(Attachment::new(broker, Arc::new(client), session, place.earliest, connect.is_bridge))
+    Ok(Attachment::new(broker, Arc::new(client), session, place.earliest, connect))
 }
 
 /// Nobody checks the password of a client that has given up.
@@ -219,7 +219,7 @@ async fn accept<'c, 'a>(
     let session_present = attachment.open(connect.clean_start, wire).await?;
     wire.send(&Outgoing::Accept(Accept {
         session_present,
-        assigned_client: connect.client.is_empty().then_some(&attachment.client.id),
+        assigned_client: attachment.has_assigned_id.then_some(&attachment.client.id),
         keep_alive_s,
         session_expiry_s: Some(attachment.session.expiry_s)
             .filter(|granted| *granted != connect.session_expiry_s),

@@ -23,9 +23,9 @@ pub(super) enum Scope {
     Rest(Box<Served>),
     /// A job whose member is gone.
     Job(Arc<Filter>),
-    /// A job whose member is away. It stays there unless a connected one takes it.
+    /// A stored job whose session is away, or has left the group. It stays there unless a connected member takes it.
     SpareJob(Arc<Filter>),
-    /// A job whose session has left the group. It stays there unless a member takes it, which may be away.
+    /// A job from the mailbox of a client that has left the group. It returns there unless a connected member takes it.
     LeftJob(Arc<Filter>),
 }
 
@@ -77,8 +77,8 @@ impl<'v> Audience<'v> {
             let mut members = group.map(|group| group.members).unwrap_or_default();
             members.retain(|member| match (scope, member) {
                 // The member may return before the move is committed, and a mailbox cannot give the job back.
-                (Scope::SpareJob(_) | Scope::LeftJob(_), Member::Transient(..)) => message.qos < 2,
-                (Scope::LeftJob(_), Member::Durable(_, terms, _)) => message.qos < 2 || terms.qos > 0,
+                (Scope::SpareJob(_), Member::Transient(..)) => message.qos < 2,
+                (Scope::LeftJob(_), Member::Durable(_, _, node)) => node.is_some(),
                 (Scope::SpareJob(_), Member::Durable(_, terms, node)) => {
                     node.is_some() && (message.qos < 2 || terms.qos > 0)
                 }

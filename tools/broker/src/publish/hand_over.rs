@@ -1,5 +1,6 @@
 //! Passes the jobs of a member that is gone to the other members of its shared subscription.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,41 +39,67 @@ pub(crate) enum JobKeeper {
 pub(crate) async fn run(broker: Arc<Broker>) {
     loop {
         let jobs = broker.orphans.take().await;
-        let mut waiting: Vec<&Job> = jobs.iter().collect();
+        let (mut waiting, mut untaken): (Vec<_>, _) = (jobs.iter().enumerate().collect(), BTreeSet::new());
         while !waiting.is_empty() {
             broker.status.until(Quorum::Present).await;
-            if !offer_first(&broker, &mut waiting).await {
+            if !offer_first(&broker, &mut waiting, &mut untaken).await {
                 tokio::time::sleep(RETRY_PAUSE).await;
             }
         }
 
         // This ends the loans, so other brokers keep their copies until here.
-        broker.orphans.finish(jobs);
+        let bytes = jobs.iter().map(|job| job.message.bytes()).sum();
+        for (position, job) in jobs.into_iter().enumerate() {
+            if untaken.contains(&position) {
+                return_to_leaver(&broker, job);
+            }
+        }
+        broker.orphans.finish(bytes);
+    }
+}
+
+/// If the client has gone meanwhile, the job is offered again, also to the members that are away.
+fn return_to_leaver(broker: &Broker, mut job: Job) {
+    let Some(leaver) = job.leaver.take() else { return };
+    if let Some(job) = leaver.client.mailbox.return_job(job, leaver.terms) {
+        broker.counters.messages_dropped.add(Reason::NoMember, broker.orphans.add(vec![job]));
     }
 }
 
 /// Offers the first jobs to other members, and removes those that need no further attempt. Returns false after a failure.
+/// Each job has its position, which enters `untaken` if no member has got the job.
 ///
 /// No publisher repeats these jobs, so the loss of the quorum must not end the attempt.
-async fn offer_first(broker: &Broker, waiting: &mut Vec<&Job>) -> bool {
-    let publication =
-        |job: &&Job| Publication::within(Arc::clone(&job.message), Scope::Job(Arc::clone(&job.share)));
+async fn offer_first(
+    broker: &Broker,
+    waiting: &mut Vec<(usize, &Job)>,
+    untaken: &mut BTreeSet<usize>,
+) -> bool {
+    let publication = |(_, job): &(usize, &Job)| {
+        let scope = if job.leaver.is_some() { Scope::LeftJob } else { Scope::Job };
+        Publication::within(Arc::clone(&job.message), scope(Arc::clone(&job.share)))
+    };
     let mut batch: Vec<_> = waiting.iter().map(publication).collect();
 
     let routed = fan_out(broker, &mut batch, true, None, None).await;
     let count = routed.unwrap_or(batch.len());
+    let are_taken: Vec<_> = batch.iter().map(Publication::is_taken).collect();
     let writes: Vec<_> = batch.drain(..count).flat_map(|publication| publication.writes).collect();
     let committed = messages::commit_until_outcome(&broker.node, &writes).await.map_err(Reason::from);
 
-    let offered: Vec<_> = waiting.drain(..count).collect();
-    let Err(reason) = routed.and(committed) else { return true };
-
-    // A member may have any of these jobs, and only QoS 1 allows a job twice.
-    let (again, lost): (Vec<_>, Vec<_>) =
-        offered.into_iter().partition(|job| reason == Reason::Unavailable && job.message.qos == 1);
-    broker.counters.messages_dropped.add(reason, lost.len());
+    let mut again = Vec::new();
+    let failure = routed.and(committed).err();
+    for ((position, job), is_taken) in waiting.drain(..count).zip(are_taken) {
+        // After a failure a member may have any of these jobs, and only QoS 1 allows a job twice.
+        match failure {
+            None => untaken.extend((!is_taken).then_some(position)),
+            Some(Reason::Unavailable) if job.message.qos == 1 => again.push((position, job)),
+            Some(_) if job.leaver.is_some() && job.message.qos == 1 => drop(untaken.insert(position)),
+            Some(reason) => broker.counters.messages_dropped.add(reason, 1),
+        }
+    }
     waiting.splice(..0, again);
-    false
+    failure.is_none()
 }
 
 /// A job leaves one queue and enters another in the same transaction. `tables` are those in which the jobs were found.
@@ -85,7 +112,7 @@ pub(crate) async fn move_stored(
         JobKeeper::Nobody => (Scope::Job, None),
         JobKeeper::Absent(client) => (Scope::SpareJob, Some((client.as_str(), None))),
         JobKeeper::Connected(channel) => {
-            (Scope::LeftJob, Some((channel.client.as_str(), Some(channel.connection))))
+            (Scope::SpareJob, Some((channel.client.as_str(), Some(channel.connection))))
         }
     };
     let (mut batch, mut deletions) = (Vec::new(), Vec::new());

@@ -105,7 +105,7 @@ impl Parcel {
     }
 
     pub(crate) fn job(&self) -> Option<Job> {
-        Some(Job { share: self.share.clone()?, message: Arc::clone(&self.envelope.message), _loan: None })
+        Some(Job::new(Arc::clone(&self.envelope.message), self.share.clone()?, None))
     }
 
     /// Whether the sender keeps a copy until the member has acknowledged it.

@@ -32,7 +32,7 @@ impl FoundJobs {
             (self.count, self.bytes) = (self.count + 1, self.bytes + delivery.message.bytes());
             let keeper = || absent.map_or(JobKeeper::Nobody, |client| JobKeeper::Absent(client.to_owned()));
             let new = || StoredJobs { keeper: keeper(), jobs: Vec::new() };
-            let job = Job { message: delivery.message, share, _loan: None };
+            let job = Job::new(delivery.message, share, None);
             self.by_session.entry(session).or_insert_with(new).jobs.push((job, deletion));
         }
     }

@@ -187,6 +187,12 @@ async fn only_the_packet_ids_of_qos_2_in_version_5_are_held_to_the_receive_maxim
 
     let mut returned = Peer::with(&broker, connect).await;
     returned.ask("34('a' 0001 ()) 34('a' 0002 ()) 34('a' 0003 ())", "50(0001) 50(0002) 50(0003)").await;
+    let (nameless, burst) =
+        ("10 ('MQTT' 05 02 0000 () '')", "34('a' 0001 ()) 34('a' 0002 ()) 34('a' 0003 ())");
+    let mut peer = Peer::with(&broker, nameless).await;
+    peer.ask(burst, "50(0001) 50(0002)").await;
+    assert_eq!(peer.end().await, Some(0x93));
+    Peer::with(&broker, nameless).await.ask(burst, "50(0001) 50(0002) 50(0003)").await;
     let mut peer = Peer::with(&broker, CONNECT_3).await;
     peer.ask("34('a' 0001) 34('a' 0002) 34('a' 0003)", "50(0001) 50(0002) 50(0003)").await;
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use tokio::sync::watch;
+
 use super::store::leader;
 use crate::harness::QoS::{AtLeastOnce, ExactlyOnce};
 use crate::harness::{Broker, Client, Cluster, Options, QoS, message, text};
@@ -124,8 +126,10 @@ async fn the_jobs_of_a_last_member_that_has_unsubscribed_and_gone_wait_for_the_n
 }
 
 #[tokio::test]
-async fn a_last_member_that_unsubscribes_still_gets_its_jobs() {
+async fn a_member_that_unsubscribes_still_gets_its_jobs_if_no_other_member_is_connected() {
     let broker = Broker::start(SETTINGS).await;
+    member(Options::durable("abandoned"), &broker).await.disconnect().await;
+    broker.until_metric("cluster_connections", 0).await;
     for options in [Options::transient("transient"), Options::durable("durable")] {
         let mut leaving = member(options, &broker).await;
         publish_jobs(&broker, AtLeastOnce).await;
@@ -135,6 +139,37 @@ async fn a_last_member_that_unsubscribes_still_gets_its_jobs() {
             assert_eq!(leaving.receive().await.payload, job.to_string());
         }
     }
+}
+
+#[tokio::test]
+async fn members_that_unsubscribe_together_finish_all_jobs() {
+    let broker = Broker::start(SETTINGS).await;
+    let mut first = member(Options::transient("first"), &broker).await;
+    publish_jobs(&broker, ExactlyOnce).await;
+    let mut second = member(Options::transient("second"), &broker).await;
+    tokio::join!(first.unsubscribe("$share/workers/jobs"), second.unsubscribe("$share/workers/jobs"));
+
+    let done = watch::Sender::new(Vec::new());
+    let work = async |worker: &mut Client| loop {
+        let job = text(&worker.receive().await.payload).parse::<usize>().unwrap();
+        done.send_modify(|done| done.push(job));
+    };
+    let mut watched = done.subscribe();
+    tokio::select! {
+        _ = futures::future::join(work(&mut first), work(&mut second)) => {}
+        _ = watched.wait_for(|done| done.len() >= JOBS) => {}
+    }
+    assert_eq!(done.borrow().iter().copied().collect::<BTreeSet<_>>(), (0..JOBS).collect());
+}
+
+#[tokio::test]
+async fn a_session_that_resumes_outside_its_group_passes_its_unsent_jobs_on() {
+    let broker = Broker::start(SETTINGS).await;
+    let mut leaving = hung_member(Options::durable("leaving"), &broker, &broker, AtLeastOnce).await;
+    leaving.unsubscribe("$share/workers/jobs").await;
+    let _returned = Options::durable("leaving").connect(&broker).await;
+
+    assert_gets(&mut member(Options::transient("worker"), &broker).await, IN_FLIGHT).await;
 }
 
 #[tokio::test]
