@@ -3,6 +3,8 @@
 //! The scripts `client.*` take the options of `mosquitto_pub` and `mosquitto_sub`: with `-m` they publish, and
 //! else they print QoS, retain flag and payload of each message.
 
+mod gateways;
+
 use std::path::Path;
 use std::process::Stdio;
 
