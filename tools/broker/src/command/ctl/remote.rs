@@ -5,7 +5,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use store_admin::toolkit::{self, Failure, GlobalArgs, Outcome, print, print_json};
 use tabularaft::CallError;
-use tabularaft::calls::{Client, Proxy};
+use tabularaft::calls::Client;
 use tabularaft::services::Method;
 
 use super::output;
@@ -14,15 +14,13 @@ use crate::control::protocol::{CONTROL, Change, Control, Unanswered};
 pub(super) struct Remote {
     pub(super) global: GlobalArgs,
     pub(super) json: bool,
-    proxy: Proxy,
+    client: Client,
 }
 
 impl Remote {
     /// Nothing is connected before the first call.
     pub(super) fn new(global: GlobalArgs, json: bool) -> Outcome<Self> {
-        let client = Client::new(toolkit::read_secret(&global)?);
-        client.address_book().set("broker", &global.node).map_err(Failure::new)?;
-        Ok(Self { proxy: client.proxy("broker", CONTROL).fail_fast().timeout(global.timeout), global, json })
+        Ok(Self { client: Client::new(toolkit::read_secret(&global)?), global, json })
     }
 
     pub(super) async fn call<Q: Serialize, R: DeserializeOwned>(
@@ -31,7 +29,11 @@ impl Remote {
         request: &Q,
     ) -> Outcome<R> {
         let node = &self.global.node;
-        Err(Failure::new(match self.proxy.call(method, request).await {
+        // The address is checked only here, since the commands under `cluster` also take a URL.
+        self.client.address_book().set("broker", node).map_err(Failure::new)?;
+        let proxy = self.client.proxy("broker", CONTROL).fail_fast().timeout(self.global.timeout);
+
+        Err(Failure::new(match proxy.call(method, request).await {
             Ok(reply) => return Ok(reply),
             Err(CallError::Remote(why)) => why,
             Err(error @ CallError::TooLarge { is_reply: true, .. }) => format!("{error}; lower --limit"),

@@ -138,3 +138,13 @@ async fn a_broker_with_a_connected_client_joins_a_named_peer() {
     ctl(second, &format!("cluster join n1@{}", first.store)).await.done();
     assert_eq!(ctl(first, "cluster members --json").await.json()["members"][1]["name"], "n2@localhost");
 }
+
+#[tokio::test]
+async fn the_commands_under_cluster_take_the_url_of_the_section_http() {
+    let broker = Broker::start("http.listen = '127.0.0.1:0'").await;
+    let console = broker.urls().pop().unwrap();
+    let url = console.strip_prefix("console=").unwrap().trim_end_matches("/console/");
+
+    assert!(ctl(&broker, &format!("cluster status --node {url}")).await.done().contains(&broker.name));
+    ctl(&broker, &format!("users --node {url}")).await.fails(1, "HOST:PORT");
+}
