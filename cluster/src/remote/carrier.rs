@@ -1,6 +1,7 @@
 //! Sends one request to one node, and says of each failure whether the request may have arrived.
 
 use std::future::poll_fn;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -150,7 +151,8 @@ impl Carrier<'_> {
         let call = call.encode().map_err(Failure::invalid)?;
         check_size(&call)?;
 
-        let connecting = async {
+        // Pinned, since a timeout would copy this large future several times.
+        let connecting = pin!(async {
             match self {
                 Self::Pool(pool) => pool.get(address, Lane::Calls, None).await.map_err(not_connected),
                 Self::Member(node) => {
@@ -160,7 +162,7 @@ impl Carrier<'_> {
                 }
                 Self::Tunnel(_) => Err(Failure::unexpected()),
             }
-        };
+        });
         let connected = runtime::until(until.min(runtime::after(ATTEMPT)), connecting).await;
         let connection = connected.ok_or_else(|| silent(address))??;
 

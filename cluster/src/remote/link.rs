@@ -11,6 +11,7 @@ use tabularaft_engine::base::backoff::Backoff;
 use tabularaft_engine::base::host::Host;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
+use tabularaft_engine::error::fate::Classified;
 use tabularaft_engine::transport::TransportConfig;
 use tabularaft_store::feature_level;
 
@@ -24,7 +25,6 @@ use super::server;
 use super::state::SharedSeen;
 use super::watcher::Watcher;
 use super::write_order::WriteOrder;
-use crate::node::call_span::yield_if_retryable;
 use crate::node::shared::NodeShared;
 
 /// How often a URL is tried before a node's refusal counts: a load balancer may lead to a node that serves.
@@ -173,45 +173,54 @@ impl Link {
         wait: Duration,
         deadline: Instant,
     ) -> BoxFuture<'a, Answered> {
-        Box::pin(yield_if_retryable(async move {
-            if self.member().is_none() && self.seen.lock().is_none() {
-                self.choose_cluster(None, deadline).await?;
+        // As `yield_if_retryable`, which would copy the large future twice for each request.
+        Box::pin(async move {
+            let answered = self.ask_in_rounds(ask, wait, deadline).await;
+            if answered.as_ref().is_err_and(|failure| failure.fate().is_retryable()) {
+                tokio::task::yield_now().await;
             }
-            self.settle_before(ask, deadline).await?;
+            answered
+        })
+    }
 
-            let began = runtime::now();
-            let mut backoff = Backoff::new(runtime::ms(10), runtime::ms(200));
-            let mut patience = wait + ATTEMPT;
-            let mut failures = Vec::new();
-            let mut rounds = 0;
-            let mut deadline = deadline;
-            loop {
-                let earlier = failures.len();
-                if let Some(answered) = self.ask_each(ask, deadline, &mut patience, &mut failures).await {
-                    return answered;
-                }
-                rounds += 1;
-                let has_untried_node = match &self.route {
-                    Route::Member(_) => false,
-                    Route::Watched(watcher) => {
-                        failures.extend(watcher.want_silent(began));
-                        watcher.health().has_new_node()
-                    }
-                    Route::Url { .. } => rounds < URL_TRIES,
-                };
+    async fn ask_in_rounds(&self, ask: &Ask, wait: Duration, deadline: Instant) -> Answered {
+        if self.member().is_none() && self.seen.lock().is_none() {
+            self.choose_cluster(None, deadline).await?;
+        }
+        self.settle_before(ask, deadline).await?;
 
-                let latest = failures.get(earlier..).unwrap_or_default();
-                if latest.iter().any(|failure| matches!(failure, Failure::Compacted { .. })) {
-                    deadline = deadline.min(runtime::after(OTHER_HISTORY_WAIT));
-                }
-                let pause = backoff.pause();
-                if (is_hopeless(latest) && !has_untried_node) || runtime::after(pause) >= deadline {
-                    return Err(most_telling(failures));
-                }
-                failures.drain(..earlier);
-                runtime::sleep(pause).await;
+        let began = runtime::now();
+        let mut backoff = Backoff::new(runtime::ms(10), runtime::ms(200));
+        let mut patience = wait + ATTEMPT;
+        let mut failures = Vec::new();
+        let mut rounds = 0;
+        let mut deadline = deadline;
+        loop {
+            let earlier = failures.len();
+            if let Some(answered) = self.ask_each(ask, deadline, &mut patience, &mut failures).await {
+                return answered;
             }
-        }))
+            rounds += 1;
+            let has_untried_node = match &self.route {
+                Route::Member(_) => false,
+                Route::Watched(watcher) => {
+                    failures.extend(watcher.want_silent(began));
+                    watcher.health().has_new_node()
+                }
+                Route::Url { .. } => rounds < URL_TRIES,
+            };
+
+            let latest = failures.get(earlier..).unwrap_or_default();
+            if latest.iter().any(|failure| matches!(failure, Failure::Compacted { .. })) {
+                deadline = deadline.min(runtime::after(OTHER_HISTORY_WAIT));
+            }
+            let pause = backoff.pause();
+            if (is_hopeless(latest) && !has_untried_node) || runtime::after(pause) >= deadline {
+                return Err(most_telling(failures));
+            }
+            failures.drain(..earlier);
+            runtime::sleep(pause).await;
+        }
     }
 
     /// One round over the nodes. `None` if each has failed in a way that lets another node try; nothing has happened then.

@@ -1,6 +1,6 @@
 //! Numbers a client's writes, so that a leader can refuse those that the client has given up; see `engine/write/client_order.rs`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -20,7 +20,8 @@ struct Caller {
 #[derive(Default)]
 struct WriteNumbers {
     next: u64,
-    awaited: BTreeSet<u64>,
+    /// Ascending. Most writes end in their order, at the front.
+    awaited: VecDeque<u64>,
     /// Above the number of each write that was given up.
     above_given_up: u64,
     /// No lower number is awaited, unless more than [`GIVEN_UP_MAX`] later writes were given up.
@@ -59,7 +60,7 @@ impl WriteOrder {
     pub(super) fn stamp(&self) -> StampedWrite<'_> {
         let mut numbers = self.caller.numbers.lock();
         let number = numbers.take_next();
-        numbers.awaited.insert(number);
+        numbers.awaited.push_back(number);
 
         let stamp = WriteStamp { client: self.caller.id(), number, floor: None };
         StampedWrite { caller: &self.caller, stamp, is_known: false }
@@ -110,7 +111,7 @@ impl WriteNumbers {
     }
 
     fn raise_floor(&mut self) {
-        let oldest_awaited = self.awaited.first().copied().unwrap_or(u64::MAX);
+        let oldest_awaited = self.awaited.front().copied().unwrap_or(u64::MAX);
         self.floor = self.floor.max(self.above_given_up.min(oldest_awaited));
 
         while let Some((&lowest, _)) = self.given_up.first_key_value()
@@ -126,7 +127,9 @@ impl Drop for StampedWrite<'_> {
     fn drop(&mut self) {
         let number = self.stamp.number;
         let mut numbers = self.caller.numbers.lock();
-        numbers.awaited.remove(&number);
+        if let Ok(position) = numbers.awaited.binary_search(&number) {
+            numbers.awaited.remove(position);
+        }
         if self.is_known {
             return;
         }
