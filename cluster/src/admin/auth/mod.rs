@@ -8,6 +8,7 @@
 
 pub(crate) mod admission;
 pub(super) mod audit;
+mod call_audit;
 pub(crate) mod caller;
 mod rotation;
 pub(super) mod serve;

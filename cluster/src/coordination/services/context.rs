@@ -7,9 +7,6 @@ use std::time::{Duration, Instant};
 use tabularaft_engine::base::runtime;
 use tabularaft_schema::NodeName;
 
-use crate::Node;
-use crate::admin::auth::caller::Caller;
-
 tokio::task_local! {
     pub(crate) static TRACE: Option<Arc<str>>;
 }
@@ -26,21 +23,13 @@ pub struct CallContext {
     pub trace: Option<Arc<str>>,
     pub(super) deadline: Instant,
     /// `None` for a call within one node.
-    pub(super) remote: Option<SocketAddr>,
+    pub(crate) remote: Option<SocketAddr>,
 }
 
 impl CallContext {
     /// The time until the caller's deadline. The handler's future is dropped then.
     pub fn remaining(&self) -> Duration {
         self.deadline.saturating_duration_since(runtime::now())
-    }
-
-    /// Records on `node` an administrative change that this call has requested. It is for the project's own programs.
-    #[doc(hidden)]
-    pub fn __audit(&self, node: &Node, what: &str, error: Option<&str>) {
-        let from = self.remote.map_or_else(|| "this machine".to_owned(), |remote| remote.to_string());
-        let Caller { who, from, .. } = Caller::on_own_port(&node.inner, from);
-        node.inner.lifecycle.journal.audit(&who, &from, what, error);
     }
 }
 
