@@ -126,6 +126,7 @@ pub mod reference {
     chapter!(records in "reference", "records.md", "The attributes and the field types of a record.");
     chapter!(glossary in "reference", "glossary.md", "Glossary.");
     chapter!(http_routes in "reference", "http-routes.md", "HTTP routes and limits.");
+    chapter!(mnesia_export in "reference", "mnesia-export.md", "The rules of the export from Mnesia.");
     chapter!(mnesia_functions in "reference", "mnesia-functions.md", "Mnesia's functions.");
     chapter!(older_releases in "reference", "older-releases.md", "Mixed clusters and older releases.");
     chapter!(test_coverage in "reference", "test-coverage.md", "How Tabularaft is tested.");
