@@ -1,39 +1,55 @@
 #!/usr/bin/env escript
 %%! +pc unicode -kernel logger_level critical
 %% Writes the tables of a Mnesia backup, or of a stopped node's directory, for `store-admin load --all`.
-%% It reads the backup three times: for its schema and deletions, for the types, and for the records.
+%% It reads the backup for its schema and deletions, then for the types, and then for the records.
+%%
+%% This script is made of the files in `parts'. After a change there, run `cat parts/*.erl >mnesia-export.escript'.
 -mode(compile).
+
+%% `none' is the type of no value so far, and `number' that of floats beside integers. A `term' is stored as its bytes.
+%% `json' and `json_text' hold the JSON form, in a `json' field and in a `string' field.
+-type type() :: none | bool | float | number | bytes | term | json | json_text | {int, integer(), integer()}
+              | {text, [atom | binary | bool | chars]} | {optional, type()} | {list, type()} | {tuple, [type()]}
+              | {map, type(), type()}.
+%% Which lists are text: the printable lists, no lists, the lists of UTF-8 bytes, or all lists of code points.
+-type text_lists() :: printable | none | utf8 | code_points.
+%% What a field's values have shown, and its type does not say.
+-type sign() :: chars | utf8_list | control_bytes | opaque | deep | {missing_word, atom()}.
+-type options() :: [{string(), string()}].
+-type def() :: proplists:proplist().
+-type schema() :: #{atom() => def()}.
+-type modes() :: #{atom() => ram_copies | disc_copies | disc_only_copies}.
+-type origin() :: directory | {backup_of, node()}.
+-type text() :: unicode:chardata().
+
+%% In a key and in a bag, two different terms must stay different. Such a field is `strict'.
+%% `chosen' is the text of --type, and `misfit' says why the field has left its inferred or chosen type.
+-record(field, {name :: atom(), new_name :: binary(), place :: pos_integer(), type :: type(), strict :: boolean(),
+                text_lists :: text_lists(), missing :: atom(), chosen :: string() | false, misfit = false :: text() | false,
+                signs = #{} :: #{sign() => true}}).
+%% A field, or an element of a tuple in a key or an index. The path leads from the record to the value.
+-record(column, {name :: binary(), path :: [pos_integer()], type :: type(), field :: #field{}}).
+%% `sources' are the Mnesia tables whose records arrive in this table: the table itself, and its merged fragments.
+-record(table, {name :: atom(), new_name :: binary(), def :: def(), sources :: schema(), fields :: [#field{}],
+                columns = [] :: [#column{}], records = 0 :: non_neg_integer(), last_position = 0 :: non_neg_integer(),
+                last_key = [] :: [term()], has_repeated_key = false :: boolean(), misshapen_key = [] :: [term()]}).
+-type tables() :: #{atom() => #table{}}.
+
+%% The command: its arguments and its steps
 
 -define(USAGE,
     "usage: mnesia-export.escript SOURCE OUTPUT [OPTIONS]\n\n"
     "SOURCE is a Mnesia backup, or the directory of a stopped node. Load OUTPUT with `store-admin load --all`.\n"
     "The matching Rust structs go to stdout. Repeat an option for several tables or fields.\n\n"
-    "  --table TABLE             export only this table\n"
-    "  --skip-field TABLE.FIELD  leave the field out\n"
-    "  --as-bytes TABLE.FIELD    keep the field as the bytes of term_to_binary\n"
-    "  --as-list TABLE.FIELD     take the field's lists for numbers, even if they are printable\n"
-    "  --missing ATOM            the atom for a missing value, such as nil [default: undefined]\n").
--define(FIELD_OPTIONS, ["--skip-field", "--as-bytes", "--as-list"]).
--define(RUST_KEYWORDS, "as async await box break const continue do dyn else enum extern final fn for gen if impl in "
-    "let loop macro match mod move mut override priv pub ref return static struct trait try type unsafe use virtual "
-    "where while yield").
-
-%% `none' is the type of no value so far.
--type type() :: none | bool | float | bytes | term | {int, integer(), integer()} | {text, [atom | binary | chars]}
-              | {optional, type()} | {list, type()} | {tuple, [type()]} | {map, type(), type()}.
--type options() :: [{string(), string()}].
--type schema() :: #{atom() => proplists:proplist()}.
--type modes() :: #{atom() => ram_copies | disc_copies | disc_only_copies}.
--type text() :: unicode:chardata().
-
-%% In a key and in a bag, two different terms must stay different. Such a field is `strict'.
--record(field, {name :: atom(), place :: pos_integer(), type :: type(), strict :: boolean(), as_list :: boolean(),
-                missing :: atom()}).
-%% A field, or an element of a tuple in a key or an index. The path leads from the record to the value.
--record(column, {name :: binary(), path :: [pos_integer()], type :: type(), missing :: atom()}).
--record(table, {name :: atom(), def :: proplists:proplist(), fields :: [#field{}], columns = [] :: [#column{}],
-                records = 0 :: non_neg_integer(), last_position = 0 :: non_neg_integer()}).
--type tables() :: #{atom() => #table{}}.
+    "  --table TABLE              export only this table\n"
+    "  --merge-fragments          export each fragmented table as one table\n"
+    "  --missing ATOM             the atom for a missing value; nil for Elixir [default: undefined]\n"
+    "  --type 'TABLE.FIELD=TYPE'  give the field this type, such as i64?, list<i64>, bytes or json\n"
+    "  --as-list TABLE.FIELD      take the field's lists for numbers, even if they are printable\n"
+    "  --as-utf8 TABLE.FIELD      take the field's lists for the bytes of UTF-8 text\n"
+    "  --as-bytes TABLE.FIELD     keep the field as the bytes of term_to_binary\n"
+    "  --skip-field TABLE.FIELD   leave the field out\n").
+-define(FIELD_OPTIONS, ["--skip-field", "--as-bytes", "--as-list", "--as-utf8"]).
 
 -spec main([string()]) -> ok.
 main([Help]) when Help =:= "--help"; Help =:= "-h" -> io:put_chars(?USAGE);
@@ -47,8 +63,9 @@ main(Words) ->
 
 -spec arguments([string()], [string()], options()) -> {[string()], options()}.
 arguments([], Paths, Options) -> {Paths, Options};
+arguments(["--merge-fragments" = Name | Rest], Paths, Options) -> arguments(Rest, Paths, [{Name, ""} | Options]);
 arguments(["-" ++ _ = Name | Rest], Paths, Options) ->
-    Rest =/= [] andalso lists:member(Name, ["--table", "--missing" | ?FIELD_OPTIONS]) orelse throw({unknown, Name}),
+    Rest =/= [] andalso lists:member(Name, ["--table", "--missing", "--type" | ?FIELD_OPTIONS]) orelse throw({unknown, Name}),
     arguments(tl(Rest), Paths, [{Name, hd(Rest)} | Options]);
 arguments([Path | Rest], Paths, Options) -> arguments(Rest, Paths ++ [Path], Options).
 
@@ -60,7 +77,7 @@ export(Source, Output, Options) ->
         must(file:make_dir(Scratch), Output),
         must(file:change_mode(Scratch, 8#700), Output),
         try convert(Source, Scratch, Output, Options) after application:stop(mnesia), file:del_dir_r(Scratch) end
-    catch {refused, Why} -> say("error: ~ts", [Why]), halt(1)
+    catch {refused, Causes} -> [say("error: ~ts", [Cause]) || Cause <- Causes], halt(1)
     end.
 
 -spec convert(string(), string(), string(), options()) -> ok.
@@ -71,33 +88,116 @@ convert(Source, Scratch, Output, Options) ->
     end,
     is_unclosed(Backup) andalso refuse("~ts is unfinished; take the backup again", [Backup]),
     must(dets:open_file(deletions, [{file, filename:join(Scratch, "deletions")}]), Scratch),
-    Schema = selected(maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema), Options),
+    Schema = maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema),
+    Origin = if Backup =:= Source -> {backup_of, writing_node(Backup)}; true -> directory end,
 
-    Untyped = maps:map(fun(Name, Def) -> new_table(Name, Def, Options) end, Schema),
-    Tables = maps:map(fun(_, Table) -> with_columns(Table) end, fold_records(Backup, Untyped, fun infer/3, Untyped)),
-    %% A dump has its records in the order of its definitions.
-    Ordered = lists:keysort(#table.last_position, lists:sort(maps:values(Tables))),
+    Untyped = new_tables(selected(Schema, Options), Options),
+    Typed = lists:sort(maps:values(fold_records(Backup, maps:values(Untyped), fun infer/3, Untyped))),
+    refuse_all(lists:flatmap(fun unfit_records/1, Typed)),
+    Passes = passes([with_columns(Table) || Table <- Typed]),
 
     Dump = filename:join(Scratch, "dump"),
-    Written = write_dump(Dump, Backup, Tables, Ordered),
+    Written = write_dump(Dump, Backup, Passes),
     must(file:rename(Dump, Output), Output),
-    lists:foreach(fun report/1, Ordered),
-    Merged = lists:sum([Table#table.records || Table <- Ordered]) - Written,
-    Merged > 0 andalso say("warning: ~b records of bags differ only in a skipped field, and are left out", [Merged]),
-    say("wrote ~b records; load them with: store-admin load --all ~ts", [Written, Output]).
 
+    Tables = lists:append(Passes),
+    [report(Table, Schema, Origin) || Table <- Tables],
+    io:put_chars(rust_structs(Tables)),
+    Merged = lists:sum([Table#table.records || Table <- Tables]) - Written,
+    Merged > 0 andalso say("warning: ~b records of bags differ only in a skipped field, and are left out", [Merged]),
+    say("wrote ~b records; load them with: store-admin load --all ~ts", [Written, shell_word(Output)]).
+
+%% The tables and fields that the options select
+
+%% The Mnesia tables to read. All mistakes in the options are refused at once.
 -spec selected(schema(), options()) -> schema().
 selected(Schema, Options) ->
     All = maps:remove(schema, Schema),
     Names = [list_to_atom(Name) || {"--table", Name} <- Options],
-    Fields = [field_name(Table, Field) || {Table, Def} <- maps:to_list(All), Field <- setting(attributes, Def)],
-    [refuse("there is no table ~tp; the tables are ~0tp", [Name, maps:keys(All)])
-     || Name <- Names, not is_map_key(Name, All)],
-    [refuse("~s ~ts names no field; write TABLE.FIELD", [Option, Name])
-     || {Option, Name} <- Options, lists:member(Option, ?FIELD_OPTIONS), not lists:member(Name, Fields)],
-    case Names of [] -> All; _ -> maps:with(Names, All) end.
+    Whole = maps:filter(fun(Name, Def) -> target(Name, Def, Options) =:= Name end, All),
+    refuse_all([text("there is no table ~tp; the tables are ~0tp", [Name, maps:keys(Whole)]) || Name <- Names, not is_map_key(Name, All)]
+               ++ option_mistakes(Whole, Options)),
 
-%% Reading
+    Targets = [target(Name, map_get(Name, All), Options) || Name <- Names],
+    maps:filter(fun(Name, Def) -> Names =:= [] orelse lists:member(target(Name, Def, Options), Targets) end, All).
+
+-spec option_mistakes(schema(), options()) -> [text()].
+option_mistakes(Schema, Options) ->
+    Fields = [field_name(Table, Field) || {Table, Def} <- maps:to_list(Schema), Field <- setting(attributes, Def)],
+    Types = chosen_types(Options),
+    Named = [{"--type", Name} || {Name, _} <- Types] ++ [Given || {Option, _} = Given <- Options, lists:member(Option, ?FIELD_OPTIONS)],
+
+    [text("~s ~ts names no field; write TABLE.FIELD", [Option, shell_word(Name)]) || {Option, Name} <- Named, not lists:member(Name, Fields)]
+        ++ [text("--type ~ts names no type; write TABLE.FIELD=TYPE, with json, or with a type of bool, i64, u64, i128, u128, f64, "
+                 "string, bytes, T?, list<T>, map<T>, map<i64,T> and tuple<T,...>", [shell_word(Name ++ "=" ++ Type)])
+            || {Name, Type} <- Types, parsed_type(Type) =:= error]
+        ++ [text("~ts has both ~s and ~s; give one of the two", [shell_word(Name), One, Other])
+            || {One, Other} <- [{"--type", "--as-bytes"}, {"--as-list", "--as-utf8"}], {Option, Name} <- Named,
+               Option =:= One, lists:member({Other, Name}, Named)].
+
+-spec chosen_types(options()) -> [{Field :: string(), Type :: string()}].
+chosen_types(Options) ->
+    [case string:split(Given, "=", trailing) of
+         [Field, Type] -> {Field, [Character || Character <- Type, Character =/= $\s]};
+         [Field] -> {Field, ""}
+     end || {"--type", Given} <- Options].
+
+%% The table in which the records of a Mnesia table arrive.
+-spec target(atom(), def(), options()) -> atom().
+target(Name, Def, Options) ->
+    case lists:keymember("--merge-fragments", 1, Options) of
+        true -> base_table(Name, Def);
+        false -> Name
+    end.
+
+-spec base_table(atom(), def()) -> atom().
+base_table(Name, Def) -> proplists:get_value(base_table, setting(frag_properties, Def), Name).
+
+-spec new_tables(schema(), options()) -> tables().
+new_tables(Schema, Options) ->
+    Whole = [Table || {Name, Def} = Table <- lists:sort(maps:to_list(Schema)), target(Name, Def, Options) =:= Name],
+    refuse_all([text("the key of ~tp cannot be skipped", [Name])
+                || {Name, Def} <- Whole, has_option("--skip-field", Name, hd(setting(attributes, Def)), Options)]),
+
+    maps:from_list([{Name, #table{name = Name, new_name = NewName, def = Def, fields = new_fields(Name, Def, Options),
+                                  sources = maps:filter(fun(Source, Its) -> target(Source, Its, Options) =:= Name end, Schema)}}
+                    || {{Name, Def}, NewName} <- lists:zip(Whole, valid_names([Name || {Name, _} <- Whole], ".-"))]).
+
+-spec new_fields(atom(), def(), options()) -> [#field{}].
+new_fields(Table, Def, Options) ->
+    Kept = [Field || {_, Name} = Field <- lists:enumerate(2, setting(attributes, Def)), not has_option("--skip-field", Table, Name, Options)],
+
+    [begin
+         Has = fun(Option) -> has_option(Option, Table, Name, Options) end,
+         Chosen = proplists:get_value(field_name(Table, Name), chosen_types(Options), false),
+         #field{name = Name, new_name = NewName, place = Place, strict = Place =:= 2 orelse kind(Def) =:= "bag",
+                chosen = Chosen, type = first_type(Has("--as-bytes"), Chosen),
+                text_lists = text_lists(Has("--as-list"), Has("--as-utf8"), Chosen),
+                missing = list_to_atom(proplists:get_value("--missing", Options, "undefined"))}
+     end || {{Place, Name}, NewName} <- lists:zip(Kept, valid_names([Name || {_, Name} <- Kept], ""))].
+
+-spec first_type(AsBytes :: boolean(), Chosen :: string() | false) -> type().
+first_type(true, _) -> term;
+first_type(_, false) -> none;
+first_type(_, Chosen) -> {ok, Type} = parsed_type(Chosen), Type.
+
+-spec text_lists(AsList :: boolean(), AsUtf8 :: boolean(), Chosen :: string() | false) -> text_lists().
+text_lists(true, _, _) -> none;
+text_lists(_, true, _) -> utf8;
+text_lists(_, _, Chosen) when Chosen =:= false; Chosen =:= "json" -> printable;
+text_lists(_, _, Chosen) ->
+    case {string:find(Chosen, "list"), string:find(Chosen, "string")} of
+        {nomatch, _} -> code_points;
+        {_, nomatch} -> none;
+        _ -> printable
+    end.
+
+-spec has_option(string(), atom(), atom(), options()) -> boolean().
+has_option(Option, Table, Field, Options) -> lists:member({Option, field_name(Table, Field)}, Options).
+
+%% A stopped node's directory, which becomes a backup
+
+-define(GUIDES_BACKUP, "a backup with ram_overrides_dump, as in the guide \"Coming from Mnesia\"").
 
 %% Mnesia replays its logs on a copy of the files. This process has no node name, so it cannot reach another node.
 -spec back_up_directory(string(), string(), options()) -> {string(), schema()}.
@@ -107,7 +207,11 @@ back_up_directory(Source, Scratch, Options) ->
     must(dets:open_file(schema, [{file, filename:join(Scratch, "schema.DAT")}, {keypos, 2}]), "schema.DAT"),
     Schema = dets:foldl(fun({schema, Name, Def}, All) -> All#{Name => Def} end, #{}, schema),
     Names = maps:keys(selected(Schema, Options)),
-    Modes = maps:map(fun(Name, Def) -> local_mode(Name, Def, Files, Names) end, Schema),
+    Absent = [Name || Name <- Names, local_mode(Name, map_get(Name, Schema), Files) =:= absent],
+    refuse_all([text("this directory lacks the records of table ~tp; export another node's directory or ~s, or choose other "
+                     "tables with --table", [Name, ?GUIDES_BACKUP]) || Name <- Absent]),
+
+    Modes = maps:map(fun(Name, Def) -> case local_mode(Name, Def, Files) of absent -> ram_copies; Mode -> Mode end end, Schema),
     [must(dets:insert(schema, {schema, Name, held_here(Def, Modes)}), Scratch) || {Name, Def} <- maps:to_list(Schema)],
     must(dets:close(schema), Scratch),
     [rewrite_log(filename:join(Scratch, Log), Modes) || Log <- ["PREVIOUS.LOG", "LATEST.LOG"], lists:member(Log, Files)],
@@ -118,8 +222,8 @@ back_up_directory(Source, Scratch, Options) ->
     confine_mnesia(Scratch),
     must(mnesia:set_master_nodes([]), Source),
     must(mnesia:start(), Source),
-    [refuse("table ~tp does not load; start the node, and take a backup with mnesia:backup/1", [Name])
-     || Name <- Names, mnesia:table_info(Name, storage_type) =:= unknown orelse mnesia:force_load_table(Name) =/= yes],
+    refuse_all([text("table ~tp does not load; start the node, and take ~s", [Name, ?GUIDES_BACKUP])
+                || Name <- Names, mnesia:table_info(Name, storage_type) =:= unknown orelse mnesia:force_load_table(Name) =/= yes]),
 
     Backup = filename:join(Scratch, "backup"),
     {ok, Checkpoint, _} = mnesia:activate_checkpoint([{max, [schema | Names]}, {ram_overrides_dump, true}]),
@@ -175,17 +279,15 @@ is_unclosed(Path) ->
         {error, _} -> false
     end.
 
--spec local_mode(atom(), proplists:proplist(), [string()], [atom()]) -> atom().
-local_mode(schema, _, _, _) -> disc_copies;
-local_mode(Name, Def, Files, Wanted) ->
+-spec local_mode(atom(), def(), [string()]) -> ram_copies | disc_copies | disc_only_copies | absent.
+local_mode(schema, _, _) -> disc_copies;
+local_mode(Name, Def, Files) ->
     Present = [Suffix || Suffix <- [".DAT", ".DCD"], lists:member(atom_to_list(Name) ++ Suffix, Files)],
-    case {Present, copy_mode(Def), lists:member(Name, Wanted)} of
-        {_, "ram", _} -> ram_copies;
-        {[".DAT"], _, _} -> disc_only_copies;
-        {[".DCD"], _, _} -> disc_copies;
-        {_, _, false} -> ram_copies;
-        _ -> refuse("this directory lacks the records of table ~tp; export a file of mnesia:backup/1 or another "
-                    "node's directory, or choose other tables with --table", [Name])
+    case {Present, copy_mode(Def)} of
+        {_, "ram"} -> ram_copies;
+        {[".DAT"], _} -> disc_only_copies;
+        {[".DCD"], _} -> disc_copies;
+        _ -> absent
     end.
 
 %% Gives a table's definition this process as its only holder. Any other term stays as it is.
@@ -231,6 +333,8 @@ check_dets(Source, Table) ->
         {false, false} -> refuse("~ts is damaged or cut short; export an intact copy", [Path])
     end.
 
+%% Reading a backup
+
 -spec fold_log(string(), fun((term(), State) -> State), State) -> State.
 fold_log(Path, Step, State) ->
     Log = must(disk_log:open([{name, Path}, {file, Path}, {mode, read_only}]), Path),
@@ -254,6 +358,13 @@ fold_backup(Path, Step, Start) ->
     Items > 1 orelse refuse("~ts is cut short, or is no Mnesia backup", [Path]),
     End.
 
+%% Call it after `fold_backup', which checks the header.
+-spec writing_node(string()) -> node().
+writing_node(Path) ->
+    try fold_log(Path, fun({log_header, _, _, _, Node, _}, _) -> throw({written_by, Node}) end, node())
+    catch {written_by, Node} -> Node
+    end.
+
 %% A backup that was taken during writes corrects its records by deletions, each followed by the key's valid records.
 -spec survey(tuple(), pos_integer(), schema()) -> schema().
 survey({schema, Name, [{_, _} | _] = Def}, _, Schema) -> Schema#{Name => Def};
@@ -263,13 +374,16 @@ survey({_Table, _Key} = Deletion, Position, Schema) ->
     Schema;
 survey(_, _, Schema) -> Schema.
 
--spec fold_records(string(), tables(), fun((tuple(), pos_integer(), State) -> State), State) -> State.
+%% Each record begins with the name of the table in which it arrives.
+-spec fold_records(string(), [#table{}], fun((tuple(), pos_integer(), State) -> State), State) -> State.
 fold_records(Path, Tables, Step, Start) ->
+    Targets = maps:from_list([{Source, Name} || #table{name = Name, sources = Sources} <- Tables, Source <- maps:keys(Sources)]),
     HasDeletions = dets:info(deletions, size) > 0,
+
     fold_backup(Path, fun(Item, Position, State) ->
-        IsRecord = tuple_size(Item) > 2 andalso is_map_key(element(1, Item), Tables),
+        IsRecord = tuple_size(Item) > 2 andalso is_map_key(element(1, Item), Targets),
         case IsRecord andalso not (HasDeletions andalso is_deleted_later(Item, Position)) of
-            true -> Step(Item, Position, State);
+            true -> Step(setelement(1, Item, map_get(element(1, Item), Targets)), Position, State);
             false -> State
         end
     end, Start).
@@ -278,37 +392,9 @@ fold_records(Path, Tables, Step, Start) ->
 is_deleted_later(Record, Position) ->
     lists:any(fun({_, At}) -> At > Position end, dets:lookup(deletions, {element(1, Record), element(2, Record)})).
 
-%% Types
+%% The type of a term, and of several terms. What fits no type throws `{unfit, Why}'.
 
--spec new_table(atom(), proplists:proplist(), options()) -> #table{}.
-new_table(Table, Def, Options) ->
-    [Key | _] = Names = setting(attributes, Def),
-    has_option("--skip-field", Table, Key, Options) andalso refuse("the key of ~tp cannot be skipped", [Table]),
-    Fields = [#field{name = Name, place = Place, strict = Name =:= Key orelse kind(Def) =:= "bag",
-                     type = case has_option("--as-bytes", Table, Name, Options) of true -> term; false -> none end,
-                     as_list = has_option("--as-list", Table, Name, Options),
-                     missing = list_to_atom(proplists:get_value("--missing", Options, "undefined"))}
-              || {Place, Name} <- lists:enumerate(2, Names), not has_option("--skip-field", Table, Name, Options)],
-    #table{name = Table, def = Def, fields = Fields}.
-
--spec infer(tuple(), pos_integer(), tables()) -> tables().
-infer(Record, Position, Tables) ->
-    #table{name = Name, def = Def, fields = Fields, records = Count} = Table = map_get(element(1, Record), Tables),
-    tuple_size(Record) =:= length(setting(attributes, Def)) + 1 orelse
-        refuse("table ~tp, key ~0tP: the record does not have the table's attributes; finish the table's "
-               "transformation first", [Name, element(2, Record), 20]),
-    Widened = [widened(Field, Record) || Field <- Fields],
-    Tables#{Name := Table#table{fields = Widened, records = Count + 1, last_position = Position}}.
-
--spec widened(#field{}, tuple()) -> #field{}.
-widened(#field{type = term} = Field, _) -> Field;
-widened(#field{name = Name, place = Place, type = Type} = Field, Record) ->
-    try Field#field{type = join(Type, type_of(element(Place, Record), Field), Field#field.strict)}
-    catch {unfit, Why} ->
-        Choices = [[Option, " ", field_name(element(1, Record), Name)] || Option <- ["--as-bytes" | ["--skip-field" || Place > 2]]],
-        refuse("table ~tp, key ~0tP, field ~tp: ~0tP ~ts; give ~ts",
-               [element(1, Record), element(2, Record), 20, Name, element(Place, Record), 20, Why, lists:join(" or ", Choices)])
-    end.
+-define(TUPLE_SIZE_MAX, 12).
 
 -spec type_of(term(), #field{}) -> type().
 type_of(Missing, #field{missing = Missing}) -> {optional, none};
@@ -316,21 +402,22 @@ type_of(Term, _) when is_boolean(Term) -> bool;
 type_of(Term, _) when is_atom(Term) -> {text, [atom]};
 type_of(Term, _) when is_integer(Term) -> int_type(Term, Term);
 type_of(Term, _) when is_float(Term) -> float;
-type_of(Term, _) when is_binary(Term) ->
-    case unicode:characters_to_binary(Term) of Term -> {text, [binary]}; _ -> bytes end;
+type_of(Term, _) when is_binary(Term) -> case is_utf8(Term) of true -> {text, [binary]}; false -> bytes end;
 type_of(Term, Field) when length(Term) >= 0 ->
-    case Term =/= [] andalso not Field#field.as_list andalso io_lib:printable_unicode_list(Term) of
+    case is_text(Term, Field#field.text_lists) of
         true -> {text, [chars]};
         false -> {list, type_of_all(Term, Field)}
     end;
-type_of(Term, Field) when tuple_size(Term) > 0, tuple_size(Term) =< 12 ->
+type_of(Term, Field) when tuple_size(Term) > 0, tuple_size(Term) =< ?TUPLE_SIZE_MAX ->
     {tuple, [type_of(Item, Field) || Item <- tuple_to_list(Term)]};
 type_of(Term, Field) when is_map(Term) ->
     case type_of_all(maps:keys(Term), Field#field{strict = true}) of
         Key when Key =:= none; element(1, Key) =:= text; element(1, Key) =:= int -> {map, Key, type_of_all(maps:values(Term), Field)};
         _ -> throw({unfit, "has map keys that are neither text nor integers"})
     end;
-type_of(_, _) -> throw({unfit, "has no faithful form outside of Erlang"}).
+type_of(Term, _) when is_tuple(Term) -> throw({unfit, text("has a tuple of ~b elements", [tuple_size(Term)])});
+type_of(Term, _) when is_list(Term) -> throw({unfit, "has an improper list"});
+type_of(_, _) -> throw({unfit, "has a term that only Erlang knows"}).
 
 -spec type_of_all([term()], #field{}) -> type().
 type_of_all(Terms, Field) ->
@@ -340,6 +427,19 @@ type_of_all(Terms, Field) ->
 int_type(Min, Max) when Min >= 0, Max < 1 bsl 128; Min >= -1 bsl 127, Max < 1 bsl 127 -> {int, Min, Max};
 int_type(_, _) -> throw({unfit, "needs integers of more than 128 bits"}).
 
+-spec is_utf8(term()) -> boolean().
+is_utf8(Term) -> is_binary(Term) andalso unicode:characters_to_binary(Term) =:= Term.
+
+-spec is_text(maybe_improper_list(), text_lists()) -> boolean().
+is_text(List, TextLists) when List =:= []; TextLists =:= none -> false;
+is_text(List, printable) -> io_lib:printable_unicode_list(List);
+is_text(List, utf8) -> has_only_integers_below(256, List) andalso is_utf8(list_to_binary(List));
+is_text(List, code_points) -> has_only_integers_below(16#110000, List) andalso is_binary(unicode:characters_to_binary(List)).
+
+-spec has_only_integers_below(pos_integer(), term()) -> boolean().
+has_only_integers_below(Limit, [Item | Rest]) when is_integer(Item), Item >= 0, Item < Limit -> has_only_integers_below(Limit, Rest);
+has_only_integers_below(_, Rest) -> Rest =:= [].
+
 %% The type that holds the values of both types. Each pair stands once, with the lesser term first.
 -spec join(type(), type(), Strict :: boolean()) -> type().
 join(Type, Other, _) when Other =:= Type; Other =:= none -> Type;
@@ -347,31 +447,62 @@ join(none, Type, _) -> Type;
 join(One, Other, Strict) when element(1, One) =:= optional; element(1, Other) =:= optional ->
     {optional, join(required(One), required(Other), Strict)};
 join(One, Other, Strict) when One > Other -> join(Other, One, Strict);
-join(bool, {text, [atom]} = Atoms, _) -> Atoms;
-join(bool, {text, _} = Text, false) -> join({text, [atom]}, Text, false);
+join(bool, {text, _} = Text, Strict) -> join({text, [atom, bool]}, Text, Strict);
 join(bytes, {text, [binary]}, _) -> bytes;
-join(float, {int, Min, Max}, false) when Min >= -1 bsl 53, Max =< 1 bsl 53 -> float;
+join(float, number, _) -> number;
+join(Float, {int, Min, Max}, false) when (Float =:= float orelse Float =:= number), Min >= -1 bsl 53, Max =< 1 bsl 53 -> number;
 join({int, Min, Max}, {int, _, OtherMax}, _) -> int_type(Min, max(Max, OtherMax));
 join({list, none}, {text, _} = Text, Strict) -> join({text, [chars]}, Text, Strict);
 join({list, Item}, {text, [chars]}, Strict) -> {list, join(Item, {int, 0, 16#10ffff}, Strict)};
 join({list, One}, {list, Other}, Strict) -> {list, join(One, Other, Strict)};
-join({text, One}, {text, Other}, false) -> {text, lists:umerge(One, Other)};
-join({text, _}, {text, _}, true) -> throw({unfit, "mixes atoms, binaries or strings, so two records could become equal"});
+join({text, One}, {text, Other}, Strict) ->
+    Kinds = lists:umerge(One, Other),
+    Strict andalso length(Kinds -- [bool]) > 1 andalso throw({unfit, "mixes atoms, binaries or strings, so two records could become equal"}),
+    {text, Kinds};
 join({tuple, One}, {tuple, Other}, Strict) when length(One) =:= length(Other) ->
     {tuple, [join(Left, Right, Strict) || {Left, Right} <- lists:zip(One, Other)]};
 join({map, Key, Value}, {map, OtherKey, OtherValue}, Strict) -> {map, join(Key, OtherKey, true), join(Value, OtherValue, Strict)};
-join(One, Other, _) -> throw({unfit, ["makes the field mix ", type_name(logical, One), " with ", type_name(logical, Other)]}).
+join(One, Other, _) -> throw({unfit, ["mixes ", type_name(logical, One), " with ", type_name(logical, Other)]}).
 
 -spec required(type()) -> type().
 required({optional, Type}) -> Type;
 required(Type) -> Type.
 
+%% The type and all types inside it.
+-spec parts(type()) -> [type()].
+parts(Type) -> [Type | lists:flatmap(fun parts/1, inner_types(Type))].
+
+-spec inner_types(type()) -> [type()].
+inner_types({tuple, Types}) -> Types;
+inner_types({map, Key, Value}) -> [Key, Value];
+inner_types({Kind, Type}) when Kind =:= optional; Kind =:= list -> [Type];
+inner_types(_) -> [].
+
+%% The store's limits: a type nests 16 levels deep, and each of its parts 8 levels as it is stored.
+-spec is_shallow(type()) -> boolean().
+is_shallow(Type) -> depth(Type) =< 16 andalso lists:all(fun(Part) -> stored_depth(Part) =< 8 end, parts(Type)).
+
+-spec depth(type()) -> pos_integer().
+depth(Type) -> 1 + lists:max([0 | lists:map(fun depth/1, inner_types(Type))]).
+
+-spec stored_depth(type()) -> pos_integer().
+stored_depth({map, {int, _, _}, _}) -> 2;
+stored_depth({map, _, Value}) -> 1 + stored_depth(Value);
+stored_depth({Kind, Type}) when Kind =:= optional; Kind =:= list -> 1 + stored_depth(Type);
+stored_depth(_) -> 1.
+
+%% The names of types
+
 %% A definition names each type twice: as its values are stored, and by their meaning.
 -spec type_name(stored | logical | rust, type()) -> text().
 type_name(Form, {text, _}) -> type_name(Form, none);
 type_name(Form, term) -> type_name(Form, bytes);
+type_name(Form, json_text) -> type_name(Form, none);
+type_name(stored, json) -> "string";
+type_name(logical, json) -> "json";
+type_name(rust, json) -> "serde_json::Value";
 type_name(_, bool) -> "bool";
-type_name(_, float) -> "f64";
+type_name(_, Type) when Type =:= float; Type =:= number -> "f64";
 type_name(_, {int, Min, Max}) when Min >= -1 bsl 63, Max < 1 bsl 63 -> "i64";
 type_name(_, {int, Min, Max}) when Min >= 0, Max < 1 bsl 64 -> "u64";
 type_name(stored, Type) when element(1, Type) =:= int; element(1, Type) =:= tuple -> "bytes";
@@ -390,21 +521,146 @@ type_name(Form, {list, Type}) -> ["list<", type_name(Form, Type), ">"];
 type_name(Form, {tuple, Types}) -> ["tuple<", lists:join(",", [type_name(Form, Type) || Type <- Types]), ">"];
 type_name(Form, {map, Key, Value}) -> ["map<", [[type_name(Form, Key), ","] || {int, _, _} <- [Key]], type_name(Form, Value), ">"].
 
-%% Definitions
+%% The least type with this logical name. A value that does not fit the name changes the name.
+-spec parsed_type(string()) -> {ok, type()} | error.
+parsed_type("json") -> {ok, json};
+parsed_type(Text) ->
+    try leading_type(Text) of
+        {Type, ""} -> case is_shallow(Type) of true -> {ok, Type}; false -> error end;
+        _ -> error
+    catch no_type -> error
+    end.
+
+-spec leading_type(string()) -> {type(), Rest :: string()}.
+leading_type(Text) ->
+    {Word, AfterWord} = lists:splitwith(fun(Character) -> not lists:member(Character, "<>,?") end, Text),
+    {Parts, Rest} = case AfterWord of "<" ++ Inner -> leading_types(Inner); _ -> {[], AfterWord} end,
+    Type = named_type(Word, Parts),
+    case Rest of "?" ++ AfterMark -> {{optional, Type}, AfterMark}; _ -> {Type, Rest} end.
+
+-spec leading_types(string()) -> {[type()], Rest :: string()}.
+leading_types(Text) ->
+    case leading_type(Text) of
+        {Type, ">" ++ Rest} -> {[Type], Rest};
+        {Type, "," ++ More} -> {Types, Rest} = leading_types(More), {[Type | Types], Rest};
+        _ -> throw(no_type)
+    end.
+
+-spec named_type(string(), [type()]) -> type().
+named_type("bool", []) -> bool;
+named_type("f64", []) -> float;
+named_type("bytes", []) -> bytes;
+named_type("string", []) -> {text, []};
+named_type("i64", []) -> {int, 0, 0};
+named_type("u64", []) -> {int, 1 bsl 63, 1 bsl 63};
+named_type("i128", []) -> {int, -1, 1 bsl 64};
+named_type("u128", []) -> {int, 1 bsl 127, 1 bsl 127};
+named_type("list", [Item]) -> {list, Item};
+named_type("map", [Value]) -> {map, {text, []}, Value};
+named_type("map", [{int, _, _} = Key, Value]) -> {map, Key, Value};
+named_type("tuple", [_ | _] = Items) when length(Items) =< ?TUPLE_SIZE_MAX -> {tuple, Items};
+named_type(_, _) -> throw(no_type).
+
+%% What the records show about their table
+
+%% JSON takes up to three levels for each level of a term, and `serde_json' reads 128 levels.
+-define(TERM_DEPTH_MAX, 32).
+
+-spec infer(tuple(), pos_integer(), tables()) -> tables().
+infer(Record, Position, Tables) ->
+    #table{name = Name, def = Def, fields = Fields} = Table = map_get(element(1, Record), Tables),
+    Key = element(2, Record),
+
+    Tables#{Name := case tuple_size(Record) =:= length(setting(attributes, Def)) + 1 of
+        false -> Table#table{misshapen_key = [Key]};
+        true -> Table#table{fields = [widened(Field, Record) || Field <- Fields], records = Table#table.records + 1,
+                            last_position = Position, last_key = [Key],
+                            has_repeated_key = Table#table.has_repeated_key orelse Table#table.last_key =:= [Key]}
+    end}.
+
+-spec widened(#field{}, tuple()) -> #field{}.
+widened(#field{type = term} = Field, _) -> Field;
+widened(#field{place = Place, signs = Signs} = Before, Record) ->
+    Term = element(Place, Record),
+    Field = Before#field{signs = signs(Term, 1, Before, Signs)},
+
+    try Field#field{type = type_with(Term, Field)}
+    catch {unfit, Why} -> Field#field{type = json, misfit = text("with the key ~0tP it ~ts", [element(2, Record), 12, Why])}
+    end.
+
+-spec type_with(term(), #field{}) -> type().
+type_with(_, #field{type = json}) -> json;
+type_with(Term, #field{type = Type, chosen = Chosen, strict = Strict} = Field) ->
+    case join(Type, type_of(Term, Field), Strict) of
+        Type -> Type;
+        Wider ->
+            is_shallow(Wider) orelse throw({unfit, "nests too deeply for a type"}),
+            Chosen =:= false orelse string:equal(type_name(logical, Wider), Chosen) orelse throw({unfit, ["needs ", type_name(logical, Wider)]}),
+            Wider
+    end.
+
+-spec signs(term(), Depth :: pos_integer(), #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+signs(Term, Depth, Field, Signs) when Depth > ?TERM_DEPTH_MAX -> signs(Term, 1, Field, Signs#{deep => true});
+signs(Missing, _, #field{missing = Missing}, Signs) -> Signs;
+signs(Word, _, _, Signs) when Word =:= nil; Word =:= null; Word =:= undefined -> Signs#{{missing_word, Word} => true};
+signs(Term, _, _, Signs) when is_atom(Term); is_number(Term); Term =:= [] -> Signs;
+signs(Bytes, _, _, Signs) when is_binary(Bytes) -> with_sign(control_bytes, has_control_byte(Bytes), Signs);
+signs(Tuple, Depth, Field, Signs) when is_tuple(Tuple) -> signs_of_items(tuple_to_list(Tuple), Depth + 1, Field, Signs);
+signs(Map, Depth, Field, Signs) when is_map(Map) -> signs_of_items(maps:keys(Map) ++ maps:values(Map), Depth + 1, Field, Signs);
+signs(List, Depth, #field{text_lists = TextLists} = Field, Signs) when is_list(List) ->
+    MayBeUtf8 = TextLists =/= none andalso TextLists =/= utf8 andalso looks_like_utf8(List),
+    case is_text(List, TextLists) of
+        true -> with_sign(utf8_list, MayBeUtf8, Signs#{chars => true});
+        false -> signs_of_items(List, Depth + 1, Field, with_sign(utf8_list, MayBeUtf8, Signs))
+    end;
+signs(_, _, _, Signs) -> Signs#{opaque => true}.
+
+-spec signs_of_items(term(), Depth :: pos_integer(), #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+signs_of_items([], _, _, Signs) -> Signs;
+signs_of_items([Item | Rest], Depth, Field, Signs) -> signs_of_items(Rest, Depth, Field, signs(Item, Depth, Field, Signs));
+signs_of_items(ImproperTail, Depth, Field, Signs) -> signs(ImproperTail, Depth, Field, Signs).
+
+-spec with_sign(sign(), boolean(), Signs) -> Signs when Signs :: #{sign() => true}.
+with_sign(Sign, true, Signs) -> Signs#{Sign => true};
+with_sign(_, false, Signs) -> Signs.
+
+-spec has_control_byte(binary()) -> boolean().
+has_control_byte(<<Byte, Rest/binary>>) when Byte >= 32; Byte =:= $\t; Byte =:= $\n; Byte =:= $\r -> has_control_byte(Rest);
+has_control_byte(Rest) -> Rest =/= <<>>.
+
+-spec looks_like_utf8(maybe_improper_list()) -> boolean().
+looks_like_utf8(List) ->
+    not has_only_integers_below(128, List) andalso is_text(List, utf8)
+        andalso io_lib:printable_unicode_list(unicode:characters_to_list(list_to_binary(List))).
+
+%% What needs the user's choice before the table can be written.
+-spec unfit_records(#table{}) -> [text()].
+unfit_records(#table{name = Table, fields = Fields, misshapen_key = Misshapen}) ->
+    [text("table ~tp, key ~0tP: the record does not have the table's attributes; finish the table's transformation first",
+          [Table, Key, 20]) || Key <- Misshapen]
+        ++ [text("table ~tp: field ~tp does not fit ~s, because ~ts; give another type, or leave out --type", [Table, Name, Chosen, Why])
+            || #field{name = Name, chosen = [_ | _] = Chosen, misfit = [_ | _] = Why} <- Fields].
+
+%% The definition of a table
 
 -spec with_columns(#table{}) -> #table{}.
-with_columns(#table{name = Name, def = Def, fields = Fields} = Table) ->
-    Table#table{columns = lists:flatmap(fun(#field{name = Field, place = Place, type = Type, missing = Missing}) ->
-        Whole = #column{name = valid_name(Field, ""), path = [Place], type = Type, missing = Missing},
-        Parts = elements(Whole),
-        PartsMax = if Place =:= 2 -> 8; true -> 4 end,
-        case {lists:member(Place, [2 | index_places(Def)]), length(Parts) =< PartsMax andalso lists:all(fun has_order/1, Parts)} of
-            {true, true} -> Parts;
-            {true, false} when Place =:= 2 ->
-                refuse("table ~tp: a key cannot be of type ~s; give --as-bytes ~ts", [Name, type_name(logical, Type), field_name(Name, Field)]);
-            _ -> [Whole]
-        end
-    end, Fields)}.
+with_columns(#table{def = Def, fields = Fields} = Table) ->
+    Columns = lists:flatmap(fun(Field) -> columns(Field, Def) end, Fields),
+    Names = distinct([{Name, length(Path) =:= 1} || #column{name = Name, path = Path} <- Columns]),
+    Table#table{columns = [Column#column{name = Name} || {Column, Name} <- lists:zip(Columns, Names)]}.
+
+%% A key and an index need values with an order. Text has an order, and JSON has none.
+-spec columns(#field{}, def()) -> [#column{}].
+columns(#field{new_name = Name, place = Place, type = Type, signs = Signs} = Field, Def) ->
+    Whole = #column{name = Name, path = [Place], type = Type, field = Field},
+    Parts = elements(Whole),
+    NeedsOrder = lists:member(Place, [2 | index_places(Def)]),
+    HasOrder = length(Parts) =< (if Place =:= 2 -> 8; true -> 4 end) andalso lists:all(fun has_order/1, Parts),
+
+    if NeedsOrder, HasOrder -> Parts;
+       Place =:= 2; Type =:= json, NeedsOrder; Type =:= json, is_map_key(deep, Signs) -> [Whole#column{type = json_text}];
+       true -> [Whole]
+    end.
 
 -spec elements(#column{}) -> [#column{}].
 elements(#column{name = Name, path = Path, type = {tuple, Types}} = Column) ->
@@ -413,9 +669,10 @@ elements(#column{name = Name, path = Path, type = {tuple, Types}} = Column) ->
 elements(Column) -> [Column].
 
 -spec has_order(#column{}) -> boolean().
+has_order(#column{type = json}) -> false;
 has_order(#column{type = Type}) -> is_atom(required(Type)) orelse lists:member(element(1, required(Type)), [int, text]).
 
--spec index_places(proplists:proplist()) -> [term()].
+-spec index_places(def()) -> [term()].
 index_places(Def) -> [case Index of {Place, _Kind} -> Place; Place -> Place end || Index <- setting(index, Def)].
 
 -spec ordered_columns(term(), #table{}) -> [binary()].
@@ -424,20 +681,20 @@ ordered_columns(Place, #table{columns = Columns}) ->
 
 -spec indexes(#table{}) -> [{binary(), [binary()]}].
 indexes(#table{def = Def, fields = Fields} = Table) ->
-    [{valid_name(Name, ""), Columns} || #field{name = Name, place = Place} <- Fields, lists:member(Place, index_places(Def)),
-                                        [_ | _] = Columns <- [ordered_columns(Place, Table)]].
+    [{Name, Columns} || #field{new_name = Name, place = Place} <- Fields, lists:member(Place, index_places(Def)),
+                        [_ | _] = Columns <- [ordered_columns(Place, Table)]].
 
--spec kind(proplists:proplist()) -> string().
+-spec kind(def()) -> string().
 kind(Def) -> case setting(type, Def) of ordered_set -> "ordered-set"; bag -> "bag"; _ -> "set" end.
 
 %% A table in none of Mnesia's own modes has a storage backend.
--spec copy_mode(proplists:proplist()) -> string().
+-spec copy_mode(def()) -> string().
 copy_mode(Def) ->
     Modes = [{disc_copies, "disc"}, {disc_only_copies, "disc-only"}, {ram_copies, "ram"}],
     hd([Mode || {Key, Mode} <- Modes, setting(Key, Def) =/= []] ++ ["disc-only"]).
 
 -spec definition(#table{}) -> text().
-definition(#table{name = Name, def = Def, columns = Columns} = Table) ->
+definition(#table{new_name = Name, def = Def, columns = Columns} = Table) ->
     [Stored, Logical] = [array([object([{"name", string(Column)}, {"type", string(type_name(Form, Type))}])
                                 || #column{name = Column, type = Type} <- Columns]) || Form <- [stored, logical]],
     Indexes = [object([{"name", string(Index)}, {"unique", "false"},
@@ -445,91 +702,89 @@ definition(#table{name = Name, def = Def, columns = Columns} = Table) ->
                || {Index, Over} <- indexes(Table)],
     Options = [{"owned", "false"}, {"local_content", "false"}, {"load_order", "0"},
                {"read_only", atom_to_list(setting(access_mode, Def) =:= read_only)}],
-    object([{"name", string(valid_name(Name, ".-"))}, {"kind", string(kind(Def))}, {"copy", string(copy_mode(Def))},
+    object([{"name", string(Name)}, {"kind", string(kind(Def))}, {"copy", string(copy_mode(Def))},
             {"shape", object([{"version", "1"}, {"fields", Stored}])},
             {"key", array(lists:map(fun string/1, ordered_columns(2, Table)))},
             {"indexes", array(Indexes)}, {"options", object(Options)},
             {"layout", object([{"version", "1"}, {"oldest", "1"}, {"fields", Logical}])}]).
 
--spec report(#table{}) -> ok.
-report(#table{name = Name, def = Def, columns = Columns, records = Records} = Table) ->
-    Warnings = ["it has no records, so its fields become strings" || Records =:= 0]
-        ++ ["a ram table is empty or outdated, except in a backup with ram_overrides_dump" || copy_mode(Def) =:= "ram"]
-        ++ ["its local content becomes a replicated table" || setting(local_content, Def) =:= true]
-        ++ [io_lib:format("the index at position ~tp is left out", [Place]) || Place <- index_places(Def), ordered_columns(Place, Table) =:= []]
-        ++ [["field ", Column, Doubt] || #column{name = Column, type = Type} <- Columns, Doubt <- lists:usort(doubts(Type))],
-    say("table ~tp: ~b records", [Name, Records]),
-    [say("warning: table ~tp: ~ts", [Name, Warning]) || Warning <- Warnings],
+-spec setting(atom(), def()) -> term().
+setting(Key, Def) -> proplists:get_value(Key, Def, []).
 
-    io:format("#[derive(Record, Serialize, Deserialize)]\n#[record(table = \"~s\", kind = \"~s\", copy = \"~s\"~s)]\n",
-              [valid_name(Name, ".-"), kind(Def), copy_mode(Def), [", read_only" || setting(access_mode, Def) =:= read_only]]),
-    [io:format("#[record(index(name = \"~s\", fields(~s)))]\n", [Index, lists:join(", ", Over)]) || {Index, Over} <- indexes(Table), Over =/= [Index]],
-    io:format("struct ~s {\n~s}\n\n", [[string:titlecase(Word) || Word <- string:lexemes(valid_name(Name, ""), "_")],
-                                       [rust_field(Column, Table) || Column <- Columns]]).
+%% Writing the dump
 
--spec doubts(type()) -> [string()].
-doubts({text, Kinds}) ->
-    [" has lists that are taken for text; if they are numbers, such as ids or bytes of UTF-8, give --as-list" || lists:member(chars, Kinds)]
-        ++ [" mixes atoms, binaries or strings, which all become text; for nil, give --missing nil" || length(Kinds) > 1];
-doubts({tuple, Types}) -> lists:flatmap(fun doubts/1, Types);
-doubts({map, Key, Value}) -> doubts(Key) ++ doubts(Value);
-doubts({_, Type}) -> doubts(Type);
-doubts(_) -> [].
+%% A dump has its records in the order of its definitions. In a backup, other tables may lie between the fragments of a table,
+%% so each merged table takes a pass of its own through the backup.
+-spec passes([#table{}]) -> [[#table{}]].
+passes(Tables) ->
+    {Plain, Merged} = lists:partition(fun(#table{sources = Sources}) -> map_size(Sources) =:= 1 end, Tables),
+    [lists:keysort(#table.last_position, Plain) | [[Table] || Table <- Merged]].
 
--spec rust_field(#column{}, #table{}) -> text().
-rust_field(#column{name = Name, path = [Place | _], type = Type}, Table) ->
-    [["    #[key]\n" || Place =:= 2], ["    #[index]\n" || lists:member({Name, [Name]}, indexes(Table))],
-     "    ", ["r#" || lists:member(binary_to_list(Name), string:lexemes(?RUST_KEYWORDS, " "))], Name, ": ", type_name(rust, Type), ",\n"].
-
-%% Writing
-
--spec write_dump(string(), string(), tables(), [#table{}]) -> non_neg_integer().
-write_dump(Path, Backup, Tables, Ordered) ->
+-spec write_dump(string(), string(), [[#table{}]]) -> non_neg_integer().
+write_dump(Path, Backup, Passes) ->
     File = must(file:open(Path, [write, raw, delayed_write]), Path),
     must(file:change_mode(Path, 8#600), Path),
     write_line(File, "dump", object([{"format", "2"}, {"cluster", string("mnesia")}, {"node", string("mnesia@export")}, {"log_index", "0"},
                                      {"created_unix_ms", integer_to_list(os:system_time(millisecond))},
                                      {"written_by", string("mnesia-export")}])),
-    [write_line(File, "table", definition(Table)) || Table <- Ordered],
+    [write_line(File, "table", definition(Table)) || Table <- lists:append(Passes)],
 
-    Names = maps:map(fun(Name, _) -> string(valid_name(Name, ".-")) end, Tables),
-    %% The records of a bag's key follow each other. Only a skipped field can make some of these records equal.
-    {Count, _} = fold_records(Backup, Tables, fun(Record, _, {Written, LastKey}) ->
-        Key = {Name, _} = {element(1, Record), element(2, Record)},
-        #table{columns = Columns, fields = Fields} = map_get(Name, Tables),
-        Json = iolist_to_binary(object([{Column#column.name, column_json(Column, Record)} || Column <- Columns])),
-        case maps:get(Key, LastKey, #{}) of
-            #{Json := _} -> {Written, LastKey};
-            Seen ->
-                write_line(File, "record", array([map_get(Name, Names), Json])),
-                SkipsField = length(Fields) < tuple_size(Record) - 1,
-                {Written + 1, if SkipsField -> #{Key => Seen#{Json => true}}; true -> #{} end}
-        end
-    end, {0, #{}}),
+    Count = lists:sum([write_records(File, Backup, Tables) || Tables <- Passes]),
 
     write_line(File, "end", object([{"records", integer_to_list(Count)}])),
     must(file:sync(File), Path),
     must(file:close(File), Path),
     Count.
 
+-spec write_records(file:io_device(), string(), [#table{}]) -> non_neg_integer().
+write_records(File, Backup, Tables) ->
+    ByName = maps:from_list([{Table#table.name, Table} || Table <- Tables]),
+
+    %% The records of a bag's key follow each other. Only a skipped field can make some of these records equal.
+    {Count, _} = fold_records(Backup, Tables, fun(Record, _, {Written, LastKey}) ->
+        Key = {Name, _} = {element(1, Record), element(2, Record)},
+        #table{new_name = NewName, columns = Columns, fields = Fields} = map_get(Name, ByName),
+        Json = iolist_to_binary(object([{Column#column.name, column_json(Column, Record)} || Column <- Columns])),
+        case maps:get(Key, LastKey, #{}) of
+            #{Json := _} -> {Written, LastKey};
+            Seen ->
+                write_line(File, "record", array([[$", NewName, $"], Json])),
+                SkipsField = length(Fields) < tuple_size(Record) - 1,
+                {Written + 1, if SkipsField -> #{Key => Seen#{Json => true}}; true -> #{} end}
+        end
+    end, {0, #{}}),
+    Count.
+
 -spec write_line(file:io_device(), string(), text()) -> ok.
 write_line(File, Kind, Json) -> must(file:write(File, [object([{Kind, Json}]), "\n"]), "the output").
 
 -spec column_json(#column{}, tuple()) -> text().
-column_json(#column{path = Path, type = Type, missing = Missing}, Record) -> json(Type, lists:foldl(fun erlang:element/2, Record, Path), Missing).
+column_json(#column{path = Path, type = Type, field = Field}, Record) -> json(Type, lists:foldl(fun erlang:element/2, Record, Path), Field).
 
--spec json(type(), term(), Missing :: atom()) -> text().
-json({optional, _}, Missing, Missing) -> "null";
-json({optional, Type}, Term, Missing) -> json(Type, Term, Missing);
-json(term, Term, Missing) -> json(bytes, term_to_binary(Term, [deterministic, {minor_version, 2}]), Missing);
-json(bytes, Bytes, _) -> [$", base64:encode(Bytes), $"];
+-spec json(type(), term(), #field{}) -> text().
+json({optional, _}, Missing, #field{missing = Missing}) -> "null";
+json({optional, Type}, Term, Field) -> json(Type, Term, Field);
+json(json, Term, Field) -> json_form(Term, Field);
+json(json_text, Term, Field) -> canonical_string(iolist_to_binary(json_form(Term, Field)));
+json(term, Term, _) -> base64(external_form(Term));
+json(bytes, Bytes, _) -> base64(Bytes);
 json(bool, Truth, _) -> atom_to_binary(Truth);
-json(float, Number, _) -> float_to_binary(float(Number), [short]);
-json({text, _}, Text, _) -> string(Text);
+json(Type, Number, _) when Type =:= float; Type =:= number -> float_to_binary(float(Number), [short]);
+json({text, _}, Text, Field) -> string(text_of(Text, Field));
 json({int, _, _} = Type, Number, _) -> case type_name(stored, Type) of "bytes" -> string(Number); _ -> integer_to_binary(Number) end;
-json({list, Type}, Items, Missing) -> array([json(Type, Item, Missing) || Item <- Items]);
-json({tuple, Types}, Tuple, Missing) -> array([json(Type, Item, Missing) || {Type, Item} <- lists:zip(Types, tuple_to_list(Tuple))]);
-json({map, _, Type}, Map, Missing) -> object([{escaped(Key), json(Type, Value, Missing)} || {Key, Value} <- maps:to_list(Map)]).
+json({list, Type}, Items, Field) -> array([json(Type, Item, Field) || Item <- Items]);
+json({tuple, Types}, Tuple, Field) -> array([json(Type, Item, Field) || {Type, Item} <- lists:zip(Types, tuple_to_list(Tuple))]);
+json({map, _, Type}, Map, Field) -> object([{escaped(text_of(Key, Field)), json(Type, Value, Field)} || {Key, Value} <- maps:to_list(Map)]).
+
+-spec text_of(atom() | integer() | text(), #field{}) -> atom() | integer() | text().
+text_of(Bytes, #field{text_lists = utf8}) when is_list(Bytes) -> list_to_binary(Bytes);
+text_of(Text, _) -> Text.
+
+-spec external_form(term()) -> binary().
+external_form(Term) -> term_to_binary(Term, [deterministic, {minor_version, 2}]).
+
+-spec base64(binary()) -> iolist().
+base64(Bytes) -> [$", base64:encode(Bytes), $"].
 
 -spec object([{text(), text()}]) -> text().
 object(Members) -> ["{", lists:join(",", [[$", Name, "\":", Value] || {Name, Value} <- Members]), "}"].
@@ -547,21 +802,293 @@ escaped(Text) ->
     [if Byte < 32; Byte =:= $"; Byte =:= $\\ -> ["\\u00", binary:encode_hex(<<Byte>>)]; true -> Byte end
      || <<Byte>> <= unicode:characters_to_binary(Text)].
 
-%% Names and messages
+%% The JSON form of any term, as canonical text. Persistent: programs write this text to look up a key, so never change it.
+
+-spec json_form(term(), #field{}) -> iodata().
+json_form(Missing, #field{missing = Missing}) -> "null";
+json_form(Truth, _) when is_boolean(Truth) -> atom_to_binary(Truth);
+json_form(Atom, _) when is_atom(Atom) -> tagged("$atom", canonical_string(atom_to_binary(Atom)));
+json_form(Number, _) when is_integer(Number), Number >= -1 bsl 63, Number < 1 bsl 64 -> integer_to_binary(Number);
+json_form(Number, _) when is_integer(Number) -> tagged("$integer", string(Number));
+json_form(Number, _) when is_float(Number) -> canonical_float(float_to_list(Number, [short]));
+json_form(Bytes, _) when is_binary(Bytes) ->
+    case is_utf8(Bytes) of true -> canonical_string(Bytes); false -> tagged("$bytes", base64(Bytes)) end;
+json_form(List, #field{text_lists = TextLists} = Field) when length(List) >= 0 ->
+    case {is_text(List, TextLists), TextLists} of
+        {true, utf8} -> tagged("$utf8", canonical_string(list_to_binary(List)));
+        {true, _} -> tagged("$chars", canonical_string(unicode:characters_to_binary(List)));
+        {false, _} -> array(json_forms(List, Field))
+    end;
+json_form(Improper, Field) when is_list(Improper) -> tagged("$improper", array(json_forms(Improper, Field)));
+json_form(Tuple, Field) when is_tuple(Tuple) -> tagged("$tuple", array(json_forms(tuple_to_list(Tuple), Field)));
+json_form(Map, Field) when is_map(Map) -> map_form(maps:to_list(Map), Field);
+json_form(Opaque, _) ->
+    Tag = if is_pid(Opaque) -> "$pid"; is_port(Opaque) -> "$port"; is_reference(Opaque) -> "$reference";
+             is_function(Opaque) -> "$function"; is_bitstring(Opaque) -> "$bits"
+          end,
+    tagged(Tag, base64(external_form(Opaque))).
+
+-spec json_forms(term(), #field{}) -> [iodata()].
+json_forms([], _) -> [];
+json_forms([Item | Rest], Field) -> [json_form(Item, Field) | json_forms(Rest, Field)];
+json_forms(ImproperTail, Field) -> [json_form(ImproperTail, Field)].
+
+-spec map_form([{term(), term()}], #field{}) -> iodata().
+map_form(Pairs, Field) ->
+    Members = fun(NameOf) -> canonical_object([{NameOf(Key), json_form(Value, Field)} || {Key, Value} <- Pairs]) end,
+
+    case lists:usort([key_kind(Key) || {Key, _} <- Pairs]) of
+        Kinds when Kinds =:= []; Kinds =:= [atom] -> Members(fun erlang:atom_to_binary/1);
+        [binary] -> tagged("$map", Members(fun(Key) -> Key end));
+        _ ->
+            Sorted = lists:keysort(1, [{iolist_to_binary(json_form(Key, Field)), json_form(Value, Field)} || {Key, Value} <- Pairs]),
+            tagged("$pairs", array([array([Key, Value]) || {Key, Value} <- Sorted]))
+    end.
+
+%% Only a tag may begin with `$'.
+-spec key_kind(term()) -> atom | binary | other.
+key_kind(<<"$", _/binary>>) -> other;
+key_kind(Key) when is_atom(Key) -> case key_kind(atom_to_binary(Key)) of binary -> atom; _ -> other end;
+key_kind(Key) -> case is_utf8(Key) of true -> binary; false -> other end.
+
+-spec tagged(string(), iodata()) -> iolist().
+tagged(Tag, Json) -> ["{\"", Tag, "\":", Json, "}"].
+
+-spec canonical_object([{binary(), iodata()}]) -> iolist().
+canonical_object(Members) ->
+    ["{", lists:join(",", [[canonical_string(Name), ":", Value] || {Name, Value} <- lists:keysort(1, Members)]), "}"].
+
+%% With the escapes of `serde_json'.
+-spec canonical_string(binary()) -> iolist().
+canonical_string(Text) -> [$", << <<(canonical_byte(Byte))/binary>> || <<Byte>> <= Text >>, $"].
+
+-spec canonical_byte(byte()) -> binary().
+canonical_byte(Byte) when Byte =:= $"; Byte =:= $\\ -> <<$\\, Byte>>;
+canonical_byte(Byte) when Byte >= 32 -> <<Byte>>;
+canonical_byte($\b) -> <<"\\b">>;
+canonical_byte($\t) -> <<"\\t">>;
+canonical_byte($\n) -> <<"\\n">>;
+canonical_byte($\f) -> <<"\\f">>;
+canonical_byte($\r) -> <<"\\r">>;
+canonical_byte(Byte) -> <<"\\u00", (string:lowercase(binary:encode_hex(<<Byte>>)))/binary>>.
+
+%% Erlang and Rust find the same shortest digits, but Erlang writes 1000.0 as 1.0e3.
+-spec canonical_float(string()) -> iodata().
+canonical_float("-" ++ Positive) -> [$-, canonical_float(Positive)];
+canonical_float("0.0") -> "0.0";
+canonical_float(Shortest) ->
+    [Whole, Fraction | Exponent] = string:lexemes(Shortest, ".e"),
+    Significant = string:trim(Whole ++ Fraction, leading, "0"),
+    DigitsBeforePoint = length(Significant) - length(Fraction) + lists:sum([list_to_integer(Power) || Power <- Exponent]),
+    with_point(string:trim(Significant, trailing, "0"), DigitsBeforePoint).
+
+-spec with_point(string(), DigitsBeforePoint :: integer()) -> iolist().
+with_point([First | Rest], Before) when Before > 16; Before < -4 -> [First, [[$. | Rest] || Rest =/= ""], $e, integer_to_list(Before - 1)];
+with_point(Digits, Before) when Before =< 0 -> ["0.", lists:duplicate(-Before, $0), Digits];
+with_point(Digits, Before) when Before >= length(Digits) -> [Digits, lists:duplicate(Before - length(Digits), $0), ".0"];
+with_point(Digits, Before) -> {Whole, Fraction} = lists:split(Before, Digits), [Whole, $., Fraction].
+
+%% The warnings of each guess, and of each difference from Mnesia
+
+-spec report(#table{}, schema(), origin()) -> ok.
+report(#table{name = Name, records = Records} = Table, Schema, Origin) ->
+    Warnings = source_warnings(Table, Origin) ++ fragment_warnings(Table, Schema) ++ order_warnings(Table)
+        ++ index_warnings(Table) ++ name_warnings(Table) ++ type_warnings(Table),
+
+    say("table ~tp: ~b records", [Name, Records]),
+    lists:foreach(fun(Warning) -> say("warning: table ~tp: ~ts", [Name, Warning]) end, Warnings).
+
+-spec source_warnings(#table{}, origin()) -> [text()].
+source_warnings(#table{def = Def, sources = Sources}, Origin) ->
+    [["the source held it only in ram, and a ram table is empty or outdated, except in ", ?GUIDES_BACKUP]
+     || lists:any(fun(Source) -> may_come_from_ram(Source, Origin) end, maps:values(Sources))]
+        ++ ["its local content becomes a replicated table" || setting(local_content, Def) =:= true].
+
+%% A node without a copy reads its backup from any other node. A directory that lacks a disc table is refused.
+-spec may_come_from_ram(def(), origin()) -> boolean().
+may_come_from_ram(Def, directory) -> copy_mode(Def) =:= "ram";
+may_come_from_ram(Def, {backup_of, Node}) ->
+    setting(ram_copies, Def) =/= [] andalso not lists:member(Node, setting(disc_copies, Def) ++ setting(disc_only_copies, Def)).
+
+-spec fragment_warnings(#table{}, schema()) -> [text()].
+fragment_warnings(#table{name = Name, def = Def, sources = Sources}, Schema) ->
+    Base = base_table(Name, Def),
+    Fragments = length([Other || {Other, Its} <- maps:to_list(Schema), base_table(Other, Its) =:= Base]),
+
+    [text("it is only one of the ~b fragments of table ~tp; for the whole table, give --merge-fragments", [Fragments, Base])
+     || map_size(Sources) < Fragments].
+
+-spec order_warnings(#table{}) -> [text()].
+order_warnings(#table{def = Def, columns = Columns, records = Records, has_repeated_key = HasRepeatedKey}) ->
+    SortsOtherwise = [Name || #column{name = Name, path = [2 | _], type = Type} <- Columns, not sorts_as_in_erlang(Type)],
+
+    ["the records of a key lose the order of their insertion; if that order matters, first give the records a field with their position"
+     || HasRepeatedKey]
+        ++ [["the key ", Name, " sorts in another order than in Erlang; if that order matters, sort in your program, or index a field that has the order"]
+            || kind(Def) =:= "ordered-set", Records > 1, Name <- SortsOtherwise].
+
+%% The store sorts a missing value first. Erlang sorts its atom after numbers, among atoms, and before lists and binaries.
+-spec sorts_as_in_erlang(type()) -> boolean().
+sorts_as_in_erlang({optional, Type}) -> lists:member(Type, [none, bytes, {text, [binary]}, {text, [chars]}]);
+sorts_as_in_erlang(Type) -> Type =/= term andalso Type =/= json_text.
+
+-spec index_warnings(#table{}) -> [text()].
+index_warnings(#table{name = Name, def = Def, fields = Fields} = Table) ->
+    [[text("the index at position ~0tp is left out", [Place]),
+      [["; for an index on the field's JSON text, give ", type_option(Name, Field, "json")] || Field <- Fields, Field#field.place =:= Place]]
+     || Place <- index_places(Def), ordered_columns(Place, Table) =:= []].
+
+-spec name_warnings(#table{}) -> [text()].
+name_warnings(#table{name = Table, new_name = NewTable, fields = Fields}) ->
+    [["it gets the name ", NewTable] || atom_to_binary(Table) =/= NewTable]
+        ++ [text("field ~tp gets the name ~s", [Name, NewName]) || #field{name = Name, new_name = NewName} <- Fields, atom_to_binary(Name) =/= NewName].
+
+-spec type_warnings(#table{}) -> [text()].
+type_warnings(#table{name = Table, records = 0, fields = Fields}) ->
+    case [Field || #field{type = none} = Field <- Fields] of
+        [] -> [];
+        [First | _] -> [["it has no records, so its fields become strings; for each field of another type, give an option such as ",
+                         type_option(Table, First, "i64")]]
+    end;
+type_warnings(#table{name = Table, fields = Fields, columns = Columns}) ->
+    [["field ", Field#field.new_name, " ", Doubt]
+     || Field <- Fields, Doubt <- form_warnings(Table, Field, Columns) ++ guess_warnings(Table, Field) ++ term_warnings(Table, Field)].
+
+-spec form_warnings(atom(), #field{}, [#column{}]) -> [text()].
+form_warnings(Table, #field{type = Type, place = Place, misfit = Misfit} = Field, Columns) ->
+    IsText = lists:any(fun(#column{path = Path, type = Its}) -> {Path, Its} =:= {[Place], json_text} end, Columns),
+    Form = if IsText -> "the canonical text of its JSON form"; true -> "its JSON form" end,
+    Cause = if Misfit =/= false -> Misfit;
+               Type =/= json -> ["a key cannot be a ", type_name(logical, Type)];
+               true -> false
+            end,
+
+    [["arrives in ", Form, ", because ", Cause, "; to accept that form, give ", type_option(Table, Field, "json")]
+     || Cause =/= false, IsText orelse Type =:= json].
+
+%% Only an inferred type can be a wrong guess.
+-spec guess_warnings(atom(), #field{}) -> [text()].
+guess_warnings(_, #field{chosen = [_ | _]}) -> [];
+guess_warnings(Table, #field{type = Type, signs = Signs, missing = Missing, text_lists = TextLists} = Field) ->
+    Parts = parts(Type),
+    TextKinds = [Kinds || {text, Kinds} <- Parts],
+    HasText = fun(Kind) -> lists:member(Kind, lists:append(TextKinds)) end,
+    HasNumberLists = [Item || {list, {int, _, _} = Item} <- Parts] =/= [],
+    [AsList, AsJson] = [field_option("--as-list", Table, Field), type_option(Table, Field, "json")],
+
+    [["shows no type where it is always missing or empty, so it becomes ", type_name(logical, Type), "; give ",
+      type_option(Table, Field, type_name(logical, Type)), " with the right type"] || lists:member(none, Parts)]
+        ++ [["has lists that are taken for text; if they are numbers, such as ids, give ", AsList]
+            || TextLists =:= printable, HasText(chars) orelse (Type =:= json andalso is_map_key(chars, Signs))]
+        ++ [["has lists that become numbers, although some look like text; give ", AsList, ", or ", type_option(Table, Field, "string"), " for text"]
+            || HasNumberLists, is_map_key(chars, Signs), not HasText(chars)]
+        ++ [["mixes atoms, binaries or strings, which all become text; to keep them apart, give ", AsJson]
+            || lists:any(fun(Kinds) -> length(Kinds -- [bool]) > 1 end, TextKinds)]
+        ++ [["has true or false beside other text, so they become text too; to keep them, give ", AsJson] || HasText(bool)]
+        ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
+        ++ [["has binaries with control characters that are taken for text; if they are no text, give a type with bytes, such as ",
+             type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)]
+        ++ [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~p", [Word, Missing, Word, Word])
+            || {missing_word, Word} <- maps:keys(Signs)].
+
+-spec term_warnings(atom(), #field{}) -> [text()].
+term_warnings(Table, #field{signs = Signs, place = Place, type = Type} = Field) ->
+    [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)] || is_map_key(utf8_list, Signs)]
+        ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Signs)]
+        ++ [["has pids, ports, references, functions or bitstrings, which stay in Erlang's external format",
+             [["; to leave the field out, give ", field_option("--skip-field", Table, Field)] || Place > 2]] || is_map_key(opaque, Signs)].
+
+-spec field_option(string(), atom(), #field{}) -> text().
+field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].
+
+-spec type_option(atom(), #field{}, text()) -> text().
+type_option(Table, #field{name = Name}, Type) -> ["--type ", shell_word([field_name(Table, Name), "=", Type])].
+
+%% The Rust structs that read the tables
+
+-define(RUST_KEYWORDS, "abstract as async await become box break const continue do dyn else enum extern false final fn for gen if "
+    "impl in let loop macro match mod move mut override priv pub ref return static struct trait true try type typeof unsafe "
+    "unsized use virtual where while yield").
+%% Rust has no raw form of these names.
+-define(UNUSABLE_FIELD_NAMES, [<<"_">>, <<"crate">>, <<"self">>, <<"Self">>, <<"super">>]).
+%% The structs need these names themselves.
+-define(UNUSABLE_STRUCT_NAMES, [<<"Deserialize">>, <<"Option">>, <<"Record">>, <<"Self">>, <<"Serialize">>, <<"String">>, <<"Vec">>]).
+
+-spec rust_structs([#table{}]) -> text().
+rust_structs(Tables) ->
+    Names = rust_names([camel_case(Name) || #table{new_name = Name} <- Tables], ?UNUSABLE_STRUCT_NAMES, <<"Row">>),
+    [rust_struct(Table, Name) || {Table, Name} <- lists:zip(Tables, Names)].
+
+-spec camel_case(binary()) -> binary().
+camel_case(Name) ->
+    Words = [string:titlecase(Word) || Word <- string:lexemes(Name, "_.-")],
+    re:replace(Words, "^(?![A-Z])", "Table", [{return, binary}]).
+
+%% Each name becomes valid in Rust, and differs from the other names.
+-spec rust_names([binary()], Unusable :: [binary()], Suffix :: binary()) -> [binary()].
+rust_names(Names, Unusable, Suffix) ->
+    Usable = [case lists:member(Name, Unusable) of true -> {<<Name/binary, Suffix/binary>>, false}; false -> {Name, true} end || Name <- Names],
+    Keywords = string:lexemes(<<?RUST_KEYWORDS>>, " "),
+    [iolist_to_binary([["r#" || lists:member(Name, Keywords)], Name]) || Name <- distinct(Usable)].
+
+-spec rust_struct(#table{}, binary()) -> text().
+rust_struct(#table{new_name = Name, def = Def, columns = Columns} = Table, Struct) ->
+    Stored = [Column#column.name || Column <- Columns],
+    InRust = maps:from_list(lists:zip(Stored, rust_names(Stored, ?UNUSABLE_FIELD_NAMES, <<"_">>))),
+    Indexes = indexes(Table),
+
+    [text("#[derive(Record, Serialize, Deserialize)]\n#[record(table = \"~s\", kind = \"~s\", copy = \"~s\"~s)]\n",
+          [Name, kind(Def), copy_mode(Def), [", read_only" || setting(access_mode, Def) =:= read_only]]),
+     [text("#[record(index(name = \"~s\", fields(~s)))]\n", [Index, lists:join(", ", [map_get(Column, InRust) || Column <- Over])])
+      || {Index, Over} <- Indexes, Over =/= [Index]],
+     "struct ", Struct, " {\n", [rust_field(Column, map_get(Column#column.name, InRust), Indexes) || Column <- Columns], "}\n\n"].
+
+-spec rust_field(#column{}, binary(), [{binary(), [binary()]}]) -> text().
+rust_field(#column{name = Name, path = [Place | _], type = Type}, InRust, Indexes) ->
+    [["    #[key]\n" || Place =:= 2],
+     ["    #[index]\n" || lists:member({Name, [Name]}, Indexes)],
+     [["    #[serde(rename = \"", Name, "\")]\n"] || not lists:member(InRust, [Name, <<"r#", Name/binary>>])],
+     "    ", InRust, ": ", type_name(rust, Type), ",\n"].
+
+%% The names of tables and fields in the store
+
+-define(NAME_BYTES_MAX, 128).
+
+-spec valid_names([atom()], FurtherCharacters :: string()) -> [binary()].
+valid_names(Names, Further) ->
+    distinct([{Valid, Valid =:= atom_to_binary(Name)} || Name <- Names, Valid <- [valid_name(Name, Further)]]).
 
 -spec valid_name(atom(), FurtherCharacters :: string()) -> binary().
 valid_name(Name, Further) ->
     Allowed = re:replace(atom_to_binary(Name), "[^A-Za-z0-9" ++ Further ++ "]", "_", [global, unicode]),
     re:replace(Allowed, "^(?![A-Za-z_])", "_", [{return, binary}]).
 
+%% Numbers the names that would be equal, and keeps the order. The original names choose first, so that no derived name displaces them.
+-spec distinct([{binary(), IsOriginal :: boolean()}]) -> [binary()].
+distinct(Names) ->
+    ByRank = lists:sort([{not IsOriginal, Place, Name} || {Place, {Name, IsOriginal}} <- lists:enumerate(Names)]),
+    Places = lists:foldl(fun({_, Place, Name}, Taken) -> Taken#{free_name(Name, 1, Taken) => Place} end, #{}, ByRank),
+    [Name || {Name, _} <- lists:keysort(2, maps:to_list(Places))].
+
+-spec free_name(binary(), pos_integer(), #{binary() => pos_integer()}) -> binary().
+free_name(Wanted, Number, Taken) ->
+    Suffix = if Number =:= 1 -> <<>>; true -> integer_to_binary(Number) end,
+    Name = <<(string:slice(Wanted, 0, ?NAME_BYTES_MAX - byte_size(Suffix)))/binary, Suffix/binary>>,
+    case is_map_key(Name, Taken) of true -> free_name(Wanted, Number + 1, Taken); false -> Name end.
+
+%% Messages
+
 -spec field_name(atom(), atom()) -> string().
 field_name(Table, Field) -> lists:concat([Table, ".", Field]).
 
--spec has_option(string(), atom(), atom(), options()) -> boolean().
-has_option(Option, Table, Field, Options) -> lists:member({Option, field_name(Table, Field)}, Options).
-
--spec setting(atom(), proplists:proplist()) -> term().
-setting(Key, Def) -> proplists:get_value(Key, Def, []).
+%% A word that a user can copy into a command.
+-spec shell_word(text()) -> text().
+shell_word(Text) ->
+    Printable = re:replace(Text, "[[:cntrl:]\\x{80}-\\x{9f}]", "?", [global, unicode, {return, list}]),
+    case re:run(Printable, "^[A-Za-z0-9_./=@-]+$", [unicode]) of
+        nomatch -> [$', string:replace(Printable, "'", "'\\''", all), $'];
+        _ -> Printable
+    end.
 
 -spec must(term(), Subject :: string()) -> term().
 must(ok, _) -> ok;
@@ -576,7 +1103,14 @@ cause(Reason) when is_atom(Reason) -> file:format_error(Reason);
 cause(Reason) -> io_lib:format("~0tP", [Reason, 30]).
 
 -spec refuse(string(), [term()]) -> no_return().
-refuse(Format, Values) -> throw({refused, io_lib:format(Format, Values)}).
+refuse(Format, Values) -> throw({refused, [text(Format, Values)]}).
+
+-spec refuse_all([text()]) -> ok.
+refuse_all([]) -> ok;
+refuse_all(Causes) -> throw({refused, Causes}).
+
+-spec text(string(), [term()]) -> text().
+text(Format, Values) -> io_lib:format(Format, Values).
 
 -spec say(string(), [term()]) -> ok.
 say(Format, Values) -> io:format(standard_error, Format ++ "\n", Values).

@@ -1,15 +1,15 @@
 //! A database of a real Mnesia arrives whole, and the structs that the export prints read it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use tabularaft::Record;
 use tabularaft_processes::has_program;
 use tempfile::TempDir;
 
+use crate::records::mnesia::script::{escript, escript_command, outcome_of};
 use crate::records::support::{Admin, def_of, node, says};
 
 const ACCOUNTS: i64 = 2_000;
@@ -58,24 +58,6 @@ struct Route {
     owner: Vec<u8>,
 }
 
-/// The stdout and stderr of a script that succeeds, or the stderr of a script that fails.
-fn escript(dir: &Path, script: &str, words: &str) -> Result<[String; 2], String> {
-    outcome_of(&mut escript_command(dir, script, words))
-}
-
-fn escript_command(dir: &Path, script: &str, words: &str) -> Command {
-    let mut command = Command::new("escript");
-    command.arg(format!("{}/../tools/mnesia/{script}.escript", env!("CARGO_MANIFEST_DIR")));
-    command.args(words.split(' ')).current_dir(dir);
-    command
-}
-
-fn outcome_of(command: &mut Command) -> Result<[String; 2], String> {
-    let output = command.output().unwrap();
-    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    if output.status.success() { Ok([stdout, stderr]) } else { Err(stderr) }
-}
-
 fn database(accounts: i64) -> Option<TempDir> {
     let dir = has_program("escript").then(|| tempfile::tempdir().unwrap())?;
     escript(dir.path(), "sample-database", &accounts.to_string()).unwrap();
@@ -95,7 +77,7 @@ async fn assert_arrives_whole(accounts: i64) {
         let words = format!("{source} {source}.dump --as-bytes route.owner");
         let [structs, _] = escript(dir.path(), "mnesia-export", &words).unwrap();
         assert_eq!(
-            structs.trim().split("\n\n").filter(|text| include_str!("mnesia.rs").contains(text)).count(),
+            structs.trim().split("\n\n").filter(|text| include_str!("sample.rs").contains(text)).count(),
             4,
             "{structs}"
         );
@@ -176,7 +158,7 @@ fn what_cannot_arrive_whole_is_refused_and_leaves_no_file() {
     let files_before = files(dir);
 
     for (words, cause) in [
-        ("busy.bup out", "table route, key \"a/#\", field owner"),
+        ("busy.bup out --type route.owner=string", "with the key \"a/#\""),
         ("busy.bup out --skip-field route.onwer", "names no field"),
         ("busy.bup cut.bup", "is not overwritten"),
         ("cut.bup out", "cut short"),
@@ -198,4 +180,22 @@ fn what_cannot_arrive_whole_is_refused_and_leaves_no_file() {
             "wrote 2 records",
         ],
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_export_of_0_1_5_still_loads_and_the_same_options_write_the_same_lines() {
+    let Some(dir) = database(2) else { return };
+    let released = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/mnesia-export-0.1.5/sample.dump");
+
+    escript(dir.path(), "mnesia-export", "busy.bup out --skip-field route.owner").unwrap();
+    let [before, now] = [Path::new(released), &dir.path().join("out")].map(|path| {
+        let text = fs::read_to_string(path).unwrap();
+        // The first line has the time, and Mnesia chooses the order of the tables.
+        text.lines().skip(1).map(str::to_owned).collect::<BTreeSet<_>>()
+    });
+    assert_eq!(now, before);
+
+    let node = node().await;
+    Admin::of(&node).done(&["load", "--all", released]);
+    assert_eq!(node.table::<Account>().unwrap().get(2).unwrap().unwrap().city, "Łódź");
 }
