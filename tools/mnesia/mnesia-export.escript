@@ -923,7 +923,7 @@ order_warnings(#table{def = Def, columns = Columns, records = Records, has_repea
     SortsOtherwise = [Name || #column{name = Name, path = [2 | _], type = Type} <- Columns, not sorts_as_in_erlang(Type)],
 
     ["the records of a key lose the order of their insertion; if that order matters, first give the records a field with their position"
-     || HasRepeatedKey]
+     || kind(Def) =:= "bag", HasRepeatedKey]
         ++ [["the key ", Name, " sorts in another order than in Erlang; if that order matters, sort in your program, or index a field that has the order"]
             || kind(Def) =:= "ordered-set", Records > 1, Name <- SortsOtherwise].
 
