@@ -171,7 +171,8 @@ fn the_guides_backup_has_the_ram_tables_and_leaves_no_checkpoint_even_if_it_fail
     let guide = include_str!("../../../../../docs/guide/coming-from-mnesia.md");
     let recipe = guide.split("```").find(|block| block.contains("mnesia:activate_checkpoint(")).unwrap();
     let recipe = recipe.trim_start_matches("text").trim().trim_end_matches('.');
-    let [succeeds, fails] = ["live.bup", "no/folder.bup"].map(|path| recipe.replace("/tmp/shop.bup", path));
+    let printed_path = recipe.split('"').nth(1).unwrap();
+    let [succeeds, fails] = ["live.bup", "no/folder.bup"].map(|path| recipe.replace(printed_path, path));
 
     let Some(backup) = Backup::after(&format!(
         "{{atomic, ok}} = mnesia:create_table(session, []), mnesia:dirty_write({{session, 1, 1}}),
