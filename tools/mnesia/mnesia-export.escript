@@ -14,7 +14,7 @@
 %% Which lists are text: the printable lists, no lists, the lists of UTF-8 bytes, or all lists of code points.
 -type text_lists() :: printable | none | utf8 | code_points.
 %% What a field's values have shown, and its type does not say.
--type sign() :: chars | utf8_list | control_bytes | opaque | deep | {missing_word, atom()}.
+-type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()}.
 -type options() :: [{string(), string()}].
 -type def() :: proplists:proplist().
 -type schema() :: #{atom() => def()}.
@@ -101,7 +101,7 @@ convert(Source, Scratch, Output, Options) ->
     must(file:rename(Dump, Output), Output),
 
     Tables = lists:append(Passes),
-    [report(Table, Schema, Origin) || Table <- Tables],
+    report(Tables, Schema, Origin),
     io:put_chars(rust_structs(Tables)),
     Merged = lists:sum([Table#table.records || Table <- Tables]) - Written,
     Merged > 0 andalso say("warning: ~b records of bags differ only in a skipped field, and are left out", [Merged]),
@@ -406,22 +406,26 @@ type_of(Term, _) when is_binary(Term) -> case is_utf8(Term) of true -> {text, [b
 type_of(Term, Field) when length(Term) >= 0 ->
     case is_text(Term, Field#field.text_lists) of
         true -> {text, [chars]};
-        false -> {list, type_of_all(Term, Field)}
+        false -> {list, common_type(Term, "items of a list", Field)}
     end;
 type_of(Term, Field) when tuple_size(Term) > 0, tuple_size(Term) =< ?TUPLE_SIZE_MAX ->
     {tuple, [type_of(Item, Field) || Item <- tuple_to_list(Term)]};
 type_of(Term, Field) when is_map(Term) ->
-    case type_of_all(maps:keys(Term), Field#field{strict = true}) of
-        Key when Key =:= none; element(1, Key) =:= text; element(1, Key) =:= int -> {map, Key, type_of_all(maps:values(Term), Field)};
+    case common_type(maps:keys(Term), "keys of a map", Field#field{strict = true}) of
+        Key when Key =:= none; element(1, Key) =:= text; element(1, Key) =:= int ->
+            {map, Key, common_type(maps:values(Term), "values of a map or a struct", Field)};
         _ -> throw({unfit, "has map keys that are neither text nor integers"})
     end;
 type_of(Term, _) when is_tuple(Term) -> throw({unfit, text("has a tuple of ~b elements", [tuple_size(Term)])});
 type_of(Term, _) when is_list(Term) -> throw({unfit, "has an improper list"});
 type_of(_, _) -> throw({unfit, "has a term that only Erlang knows"}).
 
--spec type_of_all([term()], #field{}) -> type().
-type_of_all(Terms, Field) ->
-    lists:foldl(fun(Term, Type) -> join(Type, type_of(Term, Field), Field#field.strict) end, none, Terms).
+-spec common_type([term()], What :: string(), #field{}) -> type().
+common_type(Terms, What, Field) ->
+    lists:foldl(fun(Term, Common) ->
+        Type = type_of(Term, Field),
+        try join(Common, Type, Field#field.strict) catch {unfit, _} -> throw({unfit, ["has several types among the ", What]}) end
+    end, none, Terms).
 
 -spec int_type(integer(), integer()) -> type().
 int_type(Min, Max) when Min >= 0, Max < 1 bsl 128; Min >= -1 bsl 127, Max < 1 bsl 127 -> {int, Min, Max};
@@ -582,7 +586,7 @@ infer(Record, Position, Tables) ->
 widened(#field{type = term} = Field, _) -> Field;
 widened(#field{place = Place, signs = Signs} = Before, Record) ->
     Term = element(Place, Record),
-    Field = Before#field{signs = signs(Term, 1, Before, Signs)},
+    Field = Before#field{signs = signs(Term, [], Before, Signs)},
 
     try Field#field{type = type_with(Term, Field)}
     catch {unfit, Why} -> Field#field{type = json, misfit = text("with the key ~0tP it ~ts", [element(2, Record), 12, Why])}
@@ -599,26 +603,30 @@ type_with(Term, #field{type = Type, chosen = Chosen, strict = Strict} = Field) -
             Wider
     end.
 
--spec signs(term(), Depth :: pos_integer(), #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
-signs(Term, Depth, Field, Signs) when Depth > ?TERM_DEPTH_MAX -> signs(Term, 1, Field, Signs#{deep => true});
+%% `Outer' has an item for each term around this term: the tag of a record, or `[]'.
+-spec signs(term(), Outer :: [term()], #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+signs(Term, Outer, Field, Signs) when length(Outer) >= ?TERM_DEPTH_MAX -> signs(Term, [], Field, Signs#{deep => true});
 signs(Missing, _, #field{missing = Missing}, Signs) -> Signs;
 signs(Word, _, _, Signs) when Word =:= nil; Word =:= null; Word =:= undefined -> Signs#{{missing_word, Word} => true};
 signs(Term, _, _, Signs) when is_atom(Term); is_number(Term); Term =:= [] -> Signs;
 signs(Bytes, _, _, Signs) when is_binary(Bytes) -> with_sign(control_bytes, has_control_byte(Bytes), Signs);
-signs(Tuple, Depth, Field, Signs) when is_tuple(Tuple) -> signs_of_items(tuple_to_list(Tuple), Depth + 1, Field, Signs);
-signs(Map, Depth, Field, Signs) when is_map(Map) -> signs_of_items(maps:keys(Map) ++ maps:values(Map), Depth + 1, Field, Signs);
-signs(List, Depth, #field{text_lists = TextLists} = Field, Signs) when is_list(List) ->
+signs(Record, Outer, Field, Signs) when is_atom(element(1, Record)) ->
+    Tag = {element(1, Record), tuple_size(Record)},
+    signs_of_items(tuple_to_list(Record), [Tag | Outer], Field, with_sign(tree, lists:member(Tag, Outer), Signs));
+signs(Tuple, Outer, Field, Signs) when is_tuple(Tuple) -> signs_of_items(tuple_to_list(Tuple), [[] | Outer], Field, Signs);
+signs(Map, Outer, Field, Signs) when is_map(Map) -> signs_of_items(maps:keys(Map) ++ maps:values(Map), [[] | Outer], Field, Signs);
+signs(List, Outer, #field{text_lists = TextLists} = Field, Signs) when is_list(List) ->
     MayBeUtf8 = TextLists =/= none andalso TextLists =/= utf8 andalso looks_like_utf8(List),
     case is_text(List, TextLists) of
         true -> with_sign(utf8_list, MayBeUtf8, Signs#{chars => true});
-        false -> signs_of_items(List, Depth + 1, Field, with_sign(utf8_list, MayBeUtf8, Signs))
+        false -> signs_of_items(List, [[] | Outer], Field, with_sign(utf8_list, MayBeUtf8, Signs))
     end;
 signs(_, _, _, Signs) -> Signs#{opaque => true}.
 
--spec signs_of_items(term(), Depth :: pos_integer(), #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+-spec signs_of_items(term(), Outer :: [term()], #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
 signs_of_items([], _, _, Signs) -> Signs;
-signs_of_items([Item | Rest], Depth, Field, Signs) -> signs_of_items(Rest, Depth, Field, signs(Item, Depth, Field, Signs));
-signs_of_items(ImproperTail, Depth, Field, Signs) -> signs(ImproperTail, Depth, Field, Signs).
+signs_of_items([Item | Rest], Outer, Field, Signs) -> signs_of_items(Rest, Outer, Field, signs(Item, Outer, Field, Signs));
+signs_of_items(ImproperTail, Outer, Field, Signs) -> signs(ImproperTail, Outer, Field, Signs).
 
 -spec with_sign(sign(), boolean(), Signs) -> Signs when Signs :: #{sign() => true}.
 with_sign(Sign, true, Signs) -> Signs#{Sign => true};
@@ -890,19 +898,29 @@ with_point(Digits, Before) -> {Whole, Fraction} = lists:split(Before, Digits), [
 
 %% The warnings of each guess, and of each difference from Mnesia
 
--spec report(#table{}, schema(), origin()) -> ok.
-report(#table{name = Name, records = Records} = Table, Schema, Origin) ->
-    Warnings = source_warnings(Table, Origin) ++ fragment_warnings(Table, Schema) ++ order_warnings(Table)
-        ++ index_warnings(Table) ++ name_warnings(Table) ++ type_warnings(Table),
+%% A real database has many ram tables and empty tables. Each kind shares one warning, so that the other warnings stand out.
+-spec report([#table{}], schema(), origin()) -> ok.
+report(Tables, Schema, Origin) ->
+    lists:foreach(fun(Table) -> report_table(Table, Schema) end, Tables),
+
+    FromRam = [Name || #table{name = Name, sources = Sources} <- Tables,
+                       lists:any(fun(Def) -> may_come_from_ram(Def, Origin) end, maps:values(Sources))],
+    warn_of_all(FromRam, ["the source held these tables only in ram, and a ram table is empty or outdated, except in ", ?GUIDES_BACKUP]),
+
+    Untyped = [Name || #table{name = Name, fields = Fields, records = 0} <- Tables, lists:keymember(none, #field.type, Fields)],
+    warn_of_all(Untyped, "these tables have no records, so their fields become strings, unless you give --type TABLE.FIELD=TYPE").
+
+-spec warn_of_all([atom()], text()) -> ok.
+warn_of_all([], _) -> ok;
+warn_of_all(Tables, Warning) -> say("warning: ~ts: ~ts", [Warning, lists:join(", ", [text("~tp", [Name]) || Name <- lists:sort(Tables)])]).
+
+-spec report_table(#table{}, schema()) -> ok.
+report_table(#table{name = Name, def = Def, records = Records} = Table, Schema) ->
+    Warnings = ["its local content becomes a replicated table" || setting(local_content, Def) =:= true]
+        ++ fragment_warnings(Table, Schema) ++ order_warnings(Table) ++ index_warnings(Table) ++ name_warnings(Table) ++ type_warnings(Table),
 
     say("table ~tp: ~b records", [Name, Records]),
     lists:foreach(fun(Warning) -> say("warning: table ~tp: ~ts", [Name, Warning]) end, Warnings).
-
--spec source_warnings(#table{}, origin()) -> [text()].
-source_warnings(#table{def = Def, sources = Sources}, Origin) ->
-    [["the source held it only in ram, and a ram table is empty or outdated, except in ", ?GUIDES_BACKUP]
-     || lists:any(fun(Source) -> may_come_from_ram(Source, Origin) end, maps:values(Sources))]
-        ++ ["its local content becomes a replicated table" || setting(local_content, Def) =:= true].
 
 %% A node without a copy reads its backup from any other node. A directory that lacks a disc table is refused.
 -spec may_come_from_ram(def(), origin()) -> boolean().
@@ -944,27 +962,30 @@ name_warnings(#table{name = Table, new_name = NewTable, fields = Fields}) ->
         ++ [text("field ~tp gets the name ~s", [Name, NewName]) || #field{name = Name, new_name = NewName} <- Fields, atom_to_binary(Name) =/= NewName].
 
 -spec type_warnings(#table{}) -> [text()].
-type_warnings(#table{name = Table, records = 0, fields = Fields}) ->
-    case [Field || #field{type = none} = Field <- Fields] of
-        [] -> [];
-        [First | _] -> [["it has no records, so its fields become strings; for each field of another type, give an option such as ",
-                         type_option(Table, First, "i64")]]
-    end;
+type_warnings(#table{records = 0}) -> [];
 type_warnings(#table{name = Table, fields = Fields, columns = Columns}) ->
-    [["field ", Field#field.new_name, " ", Doubt]
-     || Field <- Fields, Doubt <- form_warnings(Table, Field, Columns) ++ guess_warnings(Table, Field) ++ term_warnings(Table, Field)].
+    [["field ", Field#field.new_name, " ", Warning] || Field <- Fields, Warning <- field_warnings(Table, Field, Columns)].
 
--spec form_warnings(atom(), #field{}, [#column{}]) -> [text()].
-form_warnings(Table, #field{type = Type, place = Place, misfit = Misfit} = Field, Columns) ->
+-spec field_warnings(atom(), #field{}, [#column{}]) -> [text()].
+field_warnings(Table, #field{type = Type, place = Place} = Field, Columns) ->
     IsText = lists:any(fun(#column{path = Path, type = Its}) -> {Path, Its} =:= {[Place], json_text} end, Columns),
-    Form = if IsText -> "the canonical text of its JSON form"; true -> "its JSON form" end,
-    Cause = if Misfit =/= false -> Misfit;
-               Type =/= json -> ["a key cannot be a ", type_name(logical, Type)];
-               true -> false
-            end,
+    Form = if IsText -> "arrives in the canonical text of its JSON form"; true -> "arrives in its JSON form" end,
+    Arrived = if IsText -> Field#field{type = json}; true -> Field end,
 
-    [["arrives in ", Form, ", because ", Cause, "; to accept that form, give ", type_option(Table, Field, "json")]
-     || Cause =/= false, IsText orelse Type =:= json].
+    [[Form, Reason] || Arrived#field.type =:= json, Reason <- json_reasons(Table, Field)]
+        ++ guess_warnings(Table, Arrived)
+        ++ [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)]
+            || is_map_key(utf8_list, Field#field.signs)]
+        ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Field#field.signs)].
+
+-spec json_reasons(atom(), #field{}) -> [text()].
+json_reasons(Table, #field{signs = #{opaque := _}, place = Place} = Field) ->
+    [[", where its pids, ports, references, functions or bitstrings stay in Erlang's external format",
+      [["; to leave the field out, give ", field_option("--skip-field", Table, Field)] || Place > 2]]];
+json_reasons(_, #field{chosen = "json"}) -> [];
+json_reasons(Table, #field{type = Type, misfit = Misfit} = Field) ->
+    Cause = if Misfit =:= false -> ["a key cannot be a ", type_name(logical, Type)]; true -> Misfit end,
+    [[", because ", Cause, "; to accept that form, give ", type_option(Table, Field, "json")]].
 
 %% Only an inferred type can be a wrong guess.
 -spec guess_warnings(atom(), #field{}) -> [text()].
@@ -985,18 +1006,12 @@ guess_warnings(Table, #field{type = Type, signs = Signs, missing = Missing, text
         ++ [["mixes atoms, binaries or strings, which all become text; to keep them apart, give ", AsJson]
             || lists:any(fun(Kinds) -> length(Kinds -- [bool]) > 1 end, TextKinds)]
         ++ [["has true or false beside other text, so they become text too; to keep them, give ", AsJson] || HasText(bool)]
+        ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
         ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
         ++ [["has binaries with control characters that are taken for text; if they are no text, give a type with bytes, such as ",
              type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)]
         ++ [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~p", [Word, Missing, Word, Word])
             || {missing_word, Word} <- maps:keys(Signs)].
-
--spec term_warnings(atom(), #field{}) -> [text()].
-term_warnings(Table, #field{signs = Signs, place = Place, type = Type} = Field) ->
-    [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)] || is_map_key(utf8_list, Signs)]
-        ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Signs)]
-        ++ [["has pids, ports, references, functions or bitstrings, which stay in Erlang's external format",
-             [["; to leave the field out, give ", field_option("--skip-field", Table, Field)] || Place > 2]] || is_map_key(opaque, Signs)].
 
 -spec field_option(string(), atom(), #field{}) -> text().
 field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].

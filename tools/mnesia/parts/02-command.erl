@@ -64,7 +64,7 @@ convert(Source, Scratch, Output, Options) ->
     must(file:rename(Dump, Output), Output),
 
     Tables = lists:append(Passes),
-    [report(Table, Schema, Origin) || Table <- Tables],
+    report(Tables, Schema, Origin),
     io:put_chars(rust_structs(Tables)),
     Merged = lists:sum([Table#table.records || Table <- Tables]) - Written,
     Merged > 0 andalso say("warning: ~b records of bags differ only in a skipped field, and are left out", [Merged]),

@@ -12,22 +12,26 @@ type_of(Term, _) when is_binary(Term) -> case is_utf8(Term) of true -> {text, [b
 type_of(Term, Field) when length(Term) >= 0 ->
     case is_text(Term, Field#field.text_lists) of
         true -> {text, [chars]};
-        false -> {list, type_of_all(Term, Field)}
+        false -> {list, common_type(Term, "items of a list", Field)}
     end;
 type_of(Term, Field) when tuple_size(Term) > 0, tuple_size(Term) =< ?TUPLE_SIZE_MAX ->
     {tuple, [type_of(Item, Field) || Item <- tuple_to_list(Term)]};
 type_of(Term, Field) when is_map(Term) ->
-    case type_of_all(maps:keys(Term), Field#field{strict = true}) of
-        Key when Key =:= none; element(1, Key) =:= text; element(1, Key) =:= int -> {map, Key, type_of_all(maps:values(Term), Field)};
+    case common_type(maps:keys(Term), "keys of a map", Field#field{strict = true}) of
+        Key when Key =:= none; element(1, Key) =:= text; element(1, Key) =:= int ->
+            {map, Key, common_type(maps:values(Term), "values of a map or a struct", Field)};
         _ -> throw({unfit, "has map keys that are neither text nor integers"})
     end;
 type_of(Term, _) when is_tuple(Term) -> throw({unfit, text("has a tuple of ~b elements", [tuple_size(Term)])});
 type_of(Term, _) when is_list(Term) -> throw({unfit, "has an improper list"});
 type_of(_, _) -> throw({unfit, "has a term that only Erlang knows"}).
 
--spec type_of_all([term()], #field{}) -> type().
-type_of_all(Terms, Field) ->
-    lists:foldl(fun(Term, Type) -> join(Type, type_of(Term, Field), Field#field.strict) end, none, Terms).
+-spec common_type([term()], What :: string(), #field{}) -> type().
+common_type(Terms, What, Field) ->
+    lists:foldl(fun(Term, Common) ->
+        Type = type_of(Term, Field),
+        try join(Common, Type, Field#field.strict) catch {unfit, _} -> throw({unfit, ["has several types among the ", What]}) end
+    end, none, Terms).
 
 -spec int_type(integer(), integer()) -> type().
 int_type(Min, Max) when Min >= 0, Max < 1 bsl 128; Min >= -1 bsl 127, Max < 1 bsl 127 -> {int, Min, Max};

@@ -19,7 +19,7 @@ infer(Record, Position, Tables) ->
 widened(#field{type = term} = Field, _) -> Field;
 widened(#field{place = Place, signs = Signs} = Before, Record) ->
     Term = element(Place, Record),
-    Field = Before#field{signs = signs(Term, 1, Before, Signs)},
+    Field = Before#field{signs = signs(Term, [], Before, Signs)},
 
     try Field#field{type = type_with(Term, Field)}
     catch {unfit, Why} -> Field#field{type = json, misfit = text("with the key ~0tP it ~ts", [element(2, Record), 12, Why])}
@@ -36,26 +36,30 @@ type_with(Term, #field{type = Type, chosen = Chosen, strict = Strict} = Field) -
             Wider
     end.
 
--spec signs(term(), Depth :: pos_integer(), #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
-signs(Term, Depth, Field, Signs) when Depth > ?TERM_DEPTH_MAX -> signs(Term, 1, Field, Signs#{deep => true});
+%% `Outer' has an item for each term around this term: the tag of a record, or `[]'.
+-spec signs(term(), Outer :: [term()], #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+signs(Term, Outer, Field, Signs) when length(Outer) >= ?TERM_DEPTH_MAX -> signs(Term, [], Field, Signs#{deep => true});
 signs(Missing, _, #field{missing = Missing}, Signs) -> Signs;
 signs(Word, _, _, Signs) when Word =:= nil; Word =:= null; Word =:= undefined -> Signs#{{missing_word, Word} => true};
 signs(Term, _, _, Signs) when is_atom(Term); is_number(Term); Term =:= [] -> Signs;
 signs(Bytes, _, _, Signs) when is_binary(Bytes) -> with_sign(control_bytes, has_control_byte(Bytes), Signs);
-signs(Tuple, Depth, Field, Signs) when is_tuple(Tuple) -> signs_of_items(tuple_to_list(Tuple), Depth + 1, Field, Signs);
-signs(Map, Depth, Field, Signs) when is_map(Map) -> signs_of_items(maps:keys(Map) ++ maps:values(Map), Depth + 1, Field, Signs);
-signs(List, Depth, #field{text_lists = TextLists} = Field, Signs) when is_list(List) ->
+signs(Record, Outer, Field, Signs) when is_atom(element(1, Record)) ->
+    Tag = {element(1, Record), tuple_size(Record)},
+    signs_of_items(tuple_to_list(Record), [Tag | Outer], Field, with_sign(tree, lists:member(Tag, Outer), Signs));
+signs(Tuple, Outer, Field, Signs) when is_tuple(Tuple) -> signs_of_items(tuple_to_list(Tuple), [[] | Outer], Field, Signs);
+signs(Map, Outer, Field, Signs) when is_map(Map) -> signs_of_items(maps:keys(Map) ++ maps:values(Map), [[] | Outer], Field, Signs);
+signs(List, Outer, #field{text_lists = TextLists} = Field, Signs) when is_list(List) ->
     MayBeUtf8 = TextLists =/= none andalso TextLists =/= utf8 andalso looks_like_utf8(List),
     case is_text(List, TextLists) of
         true -> with_sign(utf8_list, MayBeUtf8, Signs#{chars => true});
-        false -> signs_of_items(List, Depth + 1, Field, with_sign(utf8_list, MayBeUtf8, Signs))
+        false -> signs_of_items(List, [[] | Outer], Field, with_sign(utf8_list, MayBeUtf8, Signs))
     end;
 signs(_, _, _, Signs) -> Signs#{opaque => true}.
 
--spec signs_of_items(term(), Depth :: pos_integer(), #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+-spec signs_of_items(term(), Outer :: [term()], #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
 signs_of_items([], _, _, Signs) -> Signs;
-signs_of_items([Item | Rest], Depth, Field, Signs) -> signs_of_items(Rest, Depth, Field, signs(Item, Depth, Field, Signs));
-signs_of_items(ImproperTail, Depth, Field, Signs) -> signs(ImproperTail, Depth, Field, Signs).
+signs_of_items([Item | Rest], Outer, Field, Signs) -> signs_of_items(Rest, Outer, Field, signs(Item, Outer, Field, Signs));
+signs_of_items(ImproperTail, Outer, Field, Signs) -> signs(ImproperTail, Outer, Field, Signs).
 
 -spec with_sign(sign(), boolean(), Signs) -> Signs when Signs :: #{sign() => true}.
 with_sign(Sign, true, Signs) -> Signs#{Sign => true};

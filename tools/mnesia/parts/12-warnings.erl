@@ -1,18 +1,28 @@
 %% The warnings of each guess, and of each difference from Mnesia
 
--spec report(#table{}, schema(), origin()) -> ok.
-report(#table{name = Name, records = Records} = Table, Schema, Origin) ->
-    Warnings = source_warnings(Table, Origin) ++ fragment_warnings(Table, Schema) ++ order_warnings(Table)
-        ++ index_warnings(Table) ++ name_warnings(Table) ++ type_warnings(Table),
+%% A real database has many ram tables and empty tables. Each kind shares one warning, so that the other warnings stand out.
+-spec report([#table{}], schema(), origin()) -> ok.
+report(Tables, Schema, Origin) ->
+    lists:foreach(fun(Table) -> report_table(Table, Schema) end, Tables),
+
+    FromRam = [Name || #table{name = Name, sources = Sources} <- Tables,
+                       lists:any(fun(Def) -> may_come_from_ram(Def, Origin) end, maps:values(Sources))],
+    warn_of_all(FromRam, ["the source held these tables only in ram, and a ram table is empty or outdated, except in ", ?GUIDES_BACKUP]),
+
+    Untyped = [Name || #table{name = Name, fields = Fields, records = 0} <- Tables, lists:keymember(none, #field.type, Fields)],
+    warn_of_all(Untyped, "these tables have no records, so their fields become strings, unless you give --type TABLE.FIELD=TYPE").
+
+-spec warn_of_all([atom()], text()) -> ok.
+warn_of_all([], _) -> ok;
+warn_of_all(Tables, Warning) -> say("warning: ~ts: ~ts", [Warning, lists:join(", ", [text("~tp", [Name]) || Name <- lists:sort(Tables)])]).
+
+-spec report_table(#table{}, schema()) -> ok.
+report_table(#table{name = Name, def = Def, records = Records} = Table, Schema) ->
+    Warnings = ["its local content becomes a replicated table" || setting(local_content, Def) =:= true]
+        ++ fragment_warnings(Table, Schema) ++ order_warnings(Table) ++ index_warnings(Table) ++ name_warnings(Table) ++ type_warnings(Table),
 
     say("table ~tp: ~b records", [Name, Records]),
     lists:foreach(fun(Warning) -> say("warning: table ~tp: ~ts", [Name, Warning]) end, Warnings).
-
--spec source_warnings(#table{}, origin()) -> [text()].
-source_warnings(#table{def = Def, sources = Sources}, Origin) ->
-    [["the source held it only in ram, and a ram table is empty or outdated, except in ", ?GUIDES_BACKUP]
-     || lists:any(fun(Source) -> may_come_from_ram(Source, Origin) end, maps:values(Sources))]
-        ++ ["its local content becomes a replicated table" || setting(local_content, Def) =:= true].
 
 %% A node without a copy reads its backup from any other node. A directory that lacks a disc table is refused.
 -spec may_come_from_ram(def(), origin()) -> boolean().
@@ -54,27 +64,30 @@ name_warnings(#table{name = Table, new_name = NewTable, fields = Fields}) ->
         ++ [text("field ~tp gets the name ~s", [Name, NewName]) || #field{name = Name, new_name = NewName} <- Fields, atom_to_binary(Name) =/= NewName].
 
 -spec type_warnings(#table{}) -> [text()].
-type_warnings(#table{name = Table, records = 0, fields = Fields}) ->
-    case [Field || #field{type = none} = Field <- Fields] of
-        [] -> [];
-        [First | _] -> [["it has no records, so its fields become strings; for each field of another type, give an option such as ",
-                         type_option(Table, First, "i64")]]
-    end;
+type_warnings(#table{records = 0}) -> [];
 type_warnings(#table{name = Table, fields = Fields, columns = Columns}) ->
-    [["field ", Field#field.new_name, " ", Doubt]
-     || Field <- Fields, Doubt <- form_warnings(Table, Field, Columns) ++ guess_warnings(Table, Field) ++ term_warnings(Table, Field)].
+    [["field ", Field#field.new_name, " ", Warning] || Field <- Fields, Warning <- field_warnings(Table, Field, Columns)].
 
--spec form_warnings(atom(), #field{}, [#column{}]) -> [text()].
-form_warnings(Table, #field{type = Type, place = Place, misfit = Misfit} = Field, Columns) ->
+-spec field_warnings(atom(), #field{}, [#column{}]) -> [text()].
+field_warnings(Table, #field{type = Type, place = Place} = Field, Columns) ->
     IsText = lists:any(fun(#column{path = Path, type = Its}) -> {Path, Its} =:= {[Place], json_text} end, Columns),
-    Form = if IsText -> "the canonical text of its JSON form"; true -> "its JSON form" end,
-    Cause = if Misfit =/= false -> Misfit;
-               Type =/= json -> ["a key cannot be a ", type_name(logical, Type)];
-               true -> false
-            end,
+    Form = if IsText -> "arrives in the canonical text of its JSON form"; true -> "arrives in its JSON form" end,
+    Arrived = if IsText -> Field#field{type = json}; true -> Field end,
 
-    [["arrives in ", Form, ", because ", Cause, "; to accept that form, give ", type_option(Table, Field, "json")]
-     || Cause =/= false, IsText orelse Type =:= json].
+    [[Form, Reason] || Arrived#field.type =:= json, Reason <- json_reasons(Table, Field)]
+        ++ guess_warnings(Table, Arrived)
+        ++ [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)]
+            || is_map_key(utf8_list, Field#field.signs)]
+        ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Field#field.signs)].
+
+-spec json_reasons(atom(), #field{}) -> [text()].
+json_reasons(Table, #field{signs = #{opaque := _}, place = Place} = Field) ->
+    [[", where its pids, ports, references, functions or bitstrings stay in Erlang's external format",
+      [["; to leave the field out, give ", field_option("--skip-field", Table, Field)] || Place > 2]]];
+json_reasons(_, #field{chosen = "json"}) -> [];
+json_reasons(Table, #field{type = Type, misfit = Misfit} = Field) ->
+    Cause = if Misfit =:= false -> ["a key cannot be a ", type_name(logical, Type)]; true -> Misfit end,
+    [[", because ", Cause, "; to accept that form, give ", type_option(Table, Field, "json")]].
 
 %% Only an inferred type can be a wrong guess.
 -spec guess_warnings(atom(), #field{}) -> [text()].
@@ -95,18 +108,12 @@ guess_warnings(Table, #field{type = Type, signs = Signs, missing = Missing, text
         ++ [["mixes atoms, binaries or strings, which all become text; to keep them apart, give ", AsJson]
             || lists:any(fun(Kinds) -> length(Kinds -- [bool]) > 1 end, TextKinds)]
         ++ [["has true or false beside other text, so they become text too; to keep them, give ", AsJson] || HasText(bool)]
+        ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
         ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
         ++ [["has binaries with control characters that are taken for text; if they are no text, give a type with bytes, such as ",
              type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)]
         ++ [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~p", [Word, Missing, Word, Word])
             || {missing_word, Word} <- maps:keys(Signs)].
-
--spec term_warnings(atom(), #field{}) -> [text()].
-term_warnings(Table, #field{signs = Signs, place = Place, type = Type} = Field) ->
-    [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)] || is_map_key(utf8_list, Signs)]
-        ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Signs)]
-        ++ [["has pids, ports, references, functions or bitstrings, which stay in Erlang's external format",
-             [["; to leave the field out, give ", field_option("--skip-field", Table, Field)] || Place > 2]] || is_map_key(opaque, Signs)].
 
 -spec field_option(string(), atom(), #field{}) -> text().
 field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].

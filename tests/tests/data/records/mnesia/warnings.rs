@@ -23,6 +23,7 @@ fn guesses() -> Vec<(&'static str, &'static str, &'static str, Value)> {
         ("true, pending", "--type T.v=json", "--type T.v=json", json!([true, {"$atom": "pending"}])),
         ("1, 1.5", "--type T.v=json", "--type T.v=json", json!([1, 1.5])),
         ("5, infinity", "--type T.v=json", "--type T.v=json", json!([5, {"$atom": "infinity"}])),
+        ("{n, {n, 1}}", "is a tree", "--type T.v=tuple<string,tuple<string,i64>>", json!([["n", ["n", 1]]])),
         ("<<0, 1>>", "--type T.v=bytes", "--type T.v=bytes", json!(["AAE="])),
         ("true, nil", "--missing nil", "--missing nil", json!([true, null])),
         ("5, nil", "--missing nil", "--missing nil", json!([5, null])),
@@ -76,6 +77,17 @@ fn what_the_records_prove_gets_no_warning() {
     };
 
     let [_, said] = backup.export("").unwrap();
+    assert!(!said.contains("warning"), "{said}");
+}
+
+#[test]
+fn an_empty_table_gets_a_warning_until_each_field_has_a_type() {
+    let Some(backup) = Backup::after("table(empty, [k, v], [], [])") else { return };
+
+    says(&backup.export("--type empty.k=i64").unwrap()[1], &["have no records", "--type", ": empty\n"]);
+
+    let [structs, said] = backup.export("--type empty.k=i64 --type empty.v=bool?").unwrap();
+    says(structs, &["k: i64", "v: Option<bool>"]);
     assert!(!said.contains("warning"), "{said}");
 }
 
@@ -162,8 +174,14 @@ main(_) ->
     outcome_of(Command::new("escript").arg("rewrite.escript").current_dir(&backup.0)).unwrap();
 
     let [_, said] = backup.export("").unwrap();
-    says(&said, &["in_ram: the source held it only in ram", "elsewhere: the source held it only in ram"]);
-    assert!(!said.contains("warning: table on_disc"), "{said}");
+    says(
+        said,
+        &[
+            "the source held these tables only in ram",
+            ": elsewhere, in_ram
+",
+        ],
+    );
 }
 
 #[test]
