@@ -34,6 +34,7 @@ pub(crate) struct Bucket {
     name: String,
     prefix: Path,
     secrets: Secrets,
+    signs_requests: bool,
 }
 
 impl Bucket {
@@ -50,7 +51,8 @@ impl Bucket {
         let prefix = Path::parse(prefix)
             .map_err(|_| "the prefix in s3://BUCKET/PREFIX has an empty part, `.` or `..`")?;
         let client = environment::client(name, variables, instance_credentials)?;
-        Ok(Self { client, name: name.to_owned(), prefix, secrets: Secrets::of(variables) })
+        let signs_requests = environment::signs_requests(variables);
+        Ok(Self { client, name: name.to_owned(), prefix, secrets: Secrets::of(variables), signs_requests })
     }
 
     fn path(&self, name: &str) -> Path {
@@ -63,7 +65,9 @@ impl Bucket {
         limit: Duration,
         request: impl Future<Output = object_store::Result<T>>,
     ) -> Result<T, BackupFailure> {
-        self.get_credentials().await.map_err(|why| self.failure(verb, &why))?;
+        if self.signs_requests {
+            self.get_credentials().await.map_err(|why| self.failure(verb, &why))?;
+        }
         self.answer_to(verb, limit, request).await
     }
 

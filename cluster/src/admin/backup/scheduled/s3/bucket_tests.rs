@@ -173,3 +173,29 @@ async fn missing_credentials_are_not_blamed_on_the_store() {
         );
     }
 }
+
+#[tokio::test]
+async fn only_a_signed_request_asks_for_credentials() {
+    let empty_list = [answer(200, "", "<ListBucketResult></ListBucketResult>")];
+    for (skip_signature, instance_credentials, first_request) in [
+        ("true", true, "GET /b?"),
+        ("On", true, "GET /b?"),
+        ("1", false, "GET /b?"),
+        ("no", true, "PUT /latest/"),
+    ] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let variables = [
+            ("AWS_METADATA_ENDPOINT", &*url),
+            ("AWS_ENDPOINT_URL", &*url),
+            ("AWS_SKIP_SIGNATURE", skip_signature),
+        ];
+        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let bucket = Bucket::with_variables("b", "p", &variables.into(), instance_credentials).unwrap();
+
+        let mut heads = Vec::new();
+        let listed = runtime::unless(serve(listener, &empty_list, &mut heads), bucket.list()).await;
+        assert!(heads[0].starts_with(first_request) && !heads[0].contains("authorization"), "{heads:?}");
+        assert_eq!(listed.unwrap().is_ok(), skip_signature != "no", "{skip_signature}");
+    }
+}

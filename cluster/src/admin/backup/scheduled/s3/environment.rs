@@ -23,6 +23,13 @@ pub(super) fn variables() -> Variables {
     all.filter(|(name, value)| name.starts_with("AWS_") && !value.is_empty()).collect()
 }
 
+/// Whether requests carry a signature, and so need credentials. The words for "true" are those of the library.
+pub(super) fn signs_requests(variables: &Variables) -> bool {
+    let is_true =
+        |value: &String| ["1", "true", "on", "yes", "y"].contains(&value.to_ascii_lowercase().as_str());
+    !variables.get("AWS_SKIP_SIGNATURE").is_some_and(is_true)
+}
+
 pub(super) fn client(
     bucket: &str,
     variables: &Variables,
@@ -32,7 +39,7 @@ pub(super) fn client(
         .into_iter()
         .find(|name| !variables.contains_key(*name));
     // The library would ask the metadata service of the machine.
-    if let Some(name) = missing.filter(|_| !instance_credentials) {
+    if let Some(name) = missing.filter(|_| !instance_credentials && signs_requests(variables)) {
         return Err(format!(
             "{name} is not set; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or ask for the credentials of the machine with \
              the setting backup.instance_credentials or the flag --instance-credentials"
