@@ -175,9 +175,9 @@ pub(crate) struct RestoreFlags {
     /// Restore the table's definition exactly, with its expiry rules.
     ///
     /// By default, a time to live or an expiry field that you have removed or relaxed since the backup does
-    /// not return. A table that you have dropped returns with an unchanged time to live, and with the rules
-    /// that a running program declares. With this flag all rules of the backup return, and can delete the
-    /// restored records. The flag also restores a table whose records a running program cannot migrate.
+    /// not return; `restore --help` has the rule for a dropped table. With this flag all rules of the backup
+    /// return, and can delete the restored records. The flag also restores a table whose records a running
+    /// program cannot migrate.
     #[arg(long)]
     pub(crate) exact_definition: bool,
     #[command(flatten)]

@@ -229,8 +229,10 @@ pub(crate) enum Command {
     /// By default the command is refused if a table already has records or has another definition. Choose
     /// --only-absent, --merge, --replace or --into then, and try the command with --dry-run first.
     ///
-    /// A dropped table returns with an unchanged time to live. Its other expiry rules return only if a running
-    /// program declares them or you give --exact-definition.
+    /// A dropped table returns with the time to live and the expiry field of the backup, if the table still had
+    /// them at its drop. Such a rule can delete restored records at once; --no-expiry keeps those records. Any
+    /// other expiry rule of the backup returns only if a running program declares the rule, or with
+    /// --exact-definition.
     ///
     /// If all nodes have lost their data, use `cluster form --from` instead, so that no client sees empty
     /// tables.

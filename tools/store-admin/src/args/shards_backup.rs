@@ -64,7 +64,8 @@ pub(crate) struct ShardsRestoreArgs {
     pub(crate) convert: bool,
     /// Create a dropped table with all expiry rules of the backup.
     ///
-    /// By default, a dropped table returns only with a time to live that it still had at the drop.
+    /// By default, the backup's time to live and its expiry field each return only if the table still had that
+    /// rule at its drop.
     #[arg(long)]
     pub(crate) exact_definition: bool,
     #[command(flatten)]

@@ -46,8 +46,8 @@ pub(crate) enum TableCommand {
     /// On a terminal, the command asks for confirmation. Without a terminal, as in a script or a pipe, the
     /// command does not ask.
     ///
-    /// If you restore a dropped table, its time to live and its expiry field return only if a running program
-    /// declares them, or with `restore --exact-definition`.
+    /// A restore also brings back the table's unchanged expiry rules, which can delete the restored records at
+    /// once. `restore --help` has the details.
     Drop(DestroyArgs),
     /// Deletes all records of a table, and keeps the table.
     ///
