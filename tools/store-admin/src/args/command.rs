@@ -176,7 +176,8 @@ pub(crate) enum Command {
     /// Exports a table, or all tables, as JSON or CSV.
     ///
     /// The command writes one snapshot of the table in key order, by default to stdout and as one JSON object
-    /// per line. `load` reads the output back.
+    /// per line. `load` reads the output back. For CSV, a warning says how many cells have got an apostrophe
+    /// against formulas; --plain-text writes none.
     ///
     /// To protect a cluster against data loss, prefer `backup`: only a backup keeps the versions of the
     /// records.

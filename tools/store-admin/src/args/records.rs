@@ -11,7 +11,7 @@ use tabularaft::{RestoreOptions, RestoreSettings};
 use super::JsonFlag;
 use super::backup::{ExistingFlags, IntoArg, RestoreFlags, names};
 use super::values::number;
-use crate::files::records::{Format, ReadOptions};
+use crate::files::records::{Format, ReadOptions, WriteOptions};
 
 #[derive(Debug, Args)]
 pub(crate) struct PutArgs {
@@ -121,6 +121,8 @@ pub(crate) struct ScanArgs {
     /// The output format [default: ndjson]
     #[arg(long, value_enum, conflicts_with_all = ["json", "explain"])]
     pub(crate) format: Option<Format>,
+    #[command(flatten)]
+    pub(crate) writing: WriteOptions,
     /// Stop after this many records [default: no limit]
     #[arg(long, value_name = "N", value_parser = number::<u64>)]
     pub(crate) limit: Option<u64>,
@@ -221,12 +223,14 @@ pub(crate) struct DumpArgs {
     /// The file's name does not choose the format: a file `users.csv` also needs `--format csv`.
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
+    #[command(flatten)]
+    pub(crate) writing: WriteOptions,
     /// Export all tables with their definitions, to this file or stdout.
     ///
     /// The output is one snapshot of all tables, and `load --all` reads it back. `TMPDIR` needs room for a
     /// backup of the tables.
     #[arg(long, value_name = "FILE.ndjson", num_args = 0..=1, default_missing_value = "-")]
-    #[arg(conflicts_with = "table")]
+    #[arg(conflicts_with_all = ["table", "plain_text"])]
     pub(crate) all: Option<PathBuf>,
     /// Replace the file if it exists
     #[arg(long)]

@@ -70,7 +70,8 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
     if args.format.is_none() && args.file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv")) {
         output::warn("the file gets one JSON object per line; give --format csv for CSV");
     }
-    let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[]).map_err(Failure::new)?;
+    let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[], args.writing)
+        .map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
     let pages = Pages::between(&table, args.read.mode.into(), IndexBounds::ALL);
@@ -87,7 +88,7 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
     let dumped = dumping.await;
     bar.finish();
     dumped?;
-    target.finish()?;
+    target.finish()?.iter().for_each(|warning| output::warn(warning));
     match args.file == Path::new("-") {
         true => Ok(()),
         false => output::print(&format!(

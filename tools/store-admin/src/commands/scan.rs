@@ -57,7 +57,7 @@ async fn print(
 ) -> Outcome<u64> {
     let format = args.format.unwrap_or(if args.output.json { Format::Json } else { Format::Ndjson });
     let stdout = OutputFile::open(Path::new("-"), false)?;
-    let mut writer = RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields)
+    let mut writer = RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields, args.writing)
         .context(format_args!("table {}", args.table))?;
 
     let mut found = 0;
@@ -77,11 +77,13 @@ async fn print(
     for record in sorted.into_records() {
         write_record(table, &mut writer, &record)?;
     }
-    writer.finish().map(|()| found)
+    writer.finish()?.iter().for_each(|warning| output::warn(warning));
+    Ok(found)
 }
 
 fn write_record(table: &OpenTable, writer: &mut RecordWriter, record: &[u8]) -> Outcome {
-    writer.push(writer.text(record).map_err(|error| table.unreadable(record, error))?)
+    let text = writer.text(record).map_err(|error| table.unreadable(record, error))?;
+    writer.push(text)
 }
 
 async fn explain(table: &OpenTable, selection: &Selection, args: &ScanArgs) -> Outcome {

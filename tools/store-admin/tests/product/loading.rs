@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use tabularaft_processes::NodeProcess;
+use tabularaft_processes::{NodeProcess, assert_says};
 
 const LINES: u64 = 9_000;
 
@@ -76,4 +76,30 @@ fn a_line_that_the_node_refuses_is_named_with_the_lines_that_are_in_the_table() 
         "{why}"
     );
     assert_eq!(node.done(&["scan", "u"]).lines().count(), 1_500);
+}
+
+#[test]
+fn a_missing_word_and_an_apostrophe_are_reported_with_the_flags_that_help() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = NodeProcess::launch("n1@localhost", &[]);
+    node.done("table create t --kind ordered-set --copy ram --field k:u64 --field phone:string? --key k");
+    let file = dir.path().join("export").display().to_string();
+    std::fs::write(&file, "k\tphone\n1\t+41 79\n2\tNULL\n3\t@ann\n").unwrap();
+    let printed = |line: &[&str]| {
+        let output = node.admin(line);
+        assert!(output.status.success(), "{output:?}");
+        (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
+    };
+
+    let load = ["load", "t", &file, "--escaped-tsv", "--missing", "NULL"];
+    assert_says(&printed(&load[..4]).1, &["warning: 1 cell with NULL", "line 3", "--missing NULL"]);
+    assert_eq!(printed(&load).1, "");
+
+    for command in ["dump", "scan"] {
+        let line = [command, "t", "--format", "csv", "--plain-text"];
+        let (marked, warning) = printed(&line[..4]);
+        assert_eq!(marked, "k,phone\r\n1,'+41 79\r\n2,\r\n3,'@ann\r\n");
+        assert_says(&warning, &["warning: 2 cells", "--plain-text"]);
+        assert_eq!(printed(&line), (marked.replace('\'', ""), String::new()));
+    }
 }

@@ -37,7 +37,6 @@ struct SkippedName {
     given: String,
     /// The field that the name means, which a file may call by an alias.
     field: Option<Named>,
-    is_in_file: bool,
     /// The names of the file that this name may mean, each with whether it was skipped.
     matches: BTreeMap<String, bool>,
 }
@@ -47,7 +46,6 @@ impl SkippedColumns {
         let names = given.iter().map(|given| SkippedName {
             given: given.clone(),
             field: field_of(layout, given).cloned(),
-            is_in_file: false,
             matches: BTreeMap::new(),
         });
         Self { names: names.collect(), has_seen_names: false }
@@ -57,20 +55,40 @@ impl SkippedColumns {
         self.names.is_empty()
     }
 
-    /// The skipped names of a header or of a JSON object. If the file has the very name that the user gave, a field in
-    /// another spelling stays: `--skip-column ID` keeps the first column of `id,ID`.
-    pub(super) fn among(&mut self, names: &[&str], layout: &Layout) -> Vec<String> {
+    /// The skipped names of a header. If the header has the very name that the user gave, a field in another spelling
+    /// stays: `--skip-column ID` keeps the first column of `id,ID`.
+    pub(super) fn in_header(&mut self, names: &[&str], layout: &Layout) -> Vec<String> {
+        self.among(names, |skipped, name| {
+            let has_given_name = names.contains(&skipped.given.as_str());
+            skipped.means(name).then(|| !has_given_name || field_of(layout, name).is_none())
+        })
+    }
+
+    /// The skipped members of a JSON object. JSON has no other spelling of a field than an alias, so `--skip-column Status`
+    /// keeps the field `status`. A member that is no field could not load, and may have any spelling.
+    pub(super) fn in_object(&mut self, names: &[&str], layout: &Layout) -> Vec<String> {
+        self.among(names, |skipped, name| match layout.field(name) {
+            Some((_, field)) => (field.name == skipped.given).then(|| !names.contains(&field.name.as_str())),
+            None => skipped.means(name).then_some(true),
+        })
+    }
+
+    /// `skips_other_name` says whether a name other than the given name is skipped, or `None` if the names are unrelated.
+    fn among(
+        &mut self,
+        names: &[&str],
+        skips_other_name: impl Fn(&SkippedName, &str) -> Option<bool>,
+    ) -> Vec<String> {
         self.has_seen_names = true;
         let mut found = Vec::new();
         for skipped in &mut self.names {
-            skipped.is_in_file |= names.contains(&skipped.given.as_str());
             for name in names {
-                if *name == skipped.given || skipped.means(name) {
-                    let is_skipped =
-                        *name == skipped.given || !skipped.is_in_file || field_of(layout, name).is_none();
-                    *skipped.matches.entry((*name).to_owned()).or_default() |= is_skipped;
-                    found.extend(is_skipped.then(|| (*name).to_owned()));
-                }
+                let verdict =
+                    if *name == skipped.given { Some(true) } else { skips_other_name(skipped, name) };
+                let Some(is_skipped) = verdict else { continue };
+
+                *skipped.matches.entry((*name).to_owned()).or_default() |= is_skipped;
+                found.extend(is_skipped.then(|| (*name).to_owned()));
             }
         }
         found

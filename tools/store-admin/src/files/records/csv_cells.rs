@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 use tabularaft::schema::__private::LogicalType;
-use tabularaft::schema::{RecordError, Value};
+use tabularaft::schema::RecordError;
 
 use super::exported_values::in_own_form;
 
@@ -10,15 +10,11 @@ use super::exported_values::in_own_form;
 pub(super) const TEXT_MARK: char = '\'';
 
 /// Whether text gets a mark. Text that looks marked gets one more, so that reading can always take one away.
-fn needs_mark(text: &str) -> bool {
+pub(super) fn needs_mark(text: &str) -> bool {
     let text = text.trim_start_matches(TEXT_MARK);
     text.trim().is_empty()
         || text.starts_with(['\t', '\r', '\n'])
         || text.trim_start().starts_with(['=', '+', '-', '@'])
-}
-
-pub(super) fn marked(text: &str) -> String {
-    if needs_mark(text) { format!("{TEXT_MARK}{text}") } else { text.to_owned() }
 }
 
 pub(super) fn unmarked(cell: &str) -> &str {
@@ -32,15 +28,6 @@ pub(super) const fn may_be_empty(of: &LogicalType) -> bool {
 
 pub(super) fn is_number(of: &LogicalType) -> bool {
     matches!(of.required(), LogicalType::Integer(_) | LogicalType::F32 | LogicalType::F64)
-}
-
-/// A missing value is an empty cell. So is empty text, unless the field is optional.
-pub(super) fn to_cell(of: &LogicalType, value: &Value) -> Result<String, RecordError> {
-    if value.is_null() {
-        return Ok(String::new());
-    }
-    let text = of.required().to_text(value)?;
-    Ok(if is_number(of) || (text.is_empty() && of.required() == of) { text } else { marked(&text) })
 }
 
 /// The JSON form of a cell; `None` if the cell gives no value.
@@ -61,11 +48,6 @@ pub(super) fn from_text(of: &LogicalType, text: &str) -> Result<Json, RecordErro
     of.to_json(&value)
 }
 
-/// One row, separated by commas. Cells with the separators of other regions are quoted too.
-pub(super) fn row(cells: &[String]) -> String {
-    let quoted = |cell: &String| match cell.contains([',', ';', '\t', '"', '\r', '\n']) {
-        true => format!("\"{}\"", cell.replace('"', "\"\"")),
-        false => cell.clone(),
-    };
-    cells.iter().map(quoted).collect::<Vec<_>>().join(",")
+pub(super) fn quoted(text: &str) -> String {
+    format!("\"{}\"", text.replace('"', "\"\""))
 }

@@ -1,4 +1,5 @@
-//! Numbers as spreadsheets save them, with a point or a comma as the decimal mark, and the other between thousands.
+//! Numbers as spreadsheets save them, with a point or a comma as the decimal mark, and the other mark or a space
+//! between thousands.
 
 use clap::ValueEnum;
 
@@ -21,10 +22,18 @@ pub(super) struct Numbers {
 
 const OPTION: &str = "name the decimal mark with --decimal-mark point or --decimal-mark comma";
 
+/// The ordinary, the no-break, the narrow no-break and the thin space.
+const SPACES: [char; 4] = [' ', '\u{a0}', '\u{202f}', '\u{2009}'];
+
 impl Numbers {
     pub(super) fn new(given: Option<DecimalMark>, is_point_usual: bool) -> Self {
         let usual = is_point_usual.then_some(DecimalMark::Point);
         Self { mark: given.or(usual), is_given: given.is_some() }
+    }
+
+    /// A number that has a decimal point, as this file writes that number.
+    pub(super) fn with_own_mark(&self, number: &str) -> String {
+        if self.mark == Some(DecimalMark::Comma) { number.replace('.', ",") } else { number.to_owned() }
     }
 
     /// The number with a point and without separators. Text that is no number in any notation stays as it is.
@@ -61,15 +70,26 @@ impl Numbers {
     }
 }
 
+/// The number without the spaces between its thousands. `None` if the text has no space, or a space in another place.
+pub(super) fn without_spaces(text: &str) -> Option<String> {
+    let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
+    let is_spaced = whole.contains(SPACES) && is_grouped(whole, &SPACES) && !fraction.contains(SPACES);
+    is_spaced.then(|| text.replace(SPACES, ""))
+}
+
+/// Whether the separators stand between thousands.
+fn is_grouped(whole: &str, separators: &[char]) -> bool {
+    let mut groups = whole.trim_start_matches(['+', '-']).split(separators);
+    let is_digits = |group: &str| group.bytes().all(|byte| byte.is_ascii_digit());
+    let begins_well =
+        |first: &str| (1..=3).contains(&first.len()) && !first.starts_with('0') && is_digits(first);
+    groups.next().is_some_and(begins_well) && groups.all(|group| group.len() == 3 && is_digits(group))
+}
+
 /// The number that the text is with this decimal mark and this separator of thousands.
 fn read(text: &str, mark: char, separator: char) -> Option<String> {
     let (whole, fraction) = text.split_once(mark).unwrap_or((text, ""));
-    let mut groups = whole.trim_start_matches(['+', '-']).split(separator);
-    let begins_well =
-        groups.next().is_some_and(|first| (1..=3).contains(&first.len()) && !first.starts_with('0'));
-    let is_grouped = begins_well
-        && groups.all(|group| group.len() == 3 && group.bytes().all(|byte| byte.is_ascii_digit()));
-    if fraction.contains(separator) || (whole.contains(separator) && !is_grouped) {
+    if fraction.contains(separator) || (whole.contains(separator) && !is_grouped(whole, &[separator])) {
         return None;
     }
     let plain = text.replace(separator, "").replace(mark, ".");

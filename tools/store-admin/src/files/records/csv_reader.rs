@@ -1,28 +1,27 @@
 //! Records from rows of cells: a row with the names of the fields, then a row for each record.
 
-use serde_json::{Map, Value as Json};
+use serde_json::Map;
 use tabularaft::schema::__private::{LogicalType, Named};
 
 use super::cell::{Cell, CellForm, RowSource, shown};
+use super::cell_values::{CellValues, is_optional, is_text};
 use super::column_names::field_of;
-use super::csv_cells::{from_cell, from_text, is_number, may_be_empty, unmarked};
-use super::csv_numbers::Numbers;
+use super::csv_cells::{may_be_empty, unmarked};
 use super::escaped_rows::unescaped;
-use super::export_advice::{self, is_escaped_null, with_way_out};
+use super::export_advice;
+use super::missing_words::ESCAPED_NULL;
 use super::remarks::{FileReport, Remark, Remarks};
 use super::source::{NO_COMMENTS, ReadOptions, RecordReader, Source};
 
 pub(super) struct CsvRecords<'i> {
     rows: Box<dyn RowSource + 'i>,
-    numbers: Numbers,
+    values: CellValues,
     /// Empty before the first row.
     columns: Vec<Column>,
     /// Tabs separate the cells, and the file is read as CSV.
     may_be_escaped: bool,
     /// A program that quotes every name in the header means nothing by its quotes.
     quotes_all_text: bool,
-    /// A space follows a separator in the header.
-    is_spaced: bool,
     remarks: Remarks,
 }
 
@@ -37,11 +36,10 @@ impl<'i> CsvRecords<'i> {
     pub(super) fn new(rows: Box<dyn RowSource + 'i>, separator: Option<u8>, options: &ReadOptions) -> Self {
         Self {
             rows,
-            numbers: Numbers::new(options.decimal_mark, options.escaped_tsv || separator == Some(b',')),
+            values: CellValues::new(separator, options),
             columns: Vec::new(),
             may_be_escaped: separator == Some(b'\t') && !options.escaped_tsv,
             quotes_all_text: false,
-            is_spaced: false,
             remarks: Remarks::default(),
         }
     }
@@ -54,21 +52,20 @@ impl<'i> CsvRecords<'i> {
         if names.first() != Some(&"sep=") {
             self.columns = columns(&names, reader)?;
             self.quotes_all_text = cells.iter().all(|cell| cell.form == CellForm::Quoted);
-            self.is_spaced = cells.iter().any(|cell| cell.content.starts_with(b" "));
+            self.values.is_spaced = cells.iter().any(|cell| cell.content.starts_with(b" "));
             self.may_be_escaped &= !self.quotes_all_text;
         }
         Ok(())
     }
 
-    fn record(&mut self, cells: &[Cell], reader: &RecordReader) -> Result<Vec<u8>, BadRow> {
+    fn record(&mut self, cells: &[Cell], reader: &RecordReader) -> Result<Vec<u8>, String> {
         let named =
             self.columns.iter().rposition(|column| *column != Column::Unnamed).map_or(0, |last| last + 1);
         if cells.len() < named {
             return Err(format!(
                 "the row has {} cells, and the first row names {named} columns",
                 cells.len()
-            )
-            .into());
+            ));
         }
 
         let mut object = Map::with_capacity(named);
@@ -76,11 +73,9 @@ impl<'i> CsvRecords<'i> {
             match self.columns.get(at) {
                 Some(Column::Skipped) => {}
                 Some(Column::Field(field)) => {
-                    let value = value_of(cell, field, &mut self.numbers);
-                    let value = value.map_err(|why| BadRow {
-                        why: format!("column {} has {}: {why}", at + 1, cell.shown()),
-                        names_escaped_tsv: cell.text().is_ok_and(|text| is_escaped_null(text.trim())),
-                    })?;
+                    let value = self.values.value(cell, field);
+                    let value =
+                        value.map_err(|why| format!("column {} has {}: {why}", at + 1, cell.shown()))?;
                     object.extend(value.map(|value| (field.name.clone(), value)));
                 }
                 _ if cell.is_blank() => {}
@@ -96,12 +91,17 @@ impl<'i> CsvRecords<'i> {
                         "column {} has no name in the first row, but has {}; {way_out}",
                         at + 1,
                         cell.shown()
-                    )
-                    .into());
+                    ));
                 }
             }
         }
-        Ok(reader.of_json(&object.into())?)
+
+        let object = object.into();
+        reader.of_json(&object).map_err(|why| {
+            let example =
+                reader.refused_field(&object).and_then(|field| self.values.example_cell(field.of.required()));
+            export_advice::refusal(&why, example, None)
+        })
     }
 
     /// Spreadsheets save rows of blank cells. A database exports such a row only for a record.
@@ -116,50 +116,61 @@ impl<'i> CsvRecords<'i> {
         }
 
         let Column::Field(field) = column else { return None };
-        if self.may_be_escaped && looks_escaped(cell) {
+        if self.values.is_missing(cell, field) {
+            return None;
+        }
+        if self.may_be_escaped && looks_escaped(cell) && !self.values.has_named_word(cell) {
             return Some(Remark::LooksEscaped);
         }
-        if cell.form == CellForm::Bare && cell.content == b"\\N" {
-            return Some(Remark::LooksMissing);
+        if let Some(word) =
+            self.values.known_missing_word(cell, field).filter(|word| is_in_doubt(word, field))
+        {
+            return Some(Remark::LooksMissing(word));
         }
         if loses_apostrophe(cell, field) {
             return Some(Remark::LostApostrophe);
         }
 
-        if self.is_spaced && cell.content.starts_with(b" ") && *field.of.required() == LogicalType::String {
+        if self.values.is_spaced
+            && cell.content.starts_with(b" ")
+            && *field.of.required() == LogicalType::String
+        {
             return Some(Remark::LeadingSpace);
         }
 
-        let is_empty_text = is_quoted && cell.content.is_empty() && !self.quotes_all_text;
-        let is_optional_text = matches!(&field.of, LogicalType::Optional(inner) if may_be_empty(inner));
-        (is_empty_text && is_optional_text).then_some(Remark::QuotedEmpty)
+        let is_empty_text =
+            cell.content.is_empty() && is_optional(field) && may_be_empty(field.of.required());
+        match cell.form {
+            _ if !is_empty_text => None,
+            CellForm::Bare if self.values.keeps_empty_text() => Some(Remark::BareEmpty),
+            CellForm::Quoted if !self.values.keeps_empty_text() && !self.quotes_all_text => {
+                Some(Remark::QuotedEmpty)
+            }
+            _ => None,
+        }
     }
 
-    fn with_flag_advice(&self, BadRow { why, names_escaped_tsv }: BadRow, cells: &[Cell]) -> String {
+    fn with_flag_advice(&self, why: String, cells: &[Cell]) -> String {
         let has_sign = cells.iter().any(|cell| cell.form == CellForm::Quoted || cell.has_any_of(b"\\"));
-        if self.may_be_escaped && has_sign && !names_escaped_tsv {
+        if self.may_be_escaped && has_sign {
             return format!("{why}; {}", export_advice::ESCAPED_TSV);
         }
         why
     }
 }
 
-/// Why a row is no record.
-struct BadRow {
-    why: String,
-    /// Whether `why` advises the flag `--escaped-tsv` already.
-    names_escaped_tsv: bool,
-}
-
-impl From<String> for BadRow {
-    fn from(why: String) -> Self {
-        Self { why, names_escaped_tsv: false }
+/// Whether the field would store the word as a value, although the file may mean that there is none.
+fn is_in_doubt(word: &str, field: &Named) -> bool {
+    match field.of.required() {
+        // The word is the name of a variant, or it is refused.
+        LogicalType::Enum(_) => false,
+        LogicalType::Json | LogicalType::Tagged(_) if word == "null" => false,
+        _ => is_optional(field) || word == ESCAPED_NULL,
     }
 }
 
 fn loses_apostrophe(cell: &Cell, field: &Named) -> bool {
-    let is_text = matches!(field.of.required(), LogicalType::String | LogicalType::Char);
-    is_text
+    is_text(field.of.required())
         && cell.form != CellForm::Escaped
         && cell.content.starts_with(b"'")
         && cell.text().is_ok_and(|text| unmarked(text) != text)
@@ -173,42 +184,8 @@ fn looks_escaped(cell: &Cell) -> bool {
     }
 }
 
-/// `None` leaves the field to its default.
-fn value_of(cell: &Cell, field: &Named, numbers: &mut Numbers) -> Result<Option<Json>, String> {
-    let of = field.of.required();
-    let is_binary = matches!(of, LogicalType::Bytes | LogicalType::ByteArray(_));
-    // MySQL writes a blob as it is, and such bytes may look like base64.
-    if is_binary
-        && cell.form == CellForm::Escaped
-        && !cell.content.is_empty()
-        && !cell.content.starts_with(b"\\x")
-    {
-        return Err(export_advice::ESCAPED_BYTES.to_owned());
-    }
-    let text = cell.text().map_err(|why| if is_binary { export_advice::BYTES } else { why })?;
-
-    let has_marks = is_number(of) && text.contains(['.', ',']);
-    let is_integer = matches!(of, LogicalType::Integer(_));
-    let number = has_marks.then(|| numbers.plain(unmarked(text.trim()), is_integer)).transpose();
-    let number = number.map_err(|why| format!("field `{}`: {why}", field.name))?;
-    let text = number.as_deref().unwrap_or(text);
-
-    let value = match cell.form {
-        CellForm::Null => Ok((*of != field.of).then_some(Json::Null)),
-        CellForm::Escaped if may_be_empty(of) || *of == LogicalType::Char => from_text(of, text).map(Some),
-        _ => from_cell(&field.of, text),
-    };
-    match value {
-        Ok(None) if field.default.is_none() => {
-            Err(format!("field `{}` is missing: expected {of}", field.name))
-        }
-        Ok(value) => Ok(value),
-        Err(error) => Err(with_way_out(&error.within(&field.name).to_string(), of, text.trim())),
-    }
-}
-
 fn columns(names: &[&str], reader: &mut RecordReader) -> Result<Vec<Column>, String> {
-    let skipped = reader.skipped.among(names, &reader.layout);
+    let skipped = reader.skipped.in_header(names, &reader.layout);
     let mut columns = Vec::new();
     for name in names {
         let field = field_of(&reader.layout, name).map(|field| Column::Field(Box::new(field.clone())));
@@ -251,15 +228,13 @@ impl Source for CsvRecords<'_> {
             } else if self.columns.is_empty() {
                 self.read_header(&cells, reader)?;
             } else {
+                let record = self.record(&cells, reader).map_err(|why| self.with_flag_advice(why, &cells))?;
                 for (cell, column) in cells.iter().zip(&self.columns) {
                     if let Some(remark) = self.remark_on(cell, column) {
                         self.remarks.add(remark, self.rows.line());
                     }
                 }
-                return self
-                    .record(&cells, reader)
-                    .map(Some)
-                    .map_err(|bad| self.with_flag_advice(bad, &cells));
+                return Ok(Some(record));
             }
         }
         Ok(None)

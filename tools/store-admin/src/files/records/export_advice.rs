@@ -1,74 +1,89 @@
-//! Names the flag or the export option with which a refused file loads.
+//! Names the flag or the export option with which a refused file loads. The advice on a value names a program only if the
+//! value shows that program.
 
 use tabularaft::schema::__private::LogicalType;
 
+use super::exported_values::in_own_form;
+
 pub(super) const ESCAPED_TSV: &str =
-    "give --escaped-tsv for tab-separated text without quoting, as PostgreSQL and MySQL write it";
+    "give --escaped-tsv for tab-separated text that has escapes such as \\N, and no quoting";
 pub(super) const HEADER: &str = "psql writes that row with the option `header`, and sqlite3 with -header";
 pub(super) const BARS: &str =
     "if `|` separates the cells, export with `psql --csv` or `sqlite3 -csv -header`";
-pub(super) const INDEX_COLUMN: &str =
-    "give --skip-column '' to leave the column out, or export from pandas with index=False";
+pub(super) const INDEX_COLUMN: &str = "give --skip-column '' to leave the column out";
 pub(super) const ORIENT: &str = "pandas writes one object for each record with to_json(orient=\"records\"), and rounds \
      floats less with double_precision=15";
-pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits: `iif(COLUMN is null, null, '\\x' || hex(COLUMN)) as COLUMN` in \
-     sqlite3, and `.map(lambda b: '\\\\x' + b.hex(), na_action='ignore')` in pandas";
+pub(super) const PSQL_JSON: &str = "from PostgreSQL, export JSON with `psql -At -c 'select row_to_json(TABLE.*) from TABLE'`, \
+     and not with \\copy";
+pub(super) const REQUIRED: &str = "only a field that is optional or has a default may lack its value";
 
-pub(super) const ESCAPED_BYTES: &str =
-    r"export bytes as \x with hexadecimal digits: `concat('\\x', hex(COLUMN)) as COLUMN` in MySQL";
-const PSQL_JSON: &str = "from PostgreSQL, export JSON with `psql -At -c 'select row_to_json(TABLE) from TABLE'`, and not with \\copy";
+pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecimal digits";
+pub(super) const ESCAPED_BYTES: &str = r"in SQL, select `concat('\\x', hex(COLUMN)) as COLUMN`";
+const PYTHON_BYTES: &str = r"Python prints bytes like this, so export `'\\x' + value.hex()` instead";
 
-const ZONE: &str = "a time needs the year first and a zone, as in 2026-03-01 12:00:00+01; if your times are in UTC, \
-     export `COLUMN at time zone 'UTC' as COLUMN` in psql, `COLUMN || 'Z' as COLUMN` in sqlite3, \
-     and `.dt.tz_localize('UTC')` in pandas";
-const UNIT: &str = "a number does not show its unit, so export the value as text: to_json(date_format=\"iso\", \
-     date_unit=\"us\") in pandas, and `datetime(COLUMN, 'unixepoch') || 'Z' as COLUMN` for seconds in sqlite3; in a \
-     spreadsheet, format the column as YYYY-MM-DD";
-const ROUNDED: &str = "a large number with a decimal mark or an exponent may be rounded, so export all its digits, \
-     in pandas with the type Int64";
-pub(super) const MISSING: &str = "export a missing value as an empty cell";
+const EXTENDED_JSON: &str = r#"mongoexport wraps values like this, so replace each such object by its plain value, for times and ids with `sed -E 's/\{"\$(date|oid)":("[^"]*")\}/\2/g'`"#;
+const POSTGRES_ARRAY: &str = "PostgreSQL writes arrays like this, so select `to_json(COLUMN) as COLUMN`";
 
-/// The reason for which the type refuses the text, followed by the way out if one is known.
-pub(super) fn with_way_out(why: &str, of: &LogicalType, text: &str) -> String {
-    way_out(of.required(), text).map_or_else(|| why.to_owned(), |way_out| format!("{why}; {way_out}"))
-}
+const ZONE: &str = "the time has no zone; if your times are in UTC, append Z to each, in SQL with \
+     `concat(COLUMN, 'Z') as COLUMN`, or with `COLUMN || 'Z' as COLUMN` if that fails";
+const TIME: &str = "a time needs the year first, a time of day and a zone";
+const UNIT: &str = "a number does not show its unit, so export the value as text";
+const ROUNDED: &str =
+    "a large number with a decimal mark or an exponent may be rounded, so export all its digits";
 
-/// Whether the text is a missing value of an escaped file. The way out for such a text is [`ESCAPED_TSV`].
-pub(super) fn is_escaped_null(text: &str) -> bool {
-    text == "\\N"
+/// The reason for which a value is refused, followed by a value that loads, and by the way out if one is known.
+pub(super) fn refusal(why: &str, example: Option<String>, way_out: Option<String>) -> String {
+    let example = example.map(|example| format!("a value that loads is `{example}`"));
+    [Some(why.to_owned()), example, way_out].into_iter().flatten().collect::<Vec<_>>().join("; ")
 }
 
 /// The way out for a line that is no record in JSON.
 pub(super) fn for_json_line(line: &str) -> Option<&'static str> {
     let is_object = line.starts_with('{');
-    let has_doubled_backslashes =
-        line.contains(r#"\\""#) || line.contains(r"\\\\x") || line.starts_with(r"\n");
+    let is_json = || serde_json::from_str::<serde::de::IgnoredAny>(line).is_ok();
+    let has_doubled_backslashes = line.contains(r#"\\""#) || line.starts_with(r"\n");
     match line {
-        _ if has_doubled_backslashes || (!is_object && line.contains("json")) => Some(PSQL_JSON),
-        _ if !is_object && line.contains('|') => Some(BARS),
-        _ if [r#"{"columns":"#, r#"{"schema":"#, r#"{"0":"#, "["]
-            .iter()
-            .any(|start| line.starts_with(start)) =>
-        {
+        _ if [r#"{"columns":"#, r#"{"schema":"#, r#"{"0":"#].iter().any(|start| line.starts_with(start)) => {
             Some(ORIENT)
         }
+        _ if line.starts_with('[') => Some("write one object for each record"),
+        _ if is_json() => None,
+        _ if has_doubled_backslashes || (!is_object && line.contains("json")) => Some(PSQL_JSON),
+        _ if !is_object && line.contains('|') => Some(BARS),
         _ => None,
     }
 }
 
-fn way_out(of: &LogicalType, text: &str) -> Option<&'static str> {
+/// The way out for text that the type refuses.
+pub(super) fn for_value(of: &LogicalType, text: &str) -> Option<&'static str> {
     let number = text.parse::<f64>().ok();
+    let is_time = matches!(of, LogicalType::Timestamp | LogicalType::SystemTime);
     Some(match of {
-        _ if is_escaped_null(text) => ESCAPED_TSV,
-        // The advice on the whole row follows.
-        _ if text.starts_with("\\\\x") => return None,
-        _ if ["NULL", "NA", "<NA>", "NaT", "None"].contains(&text) => MISSING,
-        _ if text == "null" => return None,
-        _ if text.starts_with("{\"") && of.is_one_word() => ORIENT,
-        LogicalType::Timestamp | LogicalType::SystemTime | LogicalType::Date if number.is_some() => UNIT,
-        LogicalType::Timestamp | LogicalType::SystemTime => ZONE,
+        _ if has_extended_json(text) => EXTENDED_JSON,
+        _ if text.starts_with(r#"{"0":"#) && of.is_one_word() => ORIENT,
+        _ if of.item().is_some() && is_postgres_array(text) => POSTGRES_ARRAY,
+        LogicalType::Timestamp | LogicalType::SystemTime | LogicalType::Date | LogicalType::Duration
+            if number.is_some() =>
+        {
+            UNIT
+        }
+        _ if is_time && in_own_form(of, &format!("{text}Z")).is_some() => ZONE,
+        _ if is_time && in_own_form(of, text).is_none() => TIME,
+        LogicalType::Bytes | LogicalType::ByteArray(_) if text.starts_with("b'") => PYTHON_BYTES,
         LogicalType::Bytes | LogicalType::ByteArray(_) => BYTES,
         LogicalType::Integer(_) if text.contains(['.', 'e', 'E']) && number?.abs() >= 1e11 => ROUNDED,
         _ => return None,
     })
+}
+
+/// Such as `{"$date":"2026-03-01T12:00:00Z"}`.
+fn has_extended_json(text: &str) -> bool {
+    ["\"$date\"", "\"$oid\"", "\"$number", "\"$binary\""].iter().any(|name| text.contains(name))
+}
+
+/// Such as `{a,b}`. An object has a colon after a quote, and a set of Python has spaces or apostrophes.
+fn is_postgres_array(text: &str) -> bool {
+    text.starts_with('{')
+        && text.ends_with('}')
+        && !["\":", "{'", ", "].iter().any(|sign| text.contains(sign))
 }

@@ -2,6 +2,8 @@
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
+use tabularaft::schema::__private::Named;
+use tabularaft::schema::Layout;
 
 use super::tests::{layout, read_with};
 use super::*;
@@ -22,8 +24,8 @@ fn escaped() -> ReadOptions {
 #[test]
 fn a_cell_with_one_value_loads() {
     for (of, cells, wanted) in [
-        ("bool", "t|1|True|YES|1.0", json!(true)),
-        ("bool?", "f|0|N", json!(false)),
+        ("bool", "t|1|True|YES|1.0|WAHR|Vrai|VERDADERO|истина|doğru", json!(true)),
+        ("bool?", "f|0|N|FALSCH|faux|FALSO|ONWAAR|EPÄTOSI|fałsz|yanlış", json!(false)),
         ("i64?", "31.0|31.|+31.00|3.1e1|310e-1", json!(31)),
         ("u8", "0.0|-0.0|0.000", json!(0)),
         ("i64", "-9007199254740991.0", json!(-9_007_199_254_740_991_i64)),
@@ -49,7 +51,9 @@ fn a_cell_in_doubt_is_quoted_with_its_column_and_the_way_out() {
         ("u8", "256.0|-1.0", "expected u8"),
         ("i64", "1.000|-31.000|'-1.000", "--decimal-mark"),
         ("i64", "9007199254740992.0|1.23457E+11", "rounded"),
-        ("i64?", r"\N", "--escaped-tsv"),
+        ("i64?", r"\N", r"--missing '\N'"),
+        ("i64", "1 23|12 3456|1234 567|0 123|1  234", "expected i64"),
+        ("f64", "0.123 456|1 234.567 8", "expected f64"),
         ("bool", "2|-1", "expected bool"),
         (
             "timestamp",
@@ -100,7 +104,8 @@ fn a_refused_export_names_the_flag_or_the_option() {
         let why = value("string", file).unwrap_err();
         assert!(why.contains(way_out), "{why}");
     }
-    assert!(read("v:bytes", "v\nabcd\n", escaped()).unwrap_err().contains("MySQL"));
+    assert!(read("v:bytes", "v\nabcd\n", escaped()).unwrap_err().contains("hex(COLUMN)"));
+    assert!(value("i64?", "k\tv\n1\t\\N\n").unwrap_err().contains("--escaped-tsv"));
     assert!(read("v:string", "v\nC:\\Users\n", escaped()).unwrap_err().contains("backslash"));
 }
 
@@ -111,7 +116,7 @@ fn valid_csv_that_may_be_meant_otherwise_is_reported() {
         ("k\tv\na\t\\N\nb\t\"c\"\n", "2 cells have kept their backslashes or lost their quotes"),
         (
             "k,v\na,\\N\n",
-            "1 cell with \\N was loaded as text, first in line 2; export a missing value as an empty",
+            "1 cell with \\N was loaded as text, first in line 2; if such a cell is a missing value, give --missing",
         ),
         ("k,v\n'+41,'\nb,'tis\n", "2 texts have lost the apostrophes"),
         ("k,v\na,\"\"\n", "1 cell with \"\" was loaded as a missing value"),
@@ -128,13 +133,51 @@ fn valid_csv_that_may_be_meant_otherwise_is_reported() {
 fn a_skipped_name_matches_as_a_header_does_or_gets_a_warning() {
     for (name, file, card, warns) in [
         ("card_number", "Id,Card Number\n1,0\n", None, false),
-        ("Card-Number", r#"{"id":1,"card_number":"0"}"#, None, false),
+        ("card_number", r#"{"id":1,"card_number":"0"}"#, None, false),
+        ("Card-Number", r#"{"id":1,"card_number":"0"}"#, Some("0"), true),
+        ("remark", r#"{"id":1,"card_number":"0","Remark":7}"#, Some("0"), false),
         ("Card Number", "id,Card Number,card_number\n1,0,7\n", Some("7"), true),
         ("card_numbr", "id,card_number\n1,0\n", Some("0"), true),
     ] {
         let options = ReadOptions { skipped: vec![name.to_owned()], ..ReadOptions::default() };
         let (records, said) = read("id:u8 card_number:string?", file, options).unwrap();
         assert_eq!((&records[0]["card_number"], !said.is_empty()), (&json!(card), warns), "{name}");
+    }
+}
+
+#[test]
+fn a_skipped_member_never_takes_a_field_of_another_name_in_any_order_of_the_lines() {
+    let mut status = Named::new("status", "string?".parse().unwrap());
+    status.aliases.push("state".to_owned());
+    let layout = Layout::new(1, vec![status]).into();
+    let statuses = |skipped: &str, lines: [&str; 2]| {
+        let options = ReadOptions { skipped: vec![skipped.to_owned()], ..ReadOptions::default() };
+        let (records, report) = read_with(&layout, lines.join("\n").as_bytes(), options).unwrap();
+        (records.iter().map(|record| record["status"].clone()).collect::<Value>(), report.warnings.len())
+    };
+
+    let own = r#"{"status":"open"}"#;
+    for foreign in ["Status", "STATUS", " status", "state"] {
+        let both = json!({"status": "open", foreign: 2}).to_string();
+        assert_eq!(statuses(foreign, [own, &both]), (json!(["open", "open"]), 0), "{foreign}");
+        assert_eq!(statuses(foreign, [&both, own]), (json!(["open", "open"]), 0), "{foreign}");
+    }
+    assert_eq!(statuses("status", [own, r#"{"state":"open"}"#]).0, json!([null, null]));
+}
+
+#[test]
+fn any_space_may_stand_between_thousands() {
+    for space in [" ", "\u{a0}", "\u{202f}", "\u{2009}"] {
+        for (of, file, wanted) in [
+            ("i64", "k,v\n1,-1 234 567\n", json!(-1_234_567)),
+            ("u32?", "k;v\n1; 12 345,00 \n", json!(12_345)),
+            ("f64", "k;v\n1;1 234,50\n", json!(1234.5)),
+            ("f64", "k;v\n1;1 234,567\n", json!(1234.567)),
+            ("f64", "k,v\n1,1 234.5\n", json!(1234.5)),
+            ("string", "k,v\n1,1 234\n", json!(format!("1{space}234"))),
+        ] {
+            assert_eq!(value(of, &file.replace(' ', space)), Ok(wanted), "{file} with {space:?}");
+        }
     }
 }
 

@@ -9,6 +9,34 @@ const EXACT_FLOAT_END: u64 = 1 << 53;
 /// From here on a spreadsheet shows an integer with an exponent, and saves only the digits that it shows.
 const EXACT_EXPONENT_END: u64 = 100_000_000_000;
 
+/// The words for true and false: first those of databases, then those of spreadsheets in their languages.
+const TRUTH_WORDS: [(&str, &str); 24] = [
+    ("TRUE", "FALSE"),
+    ("T", "F"),
+    ("1", "0"),
+    ("1.0", "0.0"),
+    ("YES", "NO"),
+    ("Y", "N"),
+    ("ON", "OFF"),
+    ("CERT", "FALS"),        // Catalan
+    ("PRAVDA", "NEPRAVDA"),  // Czech, Slovak
+    ("SAND", "FALSK"),       // Danish
+    ("WAAR", "ONWAAR"),      // Dutch
+    ("TOSI", "EPÄTOSI"),     // Finnish
+    ("VRAI", "FAUX"),        // French
+    ("WAHR", "FALSCH"),      // German
+    ("IGAZ", "HAMIS"),       // Hungarian
+    ("VERO", "FALSO"),       // Italian
+    ("SANN", "USANN"),       // Norwegian
+    ("PRAWDA", "FAŁSZ"),     // Polish
+    ("VERDADEIRO", "FALSO"), // Portuguese
+    ("ИСТИНА", "ЛОЖЬ"),      // Russian
+    ("VERDADERO", "FALSO"),  // Spanish
+    ("SANT", "FALSKT"),      // Swedish
+    ("DOĞRU", "YANLIŞ"),     // Turkish
+    ("ІСТИНА", "ХИБНІСТЬ"),  // Ukrainian
+];
+
 /// The text in the form that the type reads. `None` if the text has no value, or several possible values.
 pub(super) fn in_own_form(of: &LogicalType, text: &str) -> Option<String> {
     match of.required() {
@@ -25,11 +53,8 @@ pub(super) fn in_own_form(of: &LogicalType, text: &str) -> Option<String> {
 }
 
 fn truth(text: &str) -> Option<bool> {
-    match text.to_ascii_lowercase().as_str() {
-        "true" | "t" | "yes" | "y" | "on" | "1" | "1.0" => Some(true),
-        "false" | "f" | "no" | "n" | "off" | "0" | "0.0" => Some(false),
-        _ => None,
-    }
+    let word = text.to_uppercase();
+    TRUTH_WORDS.iter().find_map(|(yes, no)| (word == *yes || word == *no).then(|| word == *yes))
 }
 
 /// Needs a zone, such as `+01`, `+0100` or `UTC`.

@@ -2,11 +2,14 @@
 
 mod batches;
 mod cell;
+mod cell_values;
 mod column_names;
 mod csv_cells;
 mod csv_numbers;
 mod csv_reader;
+mod csv_rows;
 mod escaped_rows;
+mod example_values;
 mod export_advice;
 #[cfg(test)]
 mod export_tests;
@@ -14,7 +17,12 @@ mod exported_json;
 mod exported_values;
 mod format;
 mod json_array;
+#[cfg(test)]
+mod missing_tests;
+mod missing_words;
 mod quoted_rows;
+#[cfg(test)]
+mod refusal_tests;
 mod remarks;
 mod source;
 #[cfg(test)]
@@ -25,4 +33,4 @@ pub(crate) use batches::{BadLine, Batch, Batches};
 pub(crate) use format::Format;
 pub(crate) use remarks::FileReport;
 pub(crate) use source::{ReadOptions, RecordReader};
-pub(crate) use writer::RecordWriter;
+pub(crate) use writer::{RecordWriter, WriteOptions};

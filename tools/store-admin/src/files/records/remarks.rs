@@ -3,21 +3,28 @@
 use std::collections::BTreeMap;
 
 use super::export_advice;
+use super::missing_words::missing_flag;
 use crate::output;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Remark {
     SpansLines,
     LooksEscaped,
-    LooksMissing,
+    /// With the cell's word.
+    LooksMissing(&'static str),
     LostApostrophe,
     QuotedEmpty,
+    BareEmpty,
     BlankRow,
     LeadingSpace,
 }
 
 #[derive(Default)]
-pub(super) struct Remarks(BTreeMap<Remark, Occurrences>);
+pub(super) struct Remarks {
+    /// All cells that look missing count under the first word, so that the file gets one warning.
+    occurrences: BTreeMap<Remark, Occurrences>,
+    missing_words: Vec<&'static str>,
+}
 
 struct Occurrences {
     count: u64,
@@ -32,15 +39,25 @@ pub(crate) struct FileReport {
 }
 
 impl Remarks {
-    pub(super) fn add(&mut self, remark: Remark, line: u64) {
-        self.0.entry(remark).or_insert(Occurrences { count: 0, first_line: line }).count += 1;
+    pub(super) fn add(&mut self, mut remark: Remark, line: u64) {
+        if let Remark::LooksMissing(word) = &mut remark {
+            if !self.missing_words.contains(word) {
+                self.missing_words.push(word);
+            }
+            *word = self.missing_words.first().unwrap_or(word);
+        }
+        self.occurrences.entry(remark).or_insert(Occurrences { count: 0, first_line: line }).count += 1;
     }
 
     pub(super) fn report(&self, may_be_escaped: bool) -> FileReport {
+        let words = self.missing_words.join(" or ");
+        let flags: Vec<_> = self.missing_words.iter().map(|word| missing_flag(word)).collect();
+        let name_the_words = format!("if such a cell is a missing value, give {}", flags.join(" "));
+
         let mut report = FileReport::default();
-        for (remark, Occurrences { count, first_line }) in &self.0 {
+        for (remark, Occurrences { count, first_line }) in &self.occurrences {
             let [singular, plural] = remark.subject();
-            let subject = if *count == 1 { singular } else { plural };
+            let subject = if *count == 1 { singular } else { plural }.replace("WORD", &words);
             let fact = format!("{} {subject}, first in line {first_line}", output::count(*count));
 
             let way_out = match remark {
@@ -48,13 +65,19 @@ impl Remarks {
                     report.notes.push(fact);
                     continue;
                 }
+                Remark::BareEmpty => {
+                    report
+                        .notes
+                        .push(format!("{fact}; if such a cell is a missing value, give --missing '' too"));
+                    continue;
+                }
                 Remark::SpansLines | Remark::LooksEscaped => export_advice::ESCAPED_TSV,
-                Remark::LooksMissing => export_advice::MISSING,
+                Remark::LooksMissing(_) => &name_the_words,
                 Remark::LostApostrophe => {
                     "that is right for a file of `dump`; from another program, export as JSON to keep such text"
                 }
                 Remark::QuotedEmpty => {
-                    "to keep empty text apart, export as JSON, or with psql's \\copy for --escaped-tsv"
+                    "if only an empty cell without quotes is a missing value, give --missing ''"
                 }
                 Remark::LeadingSpace => {
                     "if the spaces are no part of the text, remove them and load the file again"
@@ -75,7 +98,12 @@ impl Remark {
                 "cell has kept its backslashes or lost its quotes",
                 "cells have kept their backslashes or lost their quotes",
             ],
-            Self::LooksMissing => ["cell with \\N was loaded as text", "cells with \\N were loaded as text"],
+            Self::LooksMissing(_) => {
+                ["cell with WORD was loaded as text", "cells with WORD were loaded as text"]
+            }
+            Self::BareEmpty => {
+                ["empty cell was loaded as empty text", "empty cells were loaded as empty text"]
+            }
             Self::LostApostrophe => [
                 "text has lost the apostrophe that guards a formula",
                 "texts have lost the apostrophes that guard formulas",

@@ -3,11 +3,12 @@
 use std::io::BufRead;
 use std::sync::Arc;
 
-use tabularaft::schema::__private::LogicalType;
-use tabularaft::schema::{Layout, read_json};
+use tabularaft::schema::__private::{LogicalType, Named};
+use tabularaft::schema::{Layout, RecordError, read_json};
 
 use super::column_names::SkippedColumns;
 use super::csv_numbers::DecimalMark;
+use super::example_values::example;
 use super::remarks::FileReport;
 use super::{export_advice, exported_json};
 use crate::files::lines::{Lines, line_bytes_max, without_line};
@@ -69,6 +70,12 @@ pub(crate) struct ReadOptions {
     /// `1,250` is refused.
     #[arg(long, value_enum, value_name = "MARK", conflicts_with = "all")]
     pub(crate) decimal_mark: Option<DecimalMark>,
+    /// The CSV file's word for a missing value; repeat for several.
+    ///
+    /// Usual words are NULL and NA. The word in quotes stays text. With this flag, an empty cell in a text
+    /// field is empty text, unless you give `--missing ''` too.
+    #[arg(long = "missing", value_name = "WORD", allow_negative_numbers = true, conflicts_with = "all")]
+    pub(crate) missing_words: Vec<String>,
     /// Ignore this CSV column or JSON field; repeat for several
     #[arg(long = "skip-column", value_name = "NAME", conflicts_with = "all")]
     pub(crate) skipped: Vec<String>,
@@ -114,14 +121,29 @@ impl RecordReader {
         let mut json = self.parse(text)?;
         if let Some(object) = json.as_object_mut().filter(|_| !self.skipped.is_empty()) {
             let names: Vec<_> = object.keys().map(String::as_str).collect();
-            let skipped = self.skipped.among(&names, &self.layout);
+            let skipped = self.skipped.in_object(&names, &self.layout);
             object.retain(|name, _| !skipped.contains(name));
         }
 
         self.of_json(&json).or_else(|why| {
             exported_json::convert(json.as_object_mut().ok_or(why)?, text, &self.layout)?;
-            self.of_json(&json)
+            self.of_json(&json).map_err(|why| {
+                let example = self.refused_field(&json).and_then(|field| example(&field.of));
+                export_advice::refusal(&why, example.map(|example| example.to_string()), None)
+            })
         })
+    }
+
+    /// The field whose value the record refuses. Only the whole record checks the content of a tagged enum.
+    pub(super) fn refused_field(&self, json: &serde_json::Value) -> Option<&Named> {
+        let (RecordError::Mistyped { field: path, .. }
+        | RecordError::MissingField { field: path, .. }
+        | RecordError::UnknownField { field: path, .. }) = self.layout.from_json(json).err()?
+        else {
+            return None;
+        };
+        let name = path.split(['.', '[']).next()?;
+        json.get(name).and(self.layout.field(name)).map(|(_, field)| field)
     }
 
     fn with_export_advice(&self, why: String, text: &[u8]) -> String {

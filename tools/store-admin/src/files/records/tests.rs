@@ -35,16 +35,42 @@ pub(super) fn read_with(
 }
 
 fn written(layout: &Arc<Layout>, format: Format, records: &[Value]) -> String {
+    written_with(layout, format, records, WriteOptions::default()).0
+}
+
+/// The file, and the warning.
+fn written_with(
+    layout: &Arc<Layout>,
+    format: Format,
+    records: &[Value],
+    options: WriteOptions,
+) -> (String, Option<String>) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("records");
     let mut writer =
-        RecordWriter::new(OutputFile::open(&path, false).unwrap(), format, Arc::clone(layout), &[]).unwrap();
+        RecordWriter::new(OutputFile::open(&path, false).unwrap(), format, Arc::clone(layout), &[], options)
+            .unwrap();
     for record in records {
         let text = writer.text(&layout.from_json(record).unwrap()).unwrap();
         writer.push(text).unwrap();
     }
-    writer.finish().unwrap();
-    std::fs::read_to_string(path).unwrap()
+    let warning = writer.finish().unwrap();
+    (std::fs::read_to_string(path).unwrap(), warning)
+}
+
+/// The cells of each row, as a reader sees them that knows nothing of apostrophes.
+fn cells_of(file: &str) -> Vec<Vec<String>> {
+    let (mut reader, mut input) = (csv_core::Reader::new(), file.as_bytes());
+    let (mut rows, mut cells, mut cell) = (Vec::new(), Vec::new(), [0; 64]);
+    loop {
+        let (result, read, length) = reader.read_field(input, &mut cell);
+        let csv_core::ReadFieldResult::Field { record_end } = result else { return rows };
+        input = &input[read..];
+        cells.push(String::from_utf8(cell[..length].to_vec()).unwrap());
+        if record_end {
+            rows.push(std::mem::take(&mut cells));
+        }
+    }
 }
 
 #[test]
@@ -114,7 +140,33 @@ fn exported_text_is_no_formula_and_numbers_stay_numbers() {
     );
 }
 
+#[test]
+fn plain_text_has_quotes_around_text_that_looks_missing() {
+    let records =
+        [json!(null), json!(""), json!("NULL"), json!("+41")].map(|note| json!({"k": 1, "note": note}));
+    let plain = WriteOptions { plain_text: true };
+    let (file, warning) = written_with(&layout("k:u8 note:string?"), Format::Csv, &records, plain);
+    assert_eq!((&*file, warning), ("\u{feff}k,note\r\n1,\r\n1,\"\"\r\n1,\"NULL\"\r\n1,+41\r\n", None));
+}
+
 proptest! {
+    #[test]
+    fn another_reader_gets_each_text_or_the_warning_counts_the_cell(
+        texts in prop::collection::vec(["NA|[ '=+@a,;\"\t\r\n-]{0,3}"; 2], 0..5),
+        plain_text: bool,
+    ) {
+        let records: Vec<Value> = texts.iter().map(|[key, note]| json!({"key": key, "note": note})).collect();
+        let options = WriteOptions { plain_text };
+        let (file, warning) = written_with(&layout("key:string note:string?"), Format::Csv, &records, options);
+
+        let rows = cells_of(&file);
+        prop_assert_eq!(rows.len(), texts.len() + 1);
+        let changed = rows[1..].iter().flatten().zip(texts.iter().flatten()).filter(|(cell, text)| cell != text).count();
+        let counted = warning.map_or(0, |warning| warning.split(' ').next().unwrap().parse().unwrap());
+        prop_assert_eq!(counted, changed);
+        prop_assert!(!plain_text || changed == 0);
+    }
+
     #[test]
     fn what_is_written_reads_back_in_every_format(texts in prop::collection::vec(("[ '=a,;\"\t\r\n\\]]{0,3}", prop::option::of("null|[ '=a\"]{0,3}")), 0..4)) {
         let both: Vec<Value> = texts.iter().map(|(key, note)| json!({"key": key, "note": note})).collect();

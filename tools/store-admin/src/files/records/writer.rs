@@ -6,7 +6,7 @@ use serde_json::Map;
 use tabularaft::schema::__private::FieldPath;
 use tabularaft::schema::{Layout, RecordError, Value};
 
-use super::csv_cells::{TEXT_MARK, marked, row, to_cell};
+use super::csv_rows::{CsvRows, WrittenCell};
 use super::format::{BYTE_ORDER_MARK, Format};
 use crate::failure::Outcome;
 use crate::files::output_file::OutputFile;
@@ -19,6 +19,18 @@ pub(crate) struct RecordWriter {
     /// The last item of a JSON array, which gets a comma if another one follows.
     held: Option<String>,
     has_begun: bool,
+    rows: CsvRows,
+}
+
+/// What the user asks of the output, beside its format.
+#[derive(Clone, Copy, Debug, Default, clap::Args)]
+pub(crate) struct WriteOptions {
+    /// Write each text into CSV as it is, for other programs.
+    ///
+    /// By default, text such as `+41 79` or `=A1` gets an apostrophe, so that a spreadsheet does not run the
+    /// text as a formula. Do not open plain text from strangers in a spreadsheet.
+    #[arg(long, requires = "format")]
+    pub(crate) plain_text: bool,
 }
 
 impl RecordWriter {
@@ -28,22 +40,33 @@ impl RecordWriter {
         format: Format,
         layout: Arc<Layout>,
         paths: &[String],
+        options: WriteOptions,
     ) -> Result<Self, String> {
         let all: Vec<String> = layout.fields().iter().map(|field| field.name.clone()).collect();
         let paths = if paths.is_empty() { &all } else { paths };
         let columns = paths.iter().map(|path| layout.path(path)).collect::<Result<_, _>>()?;
-        Ok(Self { out, format, layout, columns, held: None, has_begun: false })
+        Ok(Self {
+            out,
+            format,
+            layout,
+            columns,
+            held: None,
+            has_begun: false,
+            rows: CsvRows::new(options.plain_text),
+        })
     }
 
     /// The text of a record, for [`push`](Self::push).
-    pub(crate) fn text(&self, record: &[u8]) -> Result<String, RecordError> {
+    pub(crate) fn text(&mut self, record: &[u8]) -> Result<String, RecordError> {
         let values = self.layout.values(record)?;
         let (mut cells, mut object) = (Vec::new(), Map::new());
         for column in &self.columns {
             let written =
                 column.value(values.get(column.first_field()).unwrap_or(&Value::Null)).and_then(|value| {
                     match self.format {
-                        Format::Csv => to_cell(column.of(), &value).map(|cell| cells.push(cell)),
+                        Format::Csv => {
+                            WrittenCell::of_value(column.of(), &value).map(|cell| cells.push(cell))
+                        }
                         _ => column
                             .of()
                             .to_json(&value)
@@ -55,15 +78,7 @@ impl RecordWriter {
         if self.format != Format::Csv {
             return Ok(serde_json::Value::Object(object).to_string());
         }
-        // A blank row would be skipped by a load, so one of its texts gets a mark.
-        let is_text =
-            |column: &FieldPath| values.get(column.first_field()).is_some_and(|value| !value.is_null());
-        if cells.iter().all(String::is_empty)
-            && let Some(cell) = self.columns.iter().position(is_text).and_then(|at| cells.get_mut(at))
-        {
-            cell.insert(0, TEXT_MARK);
-        }
-        Ok(row(&cells))
+        Ok(self.rows.row(cells))
     }
 
     pub(crate) fn push(&mut self, text: String) -> Outcome {
@@ -78,13 +93,14 @@ impl RecordWriter {
         }
     }
 
-    pub(crate) fn finish(mut self) -> Outcome {
+    /// Returns the warning that the user should get about the output.
+    pub(crate) fn finish(mut self) -> Outcome<Option<String>> {
         self.begin()?;
         if self.format == Format::Json {
             self.held.iter().try_for_each(|last| self.out.write_line(last))?;
             self.out.write_line(if self.held.is_some() { "]" } else { "[]" })?;
         }
-        self.out.finish()
+        self.out.finish().map(|()| self.rows.warning())
     }
 
     /// Writes the first row of CSV. Spreadsheets need the byte-order mark to read a file as UTF-8.
@@ -93,8 +109,9 @@ impl RecordWriter {
             return Ok(());
         }
         let mark = if matches!(self.out, OutputFile::File { .. }) { BYTE_ORDER_MARK } else { "" };
-        let names: Vec<String> = self.columns.iter().map(|column| marked(column.name())).collect();
-        self.write_row(&format!("{mark}{}", row(&names)))
+        let names =
+            self.rows.row(self.columns.iter().map(|column| WrittenCell::of_name(column.name())).collect());
+        self.write_row(&format!("{mark}{names}"))
     }
 
     fn write_row(&mut self, row: &str) -> Outcome {
