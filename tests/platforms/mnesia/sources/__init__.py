@@ -1,0 +1,1 @@
+"""The programs whose Mnesia databases are moved."""
