@@ -79,7 +79,7 @@ async fn directories(program: &OldProgram, sources: &[PathBuf], work: &Path, mad
         None => PathBuf::from(dir.identity.node.as_str()),
     };
     let targets: Vec<PathBuf> = old.members.iter().map(|member| made.join(name(&member.dir))).collect();
-    create_like_originals(&old, made, &targets).map_err(|error| Failure::of(&error))?;
+    create_like_originals(&old, sources, made, &targets).map_err(|error| Failure::of(&error))?;
     NewCluster::make(&old, &targets, program.secret_file()).await?;
     let lines =
         old.members.iter().map(|member| format!("{} in {}", member.name(), name(&member.dir).display()));
@@ -87,13 +87,20 @@ async fn directories(program: &OldProgram, sources: &[PathBuf], work: &Path, mad
     Ok(lines.chain(absent).collect::<Vec<_>>().join("; "))
 }
 
-/// Gives each new directory the owner of its old node, and the folder around them the owner of the first node. The nodes
+/// Gives each new directory the owner of its old node, and the folder around them the owner of the first source. The nodes
 /// that fill the directories keep those owners.
-fn create_like_originals(old: &OldCluster, made: &Path, targets: &[PathBuf]) -> Result<(), DataDirError> {
+fn create_like_originals(
+    old: &OldCluster,
+    sources: &[PathBuf],
+    made: &Path,
+    targets: &[PathBuf],
+) -> Result<(), DataDirError> {
+    if let Some(first) = sources.first() {
+        DataDir::create_like(made, &first.join("identity"))?;
+    }
+
     for (member, target) in old.members.iter().zip(targets) {
-        let model = member.dir.original.join("identity");
-        DataDir::create_like(made, &model)?;
-        DataDir::create_like(target, &model)?;
+        DataDir::create_like(target, &member.dir.original.join("identity"))?;
     }
     Ok(())
 }
