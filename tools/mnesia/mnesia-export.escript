@@ -14,7 +14,7 @@
 %% Which lists are text: the printable lists, no lists, the lists of UTF-8 bytes, or all lists of code points.
 -type text_lists() :: printable | none | utf8 | code_points.
 %% What a field's values have shown, and its type does not say.
--type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()}.
+-type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()} | {collection, dict | set}.
 -type options() :: [{string(), string()}].
 -type def() :: proplists:proplist().
 -type schema() :: #{atom() => def()}.
@@ -41,14 +41,15 @@
     "usage: mnesia-export.escript SOURCE OUTPUT [OPTIONS]\n\n"
     "SOURCE is a Mnesia backup, or the directory of a stopped node. Load OUTPUT with `store-admin load --all`.\n"
     "The matching Rust structs go to stdout. Repeat an option for several tables or fields.\n\n"
-    "  --table TABLE              export only this table\n"
-    "  --merge-fragments          export each fragmented table as one table\n"
-    "  --missing ATOM             the atom for a missing value; nil for Elixir [default: undefined]\n"
-    "  --type 'TABLE.FIELD=TYPE'  give the field this type, such as i64?, list<i64>, bytes or json\n"
-    "  --as-list TABLE.FIELD      take the field's lists for numbers, even if they are printable\n"
-    "  --as-utf8 TABLE.FIELD      take the field's lists for the bytes of UTF-8 text\n"
-    "  --as-bytes TABLE.FIELD     keep the field as the bytes of term_to_binary\n"
-    "  --skip-field TABLE.FIELD   leave the field out\n").
+    "  --table TABLE               export only this table\n"
+    "  --merge-fragments           export each fragmented table as one table\n"
+    "  --missing ATOM              the atom for a missing value; nil for Elixir [default: undefined]\n"
+    "  --missing TABLE.FIELD=ATOM  that atom for one field\n"
+    "  --type 'TABLE.FIELD=TYPE'   give the field this type, such as i64?, list<i64>, bytes or json\n"
+    "  --as-list TABLE.FIELD       take the field's lists for numbers, even if they are printable\n"
+    "  --as-utf8 TABLE.FIELD       take the field's lists for the bytes of UTF-8 text\n"
+    "  --as-bytes TABLE.FIELD      keep the field as the bytes of term_to_binary\n"
+    "  --skip-field TABLE.FIELD    leave the field out\n").
 -define(FIELD_OPTIONS, ["--skip-field", "--as-bytes", "--as-list", "--as-utf8"]).
 
 -spec main([string()]) -> ok.
@@ -91,6 +92,8 @@ convert(Source, Scratch, Output, Options) ->
     Schema = maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema),
     Origin = if Backup =:= Source -> {backup_of, writing_node(Backup)}; true -> directory end,
 
+    length(lists:usort(common_missing_words(Options))) > 1 andalso
+        say("warning: only the last --missing ATOM counts; for a field with another atom, give --missing TABLE.FIELD=ATOM", []),
     Untyped = new_tables(selected(Schema, Options), Options),
     Typed = lists:sort(maps:values(fold_records(Backup, maps:values(Untyped), fun infer/3, Untyped))),
     refuse_all(lists:flatmap(fun unfit_records/1, Typed)),
@@ -124,8 +127,9 @@ selected(Schema, Options) ->
 -spec option_mistakes(schema(), options()) -> [text()].
 option_mistakes(Schema, Options) ->
     Fields = [field_name(Table, Field) || {Table, Def} <- maps:to_list(Schema), Field <- setting(attributes, Def)],
-    Types = chosen_types(Options),
-    Named = [{"--type", Name} || {Name, _} <- Types] ++ [Given || {Option, _} = Given <- Options, lists:member(Option, ?FIELD_OPTIONS)],
+    Types = field_values("--type", Options),
+    Named = [{"--type", Name} || {Name, _} <- Types] ++ [{"--missing", Name} || {Name, [_ | _]} <- field_values("--missing", Options)]
+        ++ [Given || {Option, _} = Given <- Options, lists:member(Option, ?FIELD_OPTIONS)],
 
     [text("~s ~ts names no field; write TABLE.FIELD", [Option, shell_word(Name)]) || {Option, Name} <- Named, not lists:member(Name, Fields)]
         ++ [text("--type ~ts names no type; write TABLE.FIELD=TYPE, with json, or with a type of bool, i64, u64, i128, u128, f64, "
@@ -135,12 +139,17 @@ option_mistakes(Schema, Options) ->
             || {One, Other} <- [{"--type", "--as-bytes"}, {"--as-list", "--as-utf8"}], {Option, Name} <- Named,
                Option =:= One, lists:member({Other, Name}, Named)].
 
--spec chosen_types(options()) -> [{Field :: string(), Type :: string()}].
-chosen_types(Options) ->
+%% The values of an option in the form TABLE.FIELD=VALUE.
+-spec field_values(string(), options()) -> [{Field :: string(), Value :: string()}].
+field_values(Option, Options) ->
     [case string:split(Given, "=", trailing) of
-         [Field, Type] -> {Field, [Character || Character <- Type, Character =/= $\s]};
+         [Field, Value] -> {Field, [Character || Character <- Value, Character =/= $\s]};
          [Field] -> {Field, ""}
-     end || {"--type", Given} <- Options].
+     end || {Name, Given} <- Options, Name =:= Option].
+
+%% The last word of the command line comes first.
+-spec common_missing_words(options()) -> [string()].
+common_missing_words(Options) -> [Word || {Word, ""} <- field_values("--missing", Options)].
 
 %% The table in which the records of a Mnesia table arrive.
 -spec target(atom(), def(), options()) -> atom().
@@ -169,11 +178,12 @@ new_fields(Table, Def, Options) ->
 
     [begin
          Has = fun(Option) -> has_option(Option, Table, Name, Options) end,
-         Chosen = proplists:get_value(field_name(Table, Name), chosen_types(Options), false),
+         Chosen = proplists:get_value(field_name(Table, Name), field_values("--type", Options), false),
+         Missing = proplists:get_value(field_name(Table, Name), field_values("--missing", Options), hd(common_missing_words(Options) ++ ["undefined"])),
          #field{name = Name, new_name = NewName, place = Place, strict = Place =:= 2 orelse kind(Def) =:= "bag",
                 chosen = Chosen, type = first_type(Has("--as-bytes"), Chosen),
                 text_lists = text_lists(Has("--as-list"), Has("--as-utf8"), Chosen),
-                missing = list_to_atom(proplists:get_value("--missing", Options, "undefined"))}
+                missing = list_to_atom(Missing)}
      end || {{Place, Name}, NewName} <- lists:zip(Kept, valid_names([Name || {_, Name} <- Kept], ""))].
 
 -spec first_type(AsBytes :: boolean(), Chosen :: string() | false) -> type().
@@ -610,6 +620,8 @@ signs(Missing, _, #field{missing = Missing}, Signs) -> Signs;
 signs(Word, _, _, Signs) when Word =:= nil; Word =:= null; Word =:= undefined -> Signs#{{missing_word, Word} => true};
 signs(Term, _, _, Signs) when is_atom(Term); is_number(Term); Term =:= [] -> Signs;
 signs(Bytes, _, _, Signs) when is_binary(Bytes) -> with_sign(control_bytes, has_control_byte(Bytes), Signs);
+signs({Kind, Size, _, _, _, _, _, _, Buckets}, Outer, Field, Signs) when Kind =:= dict orelse Kind =:= set, is_integer(Size), is_tuple(Buckets) ->
+    signs(Buckets, [[] | Outer], Field, Signs#{{collection, Kind} => true});
 signs(Record, Outer, Field, Signs) when is_atom(element(1, Record)) ->
     Tag = {element(1, Record), tuple_size(Record)},
     signs_of_items(tuple_to_list(Record), [Tag | Outer], Field, with_sign(tree, lists:member(Tag, Outer), Signs));
@@ -953,7 +965,8 @@ sorts_as_in_erlang(Type) -> Type =/= term andalso Type =/= json_text.
 -spec index_warnings(#table{}) -> [text()].
 index_warnings(#table{name = Name, def = Def, fields = Fields} = Table) ->
     [[text("the index at position ~0tp is left out", [Place]),
-      [["; for an index on the field's JSON text, give ", type_option(Name, Field, "json")] || Field <- Fields, Field#field.place =:= Place]]
+      [["; `store-admin index add` can index a tuple's elements or a list's items; for an index that finds equal values, and "
+        "sorts them only as JSON text, give ", type_option(Name, Field, "json")] || Field <- Fields, Field#field.place =:= Place]]
      || Place <- index_places(Def), ordered_columns(Place, Table) =:= []].
 
 -spec name_warnings(#table{}) -> [text()].
@@ -973,9 +986,11 @@ field_warnings(Table, #field{type = Type, place = Place} = Field, Columns) ->
     Arrived = if IsText -> Field#field{type = json}; true -> Field end,
 
     [[Form, Reason] || Arrived#field.type =:= json, Reason <- json_reasons(Table, Field)]
-        ++ guess_warnings(Table, Arrived)
+        ++ guess_warnings(Table, Arrived) ++ missing_warnings(Table, Field)
         ++ [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)]
             || is_map_key(utf8_list, Field#field.signs)]
+        ++ [["has a ", atom_to_list(Kind), " of the standard library, which arrives in its internal form; for a list, convert the field with to_list before the export"]
+            || {collection, Kind} <- maps:keys(Field#field.signs)]
         ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Field#field.signs)].
 
 -spec json_reasons(atom(), #field{}) -> [text()].
@@ -990,7 +1005,7 @@ json_reasons(Table, #field{type = Type, misfit = Misfit} = Field) ->
 %% Only an inferred type can be a wrong guess.
 -spec guess_warnings(atom(), #field{}) -> [text()].
 guess_warnings(_, #field{chosen = [_ | _]}) -> [];
-guess_warnings(Table, #field{type = Type, signs = Signs, missing = Missing, text_lists = TextLists} = Field) ->
+guess_warnings(Table, #field{type = Type, signs = Signs, text_lists = TextLists} = Field) ->
     Parts = parts(Type),
     TextKinds = [Kinds || {text, Kinds} <- Parts],
     HasText = fun(Kind) -> lists:member(Kind, lists:append(TextKinds)) end,
@@ -1009,9 +1024,14 @@ guess_warnings(Table, #field{type = Type, signs = Signs, missing = Missing, text
         ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
         ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
         ++ [["has binaries with control characters that are taken for text; if they are no text, give a type with bytes, such as ",
-             type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)]
-        ++ [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~p", [Word, Missing, Word, Word])
-            || {missing_word, Word} <- maps:keys(Signs)].
+             type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
+
+%% A chosen type does not settle this: `string?' would take `nil' for text.
+-spec missing_warnings(atom(), #field{}) -> [text()].
+missing_warnings(Table, #field{name = Name, signs = Signs, missing = Missing}) ->
+    [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~ts, or --missing ~p "
+          "for all fields", [Word, Missing, Word, shell_word([field_name(Table, Name), "=", atom_to_list(Word)]), Word])
+     || {missing_word, Word} <- maps:keys(Signs)].
 
 -spec field_option(string(), atom(), #field{}) -> text().
 field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].

@@ -14,7 +14,7 @@
 %% Which lists are text: the printable lists, no lists, the lists of UTF-8 bytes, or all lists of code points.
 -type text_lists() :: printable | none | utf8 | code_points.
 %% What a field's values have shown, and its type does not say.
--type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()}.
+-type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()} | {collection, dict | set}.
 -type options() :: [{string(), string()}].
 -type def() :: proplists:proplist().
 -type schema() :: #{atom() => def()}.

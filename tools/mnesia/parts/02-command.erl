@@ -4,14 +4,15 @@
     "usage: mnesia-export.escript SOURCE OUTPUT [OPTIONS]\n\n"
     "SOURCE is a Mnesia backup, or the directory of a stopped node. Load OUTPUT with `store-admin load --all`.\n"
     "The matching Rust structs go to stdout. Repeat an option for several tables or fields.\n\n"
-    "  --table TABLE              export only this table\n"
-    "  --merge-fragments          export each fragmented table as one table\n"
-    "  --missing ATOM             the atom for a missing value; nil for Elixir [default: undefined]\n"
-    "  --type 'TABLE.FIELD=TYPE'  give the field this type, such as i64?, list<i64>, bytes or json\n"
-    "  --as-list TABLE.FIELD      take the field's lists for numbers, even if they are printable\n"
-    "  --as-utf8 TABLE.FIELD      take the field's lists for the bytes of UTF-8 text\n"
-    "  --as-bytes TABLE.FIELD     keep the field as the bytes of term_to_binary\n"
-    "  --skip-field TABLE.FIELD   leave the field out\n").
+    "  --table TABLE               export only this table\n"
+    "  --merge-fragments           export each fragmented table as one table\n"
+    "  --missing ATOM              the atom for a missing value; nil for Elixir [default: undefined]\n"
+    "  --missing TABLE.FIELD=ATOM  that atom for one field\n"
+    "  --type 'TABLE.FIELD=TYPE'   give the field this type, such as i64?, list<i64>, bytes or json\n"
+    "  --as-list TABLE.FIELD       take the field's lists for numbers, even if they are printable\n"
+    "  --as-utf8 TABLE.FIELD       take the field's lists for the bytes of UTF-8 text\n"
+    "  --as-bytes TABLE.FIELD      keep the field as the bytes of term_to_binary\n"
+    "  --skip-field TABLE.FIELD    leave the field out\n").
 -define(FIELD_OPTIONS, ["--skip-field", "--as-bytes", "--as-list", "--as-utf8"]).
 
 -spec main([string()]) -> ok.
@@ -54,6 +55,8 @@ convert(Source, Scratch, Output, Options) ->
     Schema = maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema),
     Origin = if Backup =:= Source -> {backup_of, writing_node(Backup)}; true -> directory end,
 
+    length(lists:usort(common_missing_words(Options))) > 1 andalso
+        say("warning: only the last --missing ATOM counts; for a field with another atom, give --missing TABLE.FIELD=ATOM", []),
     Untyped = new_tables(selected(Schema, Options), Options),
     Typed = lists:sort(maps:values(fold_records(Backup, maps:values(Untyped), fun infer/3, Untyped))),
     refuse_all(lists:flatmap(fun unfit_records/1, Typed)),

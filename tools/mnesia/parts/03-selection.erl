@@ -15,8 +15,9 @@ selected(Schema, Options) ->
 -spec option_mistakes(schema(), options()) -> [text()].
 option_mistakes(Schema, Options) ->
     Fields = [field_name(Table, Field) || {Table, Def} <- maps:to_list(Schema), Field <- setting(attributes, Def)],
-    Types = chosen_types(Options),
-    Named = [{"--type", Name} || {Name, _} <- Types] ++ [Given || {Option, _} = Given <- Options, lists:member(Option, ?FIELD_OPTIONS)],
+    Types = field_values("--type", Options),
+    Named = [{"--type", Name} || {Name, _} <- Types] ++ [{"--missing", Name} || {Name, [_ | _]} <- field_values("--missing", Options)]
+        ++ [Given || {Option, _} = Given <- Options, lists:member(Option, ?FIELD_OPTIONS)],
 
     [text("~s ~ts names no field; write TABLE.FIELD", [Option, shell_word(Name)]) || {Option, Name} <- Named, not lists:member(Name, Fields)]
         ++ [text("--type ~ts names no type; write TABLE.FIELD=TYPE, with json, or with a type of bool, i64, u64, i128, u128, f64, "
@@ -26,12 +27,17 @@ option_mistakes(Schema, Options) ->
             || {One, Other} <- [{"--type", "--as-bytes"}, {"--as-list", "--as-utf8"}], {Option, Name} <- Named,
                Option =:= One, lists:member({Other, Name}, Named)].
 
--spec chosen_types(options()) -> [{Field :: string(), Type :: string()}].
-chosen_types(Options) ->
+%% The values of an option in the form TABLE.FIELD=VALUE.
+-spec field_values(string(), options()) -> [{Field :: string(), Value :: string()}].
+field_values(Option, Options) ->
     [case string:split(Given, "=", trailing) of
-         [Field, Type] -> {Field, [Character || Character <- Type, Character =/= $\s]};
+         [Field, Value] -> {Field, [Character || Character <- Value, Character =/= $\s]};
          [Field] -> {Field, ""}
-     end || {"--type", Given} <- Options].
+     end || {Name, Given} <- Options, Name =:= Option].
+
+%% The last word of the command line comes first.
+-spec common_missing_words(options()) -> [string()].
+common_missing_words(Options) -> [Word || {Word, ""} <- field_values("--missing", Options)].
 
 %% The table in which the records of a Mnesia table arrive.
 -spec target(atom(), def(), options()) -> atom().
@@ -60,11 +66,12 @@ new_fields(Table, Def, Options) ->
 
     [begin
          Has = fun(Option) -> has_option(Option, Table, Name, Options) end,
-         Chosen = proplists:get_value(field_name(Table, Name), chosen_types(Options), false),
+         Chosen = proplists:get_value(field_name(Table, Name), field_values("--type", Options), false),
+         Missing = proplists:get_value(field_name(Table, Name), field_values("--missing", Options), hd(common_missing_words(Options) ++ ["undefined"])),
          #field{name = Name, new_name = NewName, place = Place, strict = Place =:= 2 orelse kind(Def) =:= "bag",
                 chosen = Chosen, type = first_type(Has("--as-bytes"), Chosen),
                 text_lists = text_lists(Has("--as-list"), Has("--as-utf8"), Chosen),
-                missing = list_to_atom(proplists:get_value("--missing", Options, "undefined"))}
+                missing = list_to_atom(Missing)}
      end || {{Place, Name}, NewName} <- lists:zip(Kept, valid_names([Name || {_, Name} <- Kept], ""))].
 
 -spec first_type(AsBytes :: boolean(), Chosen :: string() | false) -> type().

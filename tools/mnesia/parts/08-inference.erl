@@ -43,6 +43,8 @@ signs(Missing, _, #field{missing = Missing}, Signs) -> Signs;
 signs(Word, _, _, Signs) when Word =:= nil; Word =:= null; Word =:= undefined -> Signs#{{missing_word, Word} => true};
 signs(Term, _, _, Signs) when is_atom(Term); is_number(Term); Term =:= [] -> Signs;
 signs(Bytes, _, _, Signs) when is_binary(Bytes) -> with_sign(control_bytes, has_control_byte(Bytes), Signs);
+signs({Kind, Size, _, _, _, _, _, _, Buckets}, Outer, Field, Signs) when Kind =:= dict orelse Kind =:= set, is_integer(Size), is_tuple(Buckets) ->
+    signs(Buckets, [[] | Outer], Field, Signs#{{collection, Kind} => true});
 signs(Record, Outer, Field, Signs) when is_atom(element(1, Record)) ->
     Tag = {element(1, Record), tuple_size(Record)},
     signs_of_items(tuple_to_list(Record), [Tag | Outer], Field, with_sign(tree, lists:member(Tag, Outer), Signs));

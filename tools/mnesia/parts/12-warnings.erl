@@ -55,7 +55,8 @@ sorts_as_in_erlang(Type) -> Type =/= term andalso Type =/= json_text.
 -spec index_warnings(#table{}) -> [text()].
 index_warnings(#table{name = Name, def = Def, fields = Fields} = Table) ->
     [[text("the index at position ~0tp is left out", [Place]),
-      [["; for an index on the field's JSON text, give ", type_option(Name, Field, "json")] || Field <- Fields, Field#field.place =:= Place]]
+      [["; `store-admin index add` can index a tuple's elements or a list's items; for an index that finds equal values, and "
+        "sorts them only as JSON text, give ", type_option(Name, Field, "json")] || Field <- Fields, Field#field.place =:= Place]]
      || Place <- index_places(Def), ordered_columns(Place, Table) =:= []].
 
 -spec name_warnings(#table{}) -> [text()].
@@ -75,9 +76,11 @@ field_warnings(Table, #field{type = Type, place = Place} = Field, Columns) ->
     Arrived = if IsText -> Field#field{type = json}; true -> Field end,
 
     [[Form, Reason] || Arrived#field.type =:= json, Reason <- json_reasons(Table, Field)]
-        ++ guess_warnings(Table, Arrived)
+        ++ guess_warnings(Table, Arrived) ++ missing_warnings(Table, Field)
         ++ [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)]
             || is_map_key(utf8_list, Field#field.signs)]
+        ++ [["has a ", atom_to_list(Kind), " of the standard library, which arrives in its internal form; for a list, convert the field with to_list before the export"]
+            || {collection, Kind} <- maps:keys(Field#field.signs)]
         ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Field#field.signs)].
 
 -spec json_reasons(atom(), #field{}) -> [text()].
@@ -92,7 +95,7 @@ json_reasons(Table, #field{type = Type, misfit = Misfit} = Field) ->
 %% Only an inferred type can be a wrong guess.
 -spec guess_warnings(atom(), #field{}) -> [text()].
 guess_warnings(_, #field{chosen = [_ | _]}) -> [];
-guess_warnings(Table, #field{type = Type, signs = Signs, missing = Missing, text_lists = TextLists} = Field) ->
+guess_warnings(Table, #field{type = Type, signs = Signs, text_lists = TextLists} = Field) ->
     Parts = parts(Type),
     TextKinds = [Kinds || {text, Kinds} <- Parts],
     HasText = fun(Kind) -> lists:member(Kind, lists:append(TextKinds)) end,
@@ -111,9 +114,14 @@ guess_warnings(Table, #field{type = Type, signs = Signs, missing = Missing, text
         ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
         ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
         ++ [["has binaries with control characters that are taken for text; if they are no text, give a type with bytes, such as ",
-             type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)]
-        ++ [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~p", [Word, Missing, Word, Word])
-            || {missing_word, Word} <- maps:keys(Signs)].
+             type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
+
+%% A chosen type does not settle this: `string?' would take `nil' for text.
+-spec missing_warnings(atom(), #field{}) -> [text()].
+missing_warnings(Table, #field{name = Name, signs = Signs, missing = Missing}) ->
+    [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~ts, or --missing ~p "
+          "for all fields", [Word, Missing, Word, shell_word([field_name(Table, Name), "=", atom_to_list(Word)]), Word])
+     || {missing_word, Word} <- maps:keys(Signs)].
 
 -spec field_option(string(), atom(), #field{}) -> text().
 field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].

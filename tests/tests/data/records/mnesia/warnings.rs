@@ -81,6 +81,27 @@ fn what_the_records_prove_gets_no_warning() {
 }
 
 #[test]
+fn each_field_can_have_its_own_missing_atom() {
+    let Some(backup) = Backup::after("table(t, [k, a, b], [], [[1, nil, undefined], [2, 1, true]])") else {
+        return;
+    };
+
+    let [_, said] = backup.export("--missing undefined --missing nil --type t.b=string").unwrap();
+    says(said, &["only the last --missing", "give --missing t.b=undefined"]);
+
+    let [structs, said] = backup.export("--missing nil --missing t.b=undefined").unwrap();
+    says(structs, &["a: Option<i64>", "b: Option<bool>"]);
+    assert!(!said.contains("warning"), "{said}");
+}
+
+#[test]
+fn the_internal_form_of_a_dict_gets_a_warning() {
+    let Some(backup) = Backup::after("table(t, [k, v], [], [[1, dict:from_list([{a, 1}])]])") else { return };
+
+    says(&backup.export("").unwrap()[1], &["has a dict of the standard library"]);
+}
+
+#[test]
 fn an_empty_table_gets_a_warning_until_each_field_has_a_type() {
     let Some(backup) = Backup::after("table(empty, [k, v], [], [])") else { return };
 
