@@ -7,6 +7,8 @@ use super::exported_values::in_own_form;
 
 pub(super) const ESCAPED_TSV: &str =
     "give --escaped-tsv for tab-separated text that has escapes such as \\N, and no quoting";
+pub(super) const DOUBLED_QUOTES: &str =
+    "a cell with a quote needs quotes around it, and its own quote twice, as in \"12\"\" pipe\"";
 pub(super) const HEADER: &str = "psql writes that row with the option `header`, and sqlite3 with -header";
 pub(super) const BARS: &str =
     "if `|` separates the cells, export with `psql --csv` or `sqlite3 -csv -header`";
@@ -21,7 +23,9 @@ pub(super) const BYTES: &str = "export bytes as base64, or as \\x with hexadecim
 pub(super) const ESCAPED_BYTES: &str = r"in SQL, select `concat('\\x', hex(COLUMN)) as COLUMN`";
 const PYTHON_BYTES: &str = r"Python prints bytes like this, so export `'\\x' + value.hex()` instead";
 
-const EXTENDED_JSON: &str = r#"mongoexport wraps values like this, so replace each such object by its plain value, for times and ids with `sed -E 's/\{"\$(date|oid)":("[^"]*")\}/\2/g'`"#;
+const WRAPPED_TEXT: &str = r#"mongoexport wraps times and ids like this, so unwrap them with `sed -E 's/\{"\$(date|oid)":("[^"]*")\}/\2/g'`"#;
+const WRAPPED_VALUE: &str =
+    "mongoexport wraps values like this, so replace each such object by its plain value";
 const POSTGRES_ARRAY: &str = "PostgreSQL writes arrays like this, so select `to_json(COLUMN) as COLUMN`";
 
 const ZONE: &str = "the time has no zone; if your times are in UTC, append Z to each, in SQL with \
@@ -56,10 +60,11 @@ pub(super) fn for_json_line(line: &str) -> Option<&'static str> {
 
 /// The way out for text that the type refuses.
 pub(super) fn for_value(of: &LogicalType, text: &str) -> Option<&'static str> {
-    let number = text.parse::<f64>().ok();
+    let number = text.replace(',', ".").parse::<f64>().ok();
     let is_time = matches!(of, LogicalType::Timestamp | LogicalType::SystemTime);
     Some(match of {
-        _ if has_extended_json(text) => EXTENDED_JSON,
+        _ if has_any(text, &["\"$number", "\"$binary\""]) => WRAPPED_VALUE,
+        _ if has_any(text, &["\"$date\"", "\"$oid\""]) => WRAPPED_TEXT,
         _ if text.starts_with(r#"{"0":"#) && of.is_one_word() => ORIENT,
         _ if of.item().is_some() && is_postgres_array(text) => POSTGRES_ARRAY,
         LogicalType::Timestamp | LogicalType::SystemTime | LogicalType::Date | LogicalType::Duration
@@ -71,19 +76,16 @@ pub(super) fn for_value(of: &LogicalType, text: &str) -> Option<&'static str> {
         _ if is_time && in_own_form(of, text).is_none() => TIME,
         LogicalType::Bytes | LogicalType::ByteArray(_) if text.starts_with("b'") => PYTHON_BYTES,
         LogicalType::Bytes | LogicalType::ByteArray(_) => BYTES,
-        LogicalType::Integer(_) if text.contains(['.', 'e', 'E']) && number?.abs() >= 1e11 => ROUNDED,
+        LogicalType::Integer(_) if text.contains(['.', ',', 'e', 'E']) && number?.abs() >= 1e11 => ROUNDED,
         _ => return None,
     })
 }
 
-/// Such as `{"$date":"2026-03-01T12:00:00Z"}`.
-fn has_extended_json(text: &str) -> bool {
-    ["\"$date\"", "\"$oid\"", "\"$number", "\"$binary\""].iter().any(|name| text.contains(name))
+fn has_any(text: &str, signs: &[&str]) -> bool {
+    signs.iter().any(|sign| text.contains(sign))
 }
 
 /// Such as `{a,b}`. An object has a colon after a quote, and a set of Python has spaces or apostrophes.
 fn is_postgres_array(text: &str) -> bool {
-    text.starts_with('{')
-        && text.ends_with('}')
-        && !["\":", "{'", ", "].iter().any(|sign| text.contains(sign))
+    text.starts_with('{') && text.ends_with('}') && !has_any(text, &["\":", "{'", ", "])
 }

@@ -79,8 +79,8 @@ impl Position {
     fn bad_quote(&self, column: usize, fault: &str) -> String {
         let line = self.quote_line.unwrap_or(self.row_line);
         let way_out = match self.separator {
-            b'\t' => export_advice::ESCAPED_TSV,
-            _ => "a cell with a quote needs quotes around it, and its own quote twice, as in \"12\"\" pipe\"",
+            b'\t' => &format!("{}; otherwise {}", export_advice::ESCAPED_TSV, export_advice::DOUBLED_QUOTES),
+            _ => export_advice::DOUBLED_QUOTES,
         };
         format!("the quote that opens column {column} in line {line} {fault}; {way_out}")
     }

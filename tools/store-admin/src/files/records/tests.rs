@@ -146,7 +146,7 @@ fn plain_text_has_quotes_around_text_that_looks_missing() {
         [json!(null), json!(""), json!("NULL"), json!("+41")].map(|note| json!({"k": 1, "note": note}));
     let plain = WriteOptions { plain_text: true };
     let (file, warning) = written_with(&layout("k:u8 note:string?"), Format::Csv, &records, plain);
-    assert_eq!((&*file, warning), ("\u{feff}k,note\r\n1,\r\n1,\"\"\r\n1,\"NULL\"\r\n1,+41\r\n", None));
+    assert_eq!((&*file, warning), ("k,note\r\n1,\r\n1,\"\"\r\n1,\"NULL\"\r\n1,+41\r\n", None));
 }
 
 proptest! {

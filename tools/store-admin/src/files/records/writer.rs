@@ -19,6 +19,7 @@ pub(crate) struct RecordWriter {
     /// The last item of a JSON array, which gets a comma if another one follows.
     held: Option<String>,
     has_begun: bool,
+    is_for_spreadsheets: bool,
     rows: CsvRows,
 }
 
@@ -52,6 +53,7 @@ impl RecordWriter {
             columns,
             held: None,
             has_begun: false,
+            is_for_spreadsheets: !options.plain_text,
             rows: CsvRows::new(options.plain_text),
         })
     }
@@ -103,12 +105,14 @@ impl RecordWriter {
         self.out.finish().map(|()| self.rows.warning())
     }
 
-    /// Writes the first row of CSV. Spreadsheets need the byte-order mark to read a file as UTF-8.
+    /// Writes the first row of CSV. Spreadsheets need the byte-order mark to read a file as UTF-8, and other
+    /// programs take the mark for a part of the first name.
     fn begin(&mut self) -> Outcome {
         if std::mem::replace(&mut self.has_begun, true) || self.format != Format::Csv {
             return Ok(());
         }
-        let mark = if matches!(self.out, OutputFile::File { .. }) { BYTE_ORDER_MARK } else { "" };
+        let has_mark = self.is_for_spreadsheets && matches!(self.out, OutputFile::File { .. });
+        let mark = if has_mark { BYTE_ORDER_MARK } else { "" };
         let names =
             self.rows.row(self.columns.iter().map(|column| WrittenCell::of_name(column.name())).collect());
         self.write_row(&format!("{mark}{names}"))
