@@ -11,7 +11,7 @@
 -type type() :: none | bool | float | number | bytes | term | json | json_text | {int, integer(), integer()}
               | {text, [atom | binary | bool | chars]} | {optional, type()} | {list, type()} | {tuple, [type()]}
               | {map, type(), type()}.
-%% Which lists are text: the printable lists, no lists, the lists of UTF-8 bytes, or all lists of code points.
+%% Which lists are text: the printable lists, no lists, the bytes of printable UTF-8, or all lists of code points.
 -type text_lists() :: printable | none | utf8 | code_points.
 %% What a field's values have shown, and its type does not say.
 -type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()} | {collection, dict | set}.
@@ -32,7 +32,8 @@
 %% `sources' are the Mnesia tables whose records arrive in this table: the table itself, and its merged fragments.
 -record(table, {name :: atom(), new_name :: binary(), def :: def(), sources :: schema(), fields :: [#field{}],
                 columns = [] :: [#column{}], records = 0 :: non_neg_integer(), last_position = 0 :: non_neg_integer(),
-                last_key = [] :: [term()], has_repeated_key = false :: boolean(), misshapen_key = [] :: [term()]}).
+                last_key = [] :: [term()], has_repeated_key = false :: boolean(), misshapen_key = [] :: [term()],
+                doubled_key = [] :: [term()]}).
 -type tables() :: #{atom() => #table{}}.
 
 %% The command: its arguments and its steps
@@ -88,7 +89,7 @@ convert(Source, Scratch, Output, Options) ->
         false -> {Source, #{}}
     end,
     is_unclosed(Backup) andalso refuse("~ts is unfinished; take the backup again", [Backup]),
-    must(dets:open_file(deletions, [{file, filename:join(Scratch, "deletions")}]), Scratch),
+    [must(dets:open_file(List, [{file, filename:join(Scratch, List)}]), Scratch) || List <- [deletions, merged_keys]],
     Schema = maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema),
     Origin = if Backup =:= Source -> {backup_of, writing_node(Backup)}; true -> directory end,
 
@@ -447,7 +448,7 @@ is_utf8(Term) -> is_binary(Term) andalso unicode:characters_to_binary(Term) =:= 
 -spec is_text(maybe_improper_list(), text_lists()) -> boolean().
 is_text(List, TextLists) when List =:= []; TextLists =:= none -> false;
 is_text(List, printable) -> io_lib:printable_unicode_list(List);
-is_text(List, utf8) -> has_only_integers_below(256, List) andalso is_utf8(list_to_binary(List));
+is_text(List, utf8) -> has_only_integers_below(256, List) andalso io_lib:printable_unicode_list(unicode:characters_to_list(list_to_binary(List)));
 is_text(List, code_points) -> has_only_integers_below(16#110000, List) andalso is_binary(unicode:characters_to_binary(List)).
 
 -spec has_only_integers_below(pos_integer(), term()) -> boolean().
@@ -491,6 +492,17 @@ inner_types({tuple, Types}) -> Types;
 inner_types({map, Key, Value}) -> [Key, Value];
 inner_types({Kind, Type}) when Kind =:= optional; Kind =:= list -> [Type];
 inner_types(_) -> [].
+
+%% Replaces the parts of a type that a test picks. The keys of a map stay.
+-spec replaced(fun((type()) -> boolean()), type(), type()) -> type().
+replaced(IsPicked, New, Type) ->
+    case {IsPicked(Type), Type} of
+        {true, _} -> New;
+        {_, {tuple, Types}} -> {tuple, [replaced(IsPicked, New, Inner) || Inner <- Types]};
+        {_, {map, Key, Value}} -> {map, Key, replaced(IsPicked, New, Value)};
+        {_, {Kind, Inner}} when Kind =:= optional; Kind =:= list -> {Kind, replaced(IsPicked, New, Inner)};
+        _ -> Type
+    end.
 
 %% The store's limits: a type nests 16 levels deep, and each of its parts 8 levels as it is stored.
 -spec is_shallow(type()) -> boolean().
@@ -589,8 +601,16 @@ infer(Record, Position, Tables) ->
         false -> Table#table{misshapen_key = [Key]};
         true -> Table#table{fields = [widened(Field, Record) || Field <- Fields], records = Table#table.records + 1,
                             last_position = Position, last_key = [Key],
-                            has_repeated_key = Table#table.has_repeated_key orelse Table#table.last_key =:= [Key]}
+                            has_repeated_key = Table#table.has_repeated_key orelse Table#table.last_key =:= [Key],
+                            doubled_key = case is_in_earlier_fragment(Record, Table) of true -> [Key]; false -> Table#table.doubled_key end}
     end}.
+
+%% A write that bypasses `mnesia_frag' can put a key into two fragments. Beyond the size that dets allows, only `load' notices that.
+-spec is_in_earlier_fragment(tuple(), #table{}) -> boolean().
+is_in_earlier_fragment(_, #table{sources = Sources}) when map_size(Sources) =:= 1 -> false;
+is_in_earlier_fragment(Record, #table{name = Name, def = Def}) ->
+    Identity = case kind(Def) of "bag" -> Record; _ -> {Name, element(2, Record)} end,
+    dets:insert_new(merged_keys, {erlang:md5(external_form(Identity))}) =:= false.
 
 -spec widened(#field{}, tuple()) -> #field{}.
 widened(#field{type = term} = Field, _) -> Field;
@@ -649,15 +669,15 @@ has_control_byte(<<Byte, Rest/binary>>) when Byte >= 32; Byte =:= $\t; Byte =:= 
 has_control_byte(Rest) -> Rest =/= <<>>.
 
 -spec looks_like_utf8(maybe_improper_list()) -> boolean().
-looks_like_utf8(List) ->
-    not has_only_integers_below(128, List) andalso is_text(List, utf8)
-        andalso io_lib:printable_unicode_list(unicode:characters_to_list(list_to_binary(List))).
+looks_like_utf8(List) -> not has_only_integers_below(128, List) andalso is_text(List, utf8).
 
 %% What needs the user's choice before the table can be written.
 -spec unfit_records(#table{}) -> [text()].
-unfit_records(#table{name = Table, fields = Fields, misshapen_key = Misshapen}) ->
+unfit_records(#table{name = Table, fields = Fields, misshapen_key = Misshapen, doubled_key = Doubled}) ->
     [text("table ~tp, key ~0tP: the record does not have the table's attributes; finish the table's transformation first",
           [Table, Key, 20]) || Key <- Misshapen]
+        ++ [text("table ~tp has the key ~0tP in two fragments; delete the wrong record in Mnesia, or leave out --merge-fragments",
+                 [Table, Key, 20]) || Key <- Doubled]
         ++ [text("table ~tp: field ~tp does not fit ~s, because ~ts; give another type, or leave out --type", [Table, Name, Chosen, Why])
             || #field{name = Name, chosen = [_ | _] = Chosen, misfit = [_ | _] = Why} <- Fields].
 
@@ -1009,22 +1029,35 @@ guess_warnings(Table, #field{type = Type, signs = Signs, text_lists = TextLists}
     Parts = parts(Type),
     TextKinds = [Kinds || {text, Kinds} <- Parts],
     HasText = fun(Kind) -> lists:member(Kind, lists:append(TextKinds)) end,
-    HasNumberLists = [Item || {list, {int, _, _} = Item} <- Parts] =/= [],
+    MayBeText = lists:any(fun is_number_list/1, Parts) andalso is_map_key(chars, Signs) andalso not HasText(chars),
+    WithBytes = type_name(logical, replaced(fun(Part) -> Part =:= {text, [binary]} end, bytes, Type)),
     [AsList, AsJson] = [field_option("--as-list", Table, Field), type_option(Table, Field, "json")],
 
     [["shows no type where it is always missing or empty, so it becomes ", type_name(logical, Type), "; give ",
       type_option(Table, Field, type_name(logical, Type)), " with the right type"] || lists:member(none, Parts)]
         ++ [["has lists that are taken for text; if they are numbers, such as ids, give ", AsList]
             || TextLists =:= printable, HasText(chars) orelse (Type =:= json andalso is_map_key(chars, Signs))]
-        ++ [["has lists that become numbers, although some look like text; give ", AsList, ", or ", type_option(Table, Field, "string"), " for text"]
-            || HasNumberLists, is_map_key(chars, Signs), not HasText(chars)]
+        ++ [["has lists that become numbers, although some look like text; ", ways_to_text(Table, Field)] || MayBeText]
         ++ [["mixes atoms, binaries or strings, which all become text; to keep them apart, give ", AsJson]
             || lists:any(fun(Kinds) -> length(Kinds -- [bool]) > 1 end, TextKinds)]
         ++ [["has true or false beside other text, so they become text too; to keep them, give ", AsJson] || HasText(bool)]
         ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
         ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
-        ++ [["has binaries with control characters that are taken for text; if they are no text, give a type with bytes, such as ",
-             type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
+        ++ [["has binaries with control characters that are taken for text; if they are no text, give ",
+             type_option(Table, Field, WithBytes)] || lists:member([binary], TextKinds), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
+
+%% Only a type without lists makes text of each list; see `text_lists'.
+-spec ways_to_text(atom(), #field{}) -> text().
+ways_to_text(Table, #field{text_lists = utf8} = Field) ->
+    ["not all are printable UTF-8; to get text wherever possible, add ", type_option(Table, Field, "json")];
+ways_to_text(Table, #field{type = Type} = Field) ->
+    WithText = replaced(fun is_number_list/1, {text, [chars]}, Type),
+    Advised = case lists:keymember(list, 1, parts(WithText)) of true -> json; false -> WithText end,
+    ["give ", field_option("--as-list", Table, Field), ", or ", type_option(Table, Field, type_name(logical, Advised)), " for text"].
+
+-spec is_number_list(type()) -> boolean().
+is_number_list({list, {int, _, _}}) -> true;
+is_number_list(_) -> false.
 
 %% A chosen type does not settle this: `string?' would take `nil' for text.
 -spec missing_warnings(atom(), #field{}) -> [text()].

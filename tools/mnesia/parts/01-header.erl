@@ -11,7 +11,7 @@
 -type type() :: none | bool | float | number | bytes | term | json | json_text | {int, integer(), integer()}
               | {text, [atom | binary | bool | chars]} | {optional, type()} | {list, type()} | {tuple, [type()]}
               | {map, type(), type()}.
-%% Which lists are text: the printable lists, no lists, the lists of UTF-8 bytes, or all lists of code points.
+%% Which lists are text: the printable lists, no lists, the bytes of printable UTF-8, or all lists of code points.
 -type text_lists() :: printable | none | utf8 | code_points.
 %% What a field's values have shown, and its type does not say.
 -type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()} | {collection, dict | set}.
@@ -32,6 +32,7 @@
 %% `sources' are the Mnesia tables whose records arrive in this table: the table itself, and its merged fragments.
 -record(table, {name :: atom(), new_name :: binary(), def :: def(), sources :: schema(), fields :: [#field{}],
                 columns = [] :: [#column{}], records = 0 :: non_neg_integer(), last_position = 0 :: non_neg_integer(),
-                last_key = [] :: [term()], has_repeated_key = false :: boolean(), misshapen_key = [] :: [term()]}).
+                last_key = [] :: [term()], has_repeated_key = false :: boolean(), misshapen_key = [] :: [term()],
+                doubled_key = [] :: [term()]}).
 -type tables() :: #{atom() => #table{}}.
 

@@ -51,7 +51,7 @@ convert(Source, Scratch, Output, Options) ->
         false -> {Source, #{}}
     end,
     is_unclosed(Backup) andalso refuse("~ts is unfinished; take the backup again", [Backup]),
-    must(dets:open_file(deletions, [{file, filename:join(Scratch, "deletions")}]), Scratch),
+    [must(dets:open_file(List, [{file, filename:join(Scratch, List)}]), Scratch) || List <- [deletions, merged_keys]],
     Schema = maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema),
     Origin = if Backup =:= Source -> {backup_of, writing_node(Backup)}; true -> directory end,
 

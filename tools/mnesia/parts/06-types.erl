@@ -43,7 +43,7 @@ is_utf8(Term) -> is_binary(Term) andalso unicode:characters_to_binary(Term) =:= 
 -spec is_text(maybe_improper_list(), text_lists()) -> boolean().
 is_text(List, TextLists) when List =:= []; TextLists =:= none -> false;
 is_text(List, printable) -> io_lib:printable_unicode_list(List);
-is_text(List, utf8) -> has_only_integers_below(256, List) andalso is_utf8(list_to_binary(List));
+is_text(List, utf8) -> has_only_integers_below(256, List) andalso io_lib:printable_unicode_list(unicode:characters_to_list(list_to_binary(List)));
 is_text(List, code_points) -> has_only_integers_below(16#110000, List) andalso is_binary(unicode:characters_to_binary(List)).
 
 -spec has_only_integers_below(pos_integer(), term()) -> boolean().
@@ -87,6 +87,17 @@ inner_types({tuple, Types}) -> Types;
 inner_types({map, Key, Value}) -> [Key, Value];
 inner_types({Kind, Type}) when Kind =:= optional; Kind =:= list -> [Type];
 inner_types(_) -> [].
+
+%% Replaces the parts of a type that a test picks. The keys of a map stay.
+-spec replaced(fun((type()) -> boolean()), type(), type()) -> type().
+replaced(IsPicked, New, Type) ->
+    case {IsPicked(Type), Type} of
+        {true, _} -> New;
+        {_, {tuple, Types}} -> {tuple, [replaced(IsPicked, New, Inner) || Inner <- Types]};
+        {_, {map, Key, Value}} -> {map, Key, replaced(IsPicked, New, Value)};
+        {_, {Kind, Inner}} when Kind =:= optional; Kind =:= list -> {Kind, replaced(IsPicked, New, Inner)};
+        _ -> Type
+    end.
 
 %% The store's limits: a type nests 16 levels deep, and each of its parts 8 levels as it is stored.
 -spec is_shallow(type()) -> boolean().

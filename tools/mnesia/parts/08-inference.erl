@@ -12,8 +12,16 @@ infer(Record, Position, Tables) ->
         false -> Table#table{misshapen_key = [Key]};
         true -> Table#table{fields = [widened(Field, Record) || Field <- Fields], records = Table#table.records + 1,
                             last_position = Position, last_key = [Key],
-                            has_repeated_key = Table#table.has_repeated_key orelse Table#table.last_key =:= [Key]}
+                            has_repeated_key = Table#table.has_repeated_key orelse Table#table.last_key =:= [Key],
+                            doubled_key = case is_in_earlier_fragment(Record, Table) of true -> [Key]; false -> Table#table.doubled_key end}
     end}.
+
+%% A write that bypasses `mnesia_frag' can put a key into two fragments. Beyond the size that dets allows, only `load' notices that.
+-spec is_in_earlier_fragment(tuple(), #table{}) -> boolean().
+is_in_earlier_fragment(_, #table{sources = Sources}) when map_size(Sources) =:= 1 -> false;
+is_in_earlier_fragment(Record, #table{name = Name, def = Def}) ->
+    Identity = case kind(Def) of "bag" -> Record; _ -> {Name, element(2, Record)} end,
+    dets:insert_new(merged_keys, {erlang:md5(external_form(Identity))}) =:= false.
 
 -spec widened(#field{}, tuple()) -> #field{}.
 widened(#field{type = term} = Field, _) -> Field;
@@ -72,15 +80,15 @@ has_control_byte(<<Byte, Rest/binary>>) when Byte >= 32; Byte =:= $\t; Byte =:= 
 has_control_byte(Rest) -> Rest =/= <<>>.
 
 -spec looks_like_utf8(maybe_improper_list()) -> boolean().
-looks_like_utf8(List) ->
-    not has_only_integers_below(128, List) andalso is_text(List, utf8)
-        andalso io_lib:printable_unicode_list(unicode:characters_to_list(list_to_binary(List))).
+looks_like_utf8(List) -> not has_only_integers_below(128, List) andalso is_text(List, utf8).
 
 %% What needs the user's choice before the table can be written.
 -spec unfit_records(#table{}) -> [text()].
-unfit_records(#table{name = Table, fields = Fields, misshapen_key = Misshapen}) ->
+unfit_records(#table{name = Table, fields = Fields, misshapen_key = Misshapen, doubled_key = Doubled}) ->
     [text("table ~tp, key ~0tP: the record does not have the table's attributes; finish the table's transformation first",
           [Table, Key, 20]) || Key <- Misshapen]
+        ++ [text("table ~tp has the key ~0tP in two fragments; delete the wrong record in Mnesia, or leave out --merge-fragments",
+                 [Table, Key, 20]) || Key <- Doubled]
         ++ [text("table ~tp: field ~tp does not fit ~s, because ~ts; give another type, or leave out --type", [Table, Name, Chosen, Why])
             || #field{name = Name, chosen = [_ | _] = Chosen, misfit = [_ | _] = Why} <- Fields].
 

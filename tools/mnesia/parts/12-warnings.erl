@@ -99,22 +99,35 @@ guess_warnings(Table, #field{type = Type, signs = Signs, text_lists = TextLists}
     Parts = parts(Type),
     TextKinds = [Kinds || {text, Kinds} <- Parts],
     HasText = fun(Kind) -> lists:member(Kind, lists:append(TextKinds)) end,
-    HasNumberLists = [Item || {list, {int, _, _} = Item} <- Parts] =/= [],
+    MayBeText = lists:any(fun is_number_list/1, Parts) andalso is_map_key(chars, Signs) andalso not HasText(chars),
+    WithBytes = type_name(logical, replaced(fun(Part) -> Part =:= {text, [binary]} end, bytes, Type)),
     [AsList, AsJson] = [field_option("--as-list", Table, Field), type_option(Table, Field, "json")],
 
     [["shows no type where it is always missing or empty, so it becomes ", type_name(logical, Type), "; give ",
       type_option(Table, Field, type_name(logical, Type)), " with the right type"] || lists:member(none, Parts)]
         ++ [["has lists that are taken for text; if they are numbers, such as ids, give ", AsList]
             || TextLists =:= printable, HasText(chars) orelse (Type =:= json andalso is_map_key(chars, Signs))]
-        ++ [["has lists that become numbers, although some look like text; give ", AsList, ", or ", type_option(Table, Field, "string"), " for text"]
-            || HasNumberLists, is_map_key(chars, Signs), not HasText(chars)]
+        ++ [["has lists that become numbers, although some look like text; ", ways_to_text(Table, Field)] || MayBeText]
         ++ [["mixes atoms, binaries or strings, which all become text; to keep them apart, give ", AsJson]
             || lists:any(fun(Kinds) -> length(Kinds -- [bool]) > 1 end, TextKinds)]
         ++ [["has true or false beside other text, so they become text too; to keep them, give ", AsJson] || HasText(bool)]
         ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
         ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
-        ++ [["has binaries with control characters that are taken for text; if they are no text, give a type with bytes, such as ",
-             type_option(Table, Field, "bytes")] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
+        ++ [["has binaries with control characters that are taken for text; if they are no text, give ",
+             type_option(Table, Field, WithBytes)] || lists:member([binary], TextKinds), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
+
+%% Only a type without lists makes text of each list; see `text_lists'.
+-spec ways_to_text(atom(), #field{}) -> text().
+ways_to_text(Table, #field{text_lists = utf8} = Field) ->
+    ["not all are printable UTF-8; to get text wherever possible, add ", type_option(Table, Field, "json")];
+ways_to_text(Table, #field{type = Type} = Field) ->
+    WithText = replaced(fun is_number_list/1, {text, [chars]}, Type),
+    Advised = case lists:keymember(list, 1, parts(WithText)) of true -> json; false -> WithText end,
+    ["give ", field_option("--as-list", Table, Field), ", or ", type_option(Table, Field, type_name(logical, Advised)), " for text"].
+
+-spec is_number_list(type()) -> boolean().
+is_number_list({list, {int, _, _}}) -> true;
+is_number_list(_) -> false.
 
 %% A chosen type does not settle this: `string?' would take `nil' for text.
 -spec missing_warnings(atom(), #field{}) -> [text()].

@@ -17,6 +17,10 @@ fn guesses() -> Vec<(&'static str, &'static str, &'static str, Value)> {
         ("#{}", "--type 'T.v=map<string>'", "--type T.v=map<bool>", json!([{}])),
         ("\"AB\"", "--as-list T.v", "--as-list T.v", json!([[65, 66]])),
         ("\"AB\", [0, 65]", "--type T.v=string", "--type T.v=string", json!(["AB", "\0A"])),
+        ("\"A\", [0], undefined", "--type 'T.v=string?'", "--type T.v=string?", json!(["A", "\0", null])),
+        ("[\"A\"], [[1]]", "--type T.v=json", "--type T.v=json", json!([[{"$chars": "A"}], [[1]]])),
+        ("[<<0>>]", "--type 'T.v=list<bytes>'", "--type T.v=list<bytes>", json!([["AA=="]])),
+        ("{[195, 188], [1]}", utf8, utf8, json!([["ü", [1]]])),
         ("[195, 188]", utf8, utf8, json!(["ü"])),
         ("\"a\", [195, 159]", utf8, utf8, json!(["a", "ß"])),
         ("a, <<\"a\">>", "--type T.v=json", "--type T.v=json", json!([{"$atom": "a"}, "a"])),
@@ -170,6 +174,19 @@ async fn a_fragmented_table_arrives_whole_or_with_a_warning() {
 
         assert_eq!(Admin::of(&backup.loaded().await).line("scan account --count"), "41\n");
     }
+}
+
+#[test]
+fn a_key_in_two_fragments_is_refused() {
+    let Some(backup) = Backup::after(
+        "table(account, [k, v], [{frag_properties, [{n_fragments, 2}, {n_disc_copies, 1}]}], []),
+         [mnesia:dirty_write(Fragment, {account, 7, Fragment}) || Fragment <- [account, account_frag2]]",
+    ) else {
+        return;
+    };
+
+    says(backup.export("--merge-fragments").unwrap_err(), &["the key 7 in two fragments"]);
+    says(&backup.export("").unwrap()[1], &["wrote 2 records"]);
 }
 
 #[test]
