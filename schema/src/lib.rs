@@ -119,6 +119,7 @@ pub mod __private {
         migrate_records, named, table,
     };
     pub use crate::record::describe::{Lacks, Probe, tagged};
+    pub use crate::record::field_value::FieldValue;
     pub use crate::record::stored::{Stored, StoredKey};
     pub use crate::table::property::Property;
     pub use crate::table::shard_tables;

@@ -34,6 +34,12 @@ impl FieldPath {
         self.place
     }
 
+    /// Whether the path is a field of the record itself.
+    #[must_use]
+    pub const fn is_whole_field(&self) -> bool {
+        self.steps.is_empty()
+    }
+
     /// The type of its values.
     #[must_use]
     pub const fn of(&self) -> &LogicalType {

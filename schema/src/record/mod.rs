@@ -5,6 +5,7 @@ pub(crate) mod defaults;
 pub(crate) mod derive_support;
 pub(crate) mod describe;
 pub(crate) mod field_type;
+pub(crate) mod field_value;
 pub(crate) mod json;
 pub(crate) mod json_text;
 pub(crate) mod migration;

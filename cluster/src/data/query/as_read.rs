@@ -1,9 +1,7 @@
 //! A field of a table with the values that a program of another record version reads from it.
 
-use std::borrow::Cow;
-
 use tabularaft_engine::error::ReadError;
-use tabularaft_schema::__private::{Declaration, FieldPath, LogicalType};
+use tabularaft_schema::__private::{Declaration, FieldPath, FieldValue, LogicalType};
 use tabularaft_schema::{Condition, RecordError, Value};
 use tabularaft_store::TableView;
 
@@ -46,8 +44,8 @@ impl QueriedField {
     }
 
     pub(super) fn value_in(&self, copy: &TableView, record: &[u8]) -> Result<Value, RecordError> {
-        let mut fields = copy.def().shape.decode_first(record, self.path.first_field() + 1)?;
-        Ok(self.value(&fields.pop().unwrap_or(Value::Null))?.into_owned())
+        let first = FieldValue::read(&copy.def().shape, record, self.path.first_field())?;
+        self.value(first).map(FieldValue::into_value)
     }
 
     /// Its value in the record, encoded as a key. A page in its order follows these bytes.
@@ -62,10 +60,18 @@ impl QueriedField {
     }
 
     /// Its value, given that of the field with which its path begins.
-    pub(super) fn value<'v>(&self, first: &'v Value) -> Result<Cow<'v, Value>, RecordError> {
-        let stored = self.path.value(first)?;
-        let Some(ours) = &self.read_as else { return Ok(stored) };
-        ours.read(&stored, self.path.of()).map(Cow::Owned)
+    #[inline]
+    pub(super) fn value<'r>(&self, first: FieldValue<'r>) -> Result<FieldValue<'r>, RecordError> {
+        if self.path.is_whole_field() && self.read_as.is_none() {
+            return Ok(first);
+        }
+
+        let first = first.into_value();
+        let stored = self.path.value(&first)?;
+        Ok(FieldValue::Owned(match &self.read_as {
+            Some(ours) => ours.read(&stored, self.path.of())?,
+            None => stored.into_owned(),
+        }))
     }
 }
 

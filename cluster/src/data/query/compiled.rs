@@ -1,7 +1,7 @@
 //! A filter that has been checked against a table, ready to be evaluated on each record.
 
 use tabularaft_engine::error::ReadError;
-use tabularaft_schema::__private::{Declaration, FieldPath, LogicalType};
+use tabularaft_schema::__private::{Declaration, FieldPath, FieldValue, LogicalType};
 use tabularaft_schema::{Condition, Filter, IndexOn, IndexValues, RecordShape, Subject, Value, field};
 use tabularaft_store::{IndexView, TableView};
 
@@ -17,8 +17,6 @@ pub(crate) struct Compiled {
     readable: Vec<Filter>,
     /// The fields that the conditions read.
     fields: Vec<QueriedField>,
-    /// All of them lie before this position in the record.
-    fields_end: usize,
 }
 
 impl Compiled {
@@ -34,17 +32,16 @@ impl Compiled {
             })
         };
         let conjuncts = readable.iter().map(stored).collect::<Result<_, _>>()?;
-        Ok(Self { readable, ..Self::of_fields(conjuncts, fields) })
+        Ok(Self { conjuncts, readable, fields })
     }
 
     /// From conditions that have the present names and stored values already, and the fields that they read.
     pub(crate) fn of_stored(conjuncts: Vec<Filter>, paths: Vec<FieldPath>) -> Self {
-        Self::of_fields(conjuncts, paths.into_iter().map(QueriedField::stored).collect())
-    }
-
-    fn of_fields(conjuncts: Vec<Filter>, fields: Vec<QueriedField>) -> Self {
-        let fields_end = fields.iter().map(|field| field.path.first_field() + 1).max().unwrap_or(0);
-        Self { conjuncts, readable: Vec::new(), fields, fields_end }
+        Self {
+            conjuncts,
+            readable: Vec::new(),
+            fields: paths.into_iter().map(QueriedField::stored).collect(),
+        }
     }
 
     /// With the conditions that the first key fields have these encoded values, as far as the values are readable.
@@ -79,42 +76,51 @@ impl Compiled {
             .to_string()
     }
 
-    /// Whether the record meets the filter. A record that does not fit its table meets no condition.
+    /// Whether the record meets the filter. A record that lacks a tested field fails the whole filter.
     pub(super) fn passes(&self, copy: &TableView, record: &[u8]) -> bool {
         self.passes_in(&copy.def().shape, Some(copy), record)
     }
 
     /// The same where there may be no copy. Without one, no condition on an index holds.
     pub(crate) fn passes_in(&self, shape: &RecordShape, copy: Option<&TableView>, record: &[u8]) -> bool {
-        self.conjuncts.is_empty()
-            || shape.decode_first(record, self.fields_end).is_ok_and(|values| {
-                let candidate = Candidate { copy, record, values: &values, fields: &self.fields };
-                self.conjuncts.iter().all(|filter| candidate.meets(filter))
-            })
+        let candidate = Candidate { shape, copy, record, fields: &self.fields };
+        candidate.meets_all(&self.conjuncts) == Some(true)
     }
 }
 
-/// A record on which a filter is evaluated.
+/// A record on which a filter is evaluated. Each outcome is `None` if the record lacks a tested field.
 struct Candidate<'r> {
+    shape: &'r RecordShape,
     copy: Option<&'r TableView>,
     record: &'r [u8],
-    values: &'r [Value],
     fields: &'r [QueriedField],
 }
 
 impl Candidate<'_> {
-    fn meets(&self, filter: &Filter) -> bool {
+    fn meets_all(&self, all: &[Filter]) -> Option<bool> {
+        all.iter()
+            .map(|filter| self.meets(filter))
+            .find(|outcome| *outcome != Some(true))
+            .unwrap_or(Some(true))
+    }
+
+    fn meets(&self, filter: &Filter) -> Option<bool> {
         match filter {
-            Filter::All(all) => all.iter().all(|filter| self.meets(filter)),
-            Filter::Any(any) => any.iter().any(|filter| self.meets(filter)),
-            Filter::Not(inner) => !self.meets(inner),
+            Filter::All(all) => self.meets_all(all),
+            Filter::Any(any) => any
+                .iter()
+                .map(|filter| self.meets(filter))
+                .find(|outcome| *outcome != Some(false))
+                .unwrap_or(Some(false)),
+            Filter::Not(inner) => self.meets(inner).map(|is_met| !is_met),
             Filter::Test(Subject::Field(name), condition) => {
-                let field = self.fields.iter().find(|field| field.name == *name);
-                let value =
-                    field.and_then(|field| field.value(self.values.get(field.path.first_field())?).ok());
-                value.is_some_and(|value| holds(condition, &value))
+                let Some(field) = self.fields.iter().find(|field| field.name == *name) else {
+                    return Some(false);
+                };
+                let first = FieldValue::read(self.shape, self.record, field.path.first_field()).ok()?;
+                Some(field.value(first).is_ok_and(|value| holds(condition, &value)))
             }
-            Filter::Test(Subject::Index(name), condition) => self.index_holds(name, condition),
+            Filter::Test(Subject::Index(name), condition) => Some(self.index_holds(name, condition)),
         }
     }
 
@@ -125,26 +131,24 @@ impl Candidate<'_> {
         let mut values = IndexValues::default();
         copy.index_values(index, self.record, &mut values);
         let mut decoded = values.iter().filter_map(|value| value_type.value_of_key(value));
-        decoded.any(|value| holds(condition, &value))
+        decoded.any(|value| holds(condition, &FieldValue::Owned(value)))
     }
 }
 
-fn holds(condition: &Condition, value: &Value) -> bool {
+fn holds(condition: &Condition, value: &FieldValue<'_>) -> bool {
     match condition {
-        Condition::Eq(wanted) => value == wanted,
-        Condition::In(values) => values.contains(value),
-        _ if value.is_null() => false,
-        Condition::Lt(limit) => value < limit,
-        Condition::Le(limit) => value <= limit,
-        Condition::Gt(limit) => value > limit,
-        Condition::Ge(limit) => value >= limit,
-        Condition::Between(low, high) => low <= value && value <= high,
-        Condition::Prefix(prefix) => {
-            matches!(value, Value::String(text) if text.starts_with(prefix.as_str()))
-        }
+        Condition::Eq(wanted) => value.compare(wanted).is_eq(),
+        Condition::In(values) => values.iter().any(|wanted| value.compare(wanted).is_eq()),
+        _ if matches!(value, FieldValue::Owned(Value::Null)) => false,
+        Condition::Lt(limit) => value.compare(limit).is_lt(),
+        Condition::Le(limit) => value.compare(limit).is_le(),
+        Condition::Gt(limit) => value.compare(limit).is_gt(),
+        Condition::Ge(limit) => value.compare(limit).is_ge(),
+        Condition::Between(low, high) => value.compare(low).is_ge() && value.compare(high).is_le(),
+        Condition::Prefix(prefix) => value.text().is_some_and(|text| text.starts_with(prefix.as_str())),
         Condition::Contains(item) => match (value, item) {
-            (Value::List(items), item) => items.contains(item),
-            (Value::String(text), Value::String(part)) => text.contains(part.as_str()),
+            (FieldValue::Owned(Value::List(items)), item) => items.contains(item),
+            (_, Value::String(part)) => value.text().is_some_and(|text| text.contains(part.as_str())),
             _ => false,
         },
         _ => false,

@@ -26,6 +26,8 @@ mod builder;
 mod candidates;
 mod change;
 pub(crate) mod compiled;
+#[cfg(test)]
+mod filter_tests;
 mod first_records;
 mod order;
 mod ordered_planner;

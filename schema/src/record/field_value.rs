@@ -1,0 +1,123 @@
+//! One field of a record, read where the field lies.
+
+use std::cmp::Ordering;
+
+use crate::error::RecordError;
+use crate::record::field_type::FieldType;
+use crate::record::shape::RecordShape;
+use crate::record::value::Value;
+use crate::record::value_codec::{self, Reader};
+
+/// The value of a field. Text and bytes stay in their record, so only a list or a map allocates.
+#[derive(Debug)]
+pub enum FieldValue<'r> {
+    /// As [`Value::String`].
+    Text(&'r str),
+    /// As [`Value::Bytes`].
+    Bytes(&'r [u8]),
+    /// Any value.
+    Owned(Value),
+}
+
+impl<'r> FieldValue<'r> {
+    /// Reads the field at this place. The other fields are not checked.
+    ///
+    /// # Errors
+    /// [`RecordError`] if the record has no such field, or ends before the end of the field.
+    #[inline]
+    pub fn read(shape: &RecordShape, record: &'r [u8], place: usize) -> Result<Self, RecordError> {
+        let Some((before, [field, ..])) = shape.fields.split_at_checked(place) else {
+            return Err(RecordError::ValueCount { expected: place + 1, found: shape.fields.len() });
+        };
+
+        let mut reader = Reader::new(record);
+        for earlier in before {
+            match earlier.field_type {
+                // Checking UTF-8 would take most of a scan's time.
+                FieldType::String | FieldType::Bytes => reader.bytes().map(drop),
+                FieldType::U64 | FieldType::I64 => reader.u64().map(drop),
+                _ => value_codec::skip(&mut reader, &earlier.field_type),
+            }?;
+        }
+
+        let required = match &field.field_type {
+            FieldType::Optional(inner) if reader.is_some()? => inner,
+            FieldType::Optional(_) => return Ok(Self::Owned(Value::Null)),
+            required => required,
+        };
+        match required {
+            FieldType::String => reader.string().map(Self::Text),
+            FieldType::Bytes => reader.bytes().map(Self::Bytes),
+            _ => value_codec::decode(&mut reader, required).map(Self::Owned),
+        }
+    }
+
+    /// The order of [`Value`].
+    #[inline]
+    #[must_use]
+    pub fn compare(&self, other: &Value) -> Ordering {
+        match (self, other) {
+            (Self::Owned(value), _) => value.cmp(other),
+            (Self::Text(text), Value::String(other)) => (*text).cmp(other.as_str()),
+            (Self::Bytes(bytes), Value::Bytes(other)) => (*bytes).cmp(other.as_slice()),
+            // Values of different kinds are ordered by their kinds alone.
+            (Self::Text(_), _) => Value::String(String::new()).cmp(other),
+            (Self::Bytes(_), _) => Value::Bytes(Vec::new()).cmp(other),
+        }
+    }
+
+    /// The text, if this is one.
+    #[inline]
+    #[must_use]
+    pub fn text(&self) -> Option<&str> {
+        match self {
+            Self::Text(text) => Some(text),
+            Self::Owned(Value::String(text)) => Some(text),
+            _ => None,
+        }
+    }
+
+    /// A value that outlives the record.
+    #[must_use]
+    pub fn into_value(self) -> Value {
+        match self {
+            Self::Text(text) => text.into(),
+            Self::Bytes(bytes) => bytes.to_vec().into(),
+            Self::Owned(value) => value,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::testing;
+
+    proptest! {
+        #[test]
+        fn a_field_in_place_reads_and_compares_as_the_decoded_field(
+            fields in prop::collection::vec(testing::typed_value(), 1..5),
+            (_, other) in testing::typed_value(),
+            cut: prop::sample::Index,
+        ) {
+            let (types, values): (Vec<_>, Vec<_>) = fields.into_iter().unzip();
+            let shape = RecordShape::new(1, types.into_iter().map(|field_type| ("field", field_type)));
+            let record = shape.encode(&values).unwrap();
+            let short = &record[..cut.index(record.len())];
+
+            for (place, value) in values.iter().enumerate() {
+                let in_place = FieldValue::read(&shape, &record, place).unwrap();
+                for operand in values.iter().chain([&other]) {
+                    prop_assert_eq!(in_place.compare(operand), value.cmp(operand));
+                }
+                prop_assert_eq!(&in_place.into_value(), value);
+
+                let decoded = shape.decode_first(short, place + 1).ok().and_then(|mut first| first.pop());
+                prop_assert_eq!(FieldValue::read(&shape, short, place).ok().map(FieldValue::into_value), decoded);
+            }
+            prop_assert!(FieldValue::read(&shape, &record, values.len()).is_err());
+        }
+    }
+}
