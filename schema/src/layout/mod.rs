@@ -8,6 +8,7 @@
 //! - No program uses records that are known to have skipped one of the program's migrations
 //!   (`unmigrated.rs`).
 
+pub(crate) mod conversion_plan;
 mod details;
 pub(crate) mod expiry;
 mod format;

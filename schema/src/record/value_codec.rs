@@ -178,7 +178,6 @@ impl<'a> Reader<'a> {
         Self { rest: record, any_map_order: true }
     }
 
-    #[cfg(test)]
     pub(crate) const fn rest(&self) -> &'a [u8] {
         self.rest
     }

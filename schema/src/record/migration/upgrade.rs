@@ -1,5 +1,6 @@
 //! All former versions of a table's records, read as its present one.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -121,18 +122,18 @@ impl Upgrade {
             version,
             present: self.present,
         })?;
-        let mut record = record.to_vec();
+        let mut record = Cow::Borrowed(record);
         for step in way.as_ref().map_err(Clone::clone)? {
             let migrated =
                 unless_it_panics(|| step.migrate(&record)).unwrap_or_else(|| Err("it panicked".to_owned()));
-            record = migrated.map_err(|problem| MigrationError::Refused {
+            record = migrated.map(Cow::Owned).map_err(|problem| MigrationError::Refused {
                 table: self.table.clone(),
                 from: step.from.version,
                 to: step.to.version,
                 problem,
             })?;
         }
-        Ok(record)
+        Ok(record.into_owned())
     }
 }
 

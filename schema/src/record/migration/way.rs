@@ -1,10 +1,11 @@
 //! The steps by which a record of a former version becomes one of the present version.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use super::registered::{Migration, MigrationStep};
 use crate::error::{MigrationError, RecordError};
+use crate::layout::conversion_plan::ConversionPlan;
 use crate::layout::table_layout::Layout;
 use crate::lean::sort::LeanSort;
 use crate::logical::logical_type::Named;
@@ -18,6 +19,8 @@ pub(super) struct Step {
     pub(super) to: Stage,
     /// `None`: the fields are converted by their names.
     pub(super) migration: Option<MigrationStep>,
+    /// Made for the first record that is converted by names.
+    plan: OnceLock<ConversionPlan>,
 }
 
 /// A record version on the way.
@@ -35,6 +38,10 @@ impl Stage {
 }
 
 impl Step {
+    const fn by_names(from: Stage, to: Stage) -> Self {
+        Self { from, to, migration: None, plan: OnceLock::new() }
+    }
+
     pub(super) fn migrate(&self, record: &[u8]) -> Result<Vec<u8>, String> {
         let text = |error: RecordError| error.to_string();
         let layout = |stage: &Stage| {
@@ -49,7 +56,14 @@ impl Step {
                 let values = migrate(layout(&self.from)?.values(record).map_err(text)?)?;
                 layout(&self.to)?.shape(self.to.version).encode(&values).map_err(text)?
             }
-            None => return layout(&self.to)?.convert(record, &*layout(&self.from)?).map_err(text),
+            None => {
+                let (to, from) = (layout(&self.to)?, layout(&self.from)?);
+                return self
+                    .plan
+                    .get_or_init(|| ConversionPlan::new(&from, &to))
+                    .convert(record)
+                    .map_err(text);
+            }
         };
         if let Some(layout) = &self.to.layout {
             layout
@@ -94,7 +108,7 @@ pub(super) fn way(
     } else {
         Arc::clone(next)
     };
-    let first = Step { from: from.clone(), to: Stage::of(&to), migration: None };
+    let first = Step::by_names(from.clone(), Stage::of(&to));
     Ok(std::iter::once(first).chain(way(table, &Stage::of(next), rest)?).collect())
 }
 
@@ -139,7 +153,7 @@ fn way_through(
         }
         (Some(layout), Some(old_type)) => {
             check_conversion(layout.fields(), old_type.fields()).map_err(|why| missing(start, why))?;
-            steps.push(Step { from: from.clone(), to: Stage::of(&old_type), migration: None });
+            steps.push(Step::by_names(from.clone(), Stage::of(&old_type)));
             Stage::of(&old_type)
         }
         _ => {
@@ -190,12 +204,13 @@ fn registered(from: &Stage, to: Stage, migration: &Migration) -> Vec<Step> {
         own.filter(differs).map(|own| Stage::of(&Arc::new(own.clone())))
     };
     let (old, new) = (own(from, 0), own(&to, 1));
-    let before = old.clone().map(|old| Step { from: from.clone(), to: old, migration: None });
-    let after = new.clone().map(|new| Step { from: new, to: to.clone(), migration: None });
+    let before = old.clone().map(|old| Step::by_names(from.clone(), old));
+    let after = new.clone().map(|new| Step::by_names(new, to.clone()));
     let itself = Step {
         from: old.unwrap_or_else(|| from.clone()),
         to: new.unwrap_or(to),
         migration: Some(migration.step),
+        plan: OnceLock::new(),
     };
     before.into_iter().chain([itself]).chain(after).collect()
 }
