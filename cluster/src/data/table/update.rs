@@ -35,7 +35,7 @@ impl<R: Record> Table<R> {
     ///
     /// # Errors
     ///
-    /// As [`Node::transaction`]. A bag, and a table with local content, are refused.
+    /// As [`Node::transaction`](crate::Node::transaction). A bag, and a table with local content, are refused.
     ///
     /// # Cancel safety
     ///

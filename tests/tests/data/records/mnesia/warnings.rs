@@ -151,7 +151,7 @@ fn one_run_lists_all_that_needs_a_choice() {
 
     let said = backup.export("--type a.v=string --type a.w=i64 --type b.v=u64").unwrap_err();
     says(said, &["field v does not fit string", "it needs i64?", "does not fit u64, because with the key 7"]);
-    assert!(!backup.0.path().join("out").exists());
+    assert!(!backup.0.path().join("out").try_exists().unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]
