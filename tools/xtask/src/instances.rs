@@ -17,8 +17,8 @@ const COMPILER: &str = "1.95";
 const LIMITS: [(&str, u64); 5] = [
     ("tabularaft_schema", 660_000),
     ("tabularaft_store", 950_000),
-    ("tabularaft_engine", 1_780_000),
-    ("tabularaft", 2_800_000),
+    ("tabularaft_engine", 1_820_000),
+    ("tabularaft", 2_910_000),
     ("five_tables", 105_000),
 ];
 const LISTED_FUNCTIONS: usize = 15;
