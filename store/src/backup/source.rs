@@ -1,5 +1,6 @@
 //! Streams the tables of a view as the bytes of a backup.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use tabularaft_schema::{Table, TableDef, TableName};
@@ -8,6 +9,8 @@ use super::error::BackupError;
 use super::item::{BackupHeader, BackupSummary, BackupTable};
 use super::writer::BackupWriter;
 use crate::error::StoreError;
+use crate::table::row::RowRef;
+use crate::table::visits::try_visit;
 use crate::view::View;
 
 /// The prefix of tables that a restore is filling. Backups of all tables leave them out.
@@ -93,17 +96,20 @@ impl BackupSource {
         let id = self.tables.get(self.at).map(|table| table.id);
         let Some(copy) = id.and_then(|id| view.table(id)) else { return self.next_table() };
         let cursor = self.cursor.take();
-        for stored in copy.rows_after(cursor.as_deref()) {
-            let stored = stored?;
-            let record = copy.record_bytes(&stored)?;
-            self.writer.record(self.at, stored.version(), stored.owner(), &record)?;
+
+        let write = |key: &[u8], row: RowRef<'_>| -> Result<_, BackupError> {
+            self.writer.record(self.at, row.version(), row.owner(), &copy.record_of(row)?)?;
             self.records += 1;
-            if self.writer.out_mut().len() >= bytes_wanted {
-                self.cursor = Some(stored.key().to_vec());
-                return Ok(());
+            if self.writer.out_mut().len() < bytes_wanted {
+                return Ok(ControlFlow::Continue(()));
             }
+            self.cursor = Some(key.to_vec());
+            Ok(ControlFlow::Break(()))
+        };
+        match try_visit(|each| copy.visit_rows_after(cursor.as_deref(), each), write)? {
+            ControlFlow::Break(()) => Ok(()),
+            ControlFlow::Continue(()) => self.next_table(),
         }
-        self.next_table()
     }
 }
 

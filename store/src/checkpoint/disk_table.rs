@@ -3,10 +3,11 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use redb::{Range, ReadOnlyTable, ReadTransaction, ReadableTableMetadata};
+use redb::{ReadOnlyTable, ReadTransaction, ReadableTableMetadata};
 use tabularaft_schema::TableId;
 
 use super::database::TablesFile;
+use super::disk_cursor::{DiskCursor, TreeCursor};
 use super::integrity;
 use super::layout::{self, Bytes};
 use super::lease_list::LeaseList;
@@ -14,7 +15,6 @@ use super::leased_tree::LeasedTree;
 use crate::error::StoreError;
 use crate::table::bounds::KeyBounds;
 use crate::table::row::{Row, RowRef};
-use crate::table::stored_record::StoredRecord;
 
 /// Records in the database file as of the commit at which this was opened; later commits are not visible.
 pub(crate) struct DiskTable {
@@ -73,6 +73,8 @@ impl DiskTable {
     }
 
     /// Calls `each` with the records from a bound on in key order, copying none. Returns the key for which it has returned false.
+    ///
+    /// A panic of `each` is reported as damage, so it must run no code of the application.
     pub(crate) fn read_while(
         &self,
         from: Bound<&[u8]>,
@@ -90,60 +92,11 @@ impl DiskTable {
         })
     }
 
-    /// The records between two bounds, from both ends. Bounds that exclude each other give nothing.
-    pub(crate) fn range(&self, bounds: KeyBounds<'_>) -> Result<DiskRange, StoreError> {
+    /// A cursor over the records between two bounds, which must not exclude each other.
+    pub(crate) fn cursor(&self, bounds: KeyBounds<'_>, reverse: bool) -> Result<DiskCursor<'_>, StoreError> {
         let range = integrity::guard(self.file.path(), "reading", || {
             self.table.range::<&[u8]>(bounds).map_err(|error| self.file.failed("reading", error))
         })?;
-        Ok(DiskRange { range, name: Arc::clone(&self.name), file: Arc::clone(&self.file), failed: false })
-    }
-}
-
-/// Iterates over records on disk; each is checked against its checksum.
-pub(crate) struct DiskRange {
-    range: Range<'static, Bytes, Bytes>,
-    name: Arc<str>,
-    file: Arc<TablesFile>,
-    failed: bool,
-}
-
-type Stored =
-    Result<(redb::AccessGuard<'static, Bytes>, redb::AccessGuard<'static, Bytes>), redb::StorageError>;
-
-impl DiskRange {
-    /// The next record from one of the ends. After damage there is none: an iterator that continued could return
-    /// the same damage again and again.
-    fn take(
-        &mut self,
-        next: impl FnOnce(&mut Range<'static, Bytes, Bytes>) -> Option<Stored>,
-    ) -> Option<Result<StoredRecord<'static>, StoreError>> {
-        if self.failed {
-            return None;
-        }
-        let range = &mut self.range;
-        let stored = integrity::guard(self.file.path(), "reading", || Ok(next(range)));
-        let record = stored.transpose()?.and_then(|stored| self.record(stored));
-        self.failed = record.is_err();
-        Some(record)
-    }
-
-    fn record(&self, stored: Stored) -> Result<StoredRecord<'static>, StoreError> {
-        let (key, value) = stored.map_err(|error| self.file.failed("reading", error))?;
-        let row = layout::row(&self.file, &self.name, key.value(), value.value())?;
-        Ok(StoredRecord::owned(key.value().to_vec(), row.to_row()))
-    }
-}
-
-impl Iterator for DiskRange {
-    type Item = Result<StoredRecord<'static>, StoreError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        self.take(Range::next)
-    }
-}
-
-impl DoubleEndedIterator for DiskRange {
-    fn next_back(&mut self) -> Option<Self::Item> {
-        self.take(Range::next_back)
+        Ok(DiskCursor { file: &self.file, name: &self.name, tree: TreeCursor::before(range, reverse) })
     }
 }

@@ -256,6 +256,15 @@ pub(crate) fn row<'r>(
     RowRef::from_bytes(row).ok_or_else(|| damaged("it is no row"))
 }
 
+/// The row in bytes that [`row`] has accepted.
+#[inline]
+pub(super) fn checked_row(stored: &[u8]) -> RowRef<'_> {
+    stored
+        .get(CRC_BYTES..)
+        .and_then(RowRef::from_bytes)
+        .expect("a cursor rests only on a row that it has checked")
+}
+
 fn checksum(key: &[u8], row: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(key), row)
 }

@@ -3,31 +3,36 @@
 use std::cmp::Ordering;
 use std::ops::Bound;
 
-use redb::{AccessGuard, Range, ReadOnlyTable, StorageError};
+use redb::{AccessGuard, ReadOnlyTable, StorageError};
 
+use super::disk_cursor::{StoredPair, TreeCursor};
 use super::integrity;
 use super::layout::{self, Bytes};
 use super::leased_tree::{ABSENT, LeasedTree, OpenedTrees};
 use crate::error::StoreError;
 use crate::maps::excludes_all;
 use crate::table::bounds::KeyBounds;
-use crate::table::row::Row;
-use crate::table::stored_record::StoredRecord;
+use crate::table::row::{Row, RowRef};
 
 /// A range begins a new read transaction after this many bytes.
 const SLICE_BYTES: usize = 256 * 1024;
 
-type StoredPair = (AccessGuard<'static, Bytes>, AccessGuard<'static, Bytes>);
-
-/// The records of a leased tree between two bounds. After an error there is nothing more.
-pub(crate) struct LeasedRange<'a> {
+/// A place among the records of a leased tree, used as a [`DiskCursor`](super::DiskCursor) is.
+pub(crate) struct LeasedCursor<'a> {
     tree: &'a LeasedTree,
     /// The bounds of what the earlier slices have left.
     low: Bound<Vec<u8>>,
     high: Bound<Vec<u8>>,
     reverse: bool,
     slice: Option<RangeSlice>,
-    has_failed: bool,
+    head: Option<Head>,
+}
+
+/// A key and its stored row, which has been checked.
+enum Head {
+    InPage(StoredPair),
+    /// The last record of a slice, whose transaction has ended.
+    Copied(Vec<u8>, Vec<u8>),
 }
 
 /// The part of a range that is read in one transaction.
@@ -35,12 +40,6 @@ struct RangeSlice {
     newest: TreeCursor,
     undo: Option<TreeCursor>,
     read_bytes: usize,
-}
-
-struct TreeCursor {
-    range: Range<'static, Bytes, Bytes>,
-    reverse: bool,
-    head: Option<StoredPair>,
 }
 
 impl LeasedTree {
@@ -51,10 +50,10 @@ impl LeasedTree {
         })
     }
 
-    pub(crate) fn range(&self, (low, high): KeyBounds<'_>, reverse: bool) -> LeasedRange<'_> {
+    pub(crate) fn cursor(&self, (low, high): KeyBounds<'_>, reverse: bool) -> LeasedCursor<'_> {
         let low = low.map(<[u8]>::to_vec);
         let high = high.map(<[u8]>::to_vec);
-        LeasedRange { tree: self, low, high, reverse, slice: None, has_failed: false }
+        LeasedCursor { tree: self, low, high, reverse, slice: None, head: None }
     }
 
     fn row(&self, key: &[u8], stored: &[u8]) -> Result<Option<Row>, StoreError> {
@@ -76,30 +75,62 @@ impl OpenedTrees {
     }
 }
 
-impl LeasedRange<'_> {
-    fn next_record(&mut self) -> Result<Option<StoredRecord<'static>>, StoreError> {
+impl LeasedCursor<'_> {
+    /// Moves to the next record, and checks it against its checksum.
+    pub(crate) fn advance(&mut self) -> Result<(), StoreError> {
         let tree = self.tree;
-        loop {
-            if self.slice.is_none() {
-                self.slice = self.next_slice()?;
-            }
-            let Some(slice) = &mut self.slice else { return Ok(None) };
-            let pair = slice.take_first().map_err(|error| tree.file.failed("reading", error))?;
-            let Some((key, value)) = pair else { return Ok(None) };
+        integrity::guard(tree.file.path(), "reading", || {
+            self.head = None;
+            self.head = self.next_head()?;
+            Ok(())
+        })
+    }
 
-            let key = key.value();
-            let row = tree.row(key, value.value())?;
-            slice.read_bytes += key.len() + value.value().len();
-            if slice.read_bytes >= SLICE_BYTES {
-                let passed = if self.reverse { &mut self.high } else { &mut self.low };
-                *passed = Bound::Excluded(key.to_vec());
-                self.slice = None;
-            }
+    #[inline]
+    pub(crate) fn key(&self) -> Option<&[u8]> {
+        self.head.as_ref().map(|head| head.parts().0)
+    }
 
-            if let Some(row) = row {
-                return Ok(Some(StoredRecord::owned(key.to_vec(), row)));
+    #[inline]
+    pub(crate) fn head(&self) -> Option<(&[u8], RowRef<'_>)> {
+        let (key, stored) = self.head.as_ref()?.parts();
+        Some((key, layout::checked_row(stored)))
+    }
+
+    fn next_head(&mut self) -> Result<Option<Head>, StoreError> {
+        while let Some(head) = self.next_stored()? {
+            let (key, stored) = head.parts();
+            if stored != ABSENT {
+                layout::row(&self.tree.file, &self.tree.name, key, stored)?;
+                return Ok(Some(head));
             }
         }
+        Ok(None)
+    }
+
+    /// The next key of either tree. The transaction ends with its slice, or with the range.
+    fn next_stored(&mut self) -> Result<Option<Head>, StoreError> {
+        if self.slice.is_none() {
+            self.slice = self.next_slice()?;
+        }
+        let Some(slice) = &mut self.slice else { return Ok(None) };
+        let Some(pair) = slice.take_first().map_err(|error| self.tree.file.failed("reading", error))? else {
+            self.slice = None;
+            return Ok(None);
+        };
+
+        let (key, stored) = (pair.0.value(), pair.1.value());
+        slice.read_bytes += key.len() + stored.len();
+        if slice.read_bytes < SLICE_BYTES {
+            return Ok(Some(Head::InPage(pair)));
+        }
+
+        let last = Head::Copied(key.to_vec(), stored.to_vec());
+        let passed = if self.reverse { &mut self.high } else { &mut self.low };
+        *passed = Bound::Excluded(key.to_vec());
+        drop(pair);
+        self.slice = None;
+        Ok(Some(last))
     }
 
     fn next_slice(&self) -> Result<Option<RangeSlice>, StoreError> {
@@ -113,25 +144,20 @@ impl LeasedRange<'_> {
     }
 }
 
-impl Iterator for LeasedRange<'_> {
-    type Item = Result<StoredRecord<'static>, StoreError>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        if self.has_failed {
-            return None;
+impl Head {
+    #[inline]
+    fn parts(&self) -> (&[u8], &[u8]) {
+        match self {
+            Self::InPage((key, stored)) => (key.value(), stored.value()),
+            Self::Copied(key, stored) => (key, stored),
         }
-
-        let tree = self.tree;
-        let record = integrity::guard(tree.file.path(), "reading", || self.next_record());
-        self.has_failed = record.is_err();
-        record.transpose()
     }
 }
 
 impl RangeSlice {
     fn new(trees: &OpenedTrees, bounds: KeyBounds<'_>, reverse: bool) -> Result<Self, StorageError> {
-        let newest = TreeCursor::new(&trees.newest, bounds, reverse)?;
-        let undo = trees.undo.as_ref().map(|undo| TreeCursor::new(undo, bounds, reverse)).transpose()?;
+        let newest = TreeCursor::at_first(&trees.newest, bounds, reverse)?;
+        let undo = trees.undo.as_ref().map(|undo| TreeCursor::at_first(undo, bounds, reverse)).transpose()?;
         Ok(Self { newest, undo, read_bytes: 0 })
     }
 
@@ -146,19 +172,14 @@ impl RangeSlice {
 }
 
 impl TreeCursor {
-    fn new(
+    fn at_first(
         tree: &ReadOnlyTable<Bytes, Bytes>,
         bounds: KeyBounds<'_>,
         reverse: bool,
     ) -> Result<Self, StorageError> {
-        let mut cursor = Self { range: tree.range::<&[u8]>(bounds)?, reverse, head: None };
+        let mut cursor = Self::before(tree.range::<&[u8]>(bounds)?, reverse);
         cursor.advance()?;
         Ok(cursor)
-    }
-
-    fn advance(&mut self) -> Result<Option<StoredPair>, StorageError> {
-        let next = if self.reverse { self.range.next_back() } else { self.range.next() };
-        Ok(std::mem::replace(&mut self.head, next.transpose()?))
     }
 
     /// In the direction of the range. A cursor that has ended comes last.

@@ -8,6 +8,8 @@
 //!
 //! - A damaged page is not served, decides no write, and gets no new checksum (`backend.rs`, `verifier.rs`,
 //!   `integrity.rs`; decision 0013).
+//! - A scan lends its rows outside `integrity::guard`, so a panic of the application is never reported as damage
+//!   (`disk_cursor.rs`, `leased_reads.rs`).
 //! - A tree is swept only if the last commit does not name the tree, and no `Generation` or lease holds the
 //!   tree. The sweep works in slices (`sweep.rs`, `generation_holds.rs`).
 //! - A lease reads the records of one log index, and keeps each overwritten row once. When the volume fills
@@ -23,6 +25,7 @@ mod background_writes;
 mod compaction;
 mod database;
 mod detachable;
+mod disk_cursor;
 mod disk_table;
 mod entry_fill;
 mod failure;
@@ -55,11 +58,13 @@ mod write_job;
 
 pub(crate) use compaction::open_compacted;
 pub(crate) use database::{Generation, TablesFile};
+pub(crate) use disk_cursor::DiskCursor;
 pub(crate) use disk_table::DiskTable;
 pub use failure::OnChange;
 pub(crate) use failure::StoreFailure;
 pub(crate) use generation_writer::{GenerationWriter, WrittenTree};
 pub(crate) use lease_list::LeaseList;
+pub(crate) use leased_reads::LeasedCursor;
 pub(crate) use leased_tree::LeasedTree;
 pub(crate) use load::{LoadedCheckpoint, load, load_memory};
 pub(crate) use salvage::salvage;

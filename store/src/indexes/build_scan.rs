@@ -1,6 +1,6 @@
 //! Reading a table in slices for a build on disk.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use tabularaft_schema::{IndexKeys, IndexValues, TableDef, Upgrade};
@@ -8,10 +8,10 @@ use tabularaft_schema::{IndexKeys, IndexValues, TableDef, Upgrade};
 use super::entries::values_of;
 use crate::error::StoreError;
 use crate::table::bounds::ALL_KEYS;
-use crate::table::range::TableRange;
 use crate::table::row::RowRef;
 use crate::table::state::TableState;
 use crate::table::view::Records;
+use crate::table::visits::{Visitor, try_visit};
 
 /// The records of a table at one moment, with what is needed to read them.
 pub(super) struct ScanSource {
@@ -57,32 +57,30 @@ impl BuildScan {
         slice_bytes: usize,
         mut each: impl FnMut(&[u8], RowRef<'_>) -> Result<usize, StoreError>,
     ) -> Result<bool, StoreError> {
-        let mut bytes = 0;
-
-        for record in self.rest_of(&source.records)? {
-            let record = record?;
-            bytes += record.key().len() + record.value().len() + each(record.key(), record.row())?;
-            self.records += 1;
-
-            if bytes >= slice_bytes {
-                self.after = Some(record.key().to_vec());
-                return Ok(false);
-            }
-        }
-        Ok(true)
-    }
-
-    fn rest_of<'r>(&mut self, records: &'r Records) -> Result<TableRange<'r>, StoreError> {
-        if let Records::Memory(records) = records {
-            return Ok(TableRange::filtered(records.iter_after(self.after.as_deref()), ALL_KEYS, None));
-        }
-        if self.after.is_none() {
+        let records = &source.records;
+        if self.after.is_none() && matches!(records, Records::Disk(_)) {
             let last = records.range(ALL_KEYS, true, Some(1)).next().transpose()?;
             self.last = last.map(|record| record.key().to_vec());
         }
 
-        let low = self.after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+        let after = self.after.clone();
+        let low = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let high = self.last.as_deref().map_or(Bound::Unbounded, Bound::Included);
-        Ok(records.range((low, high), false, None))
+        let rest = |visitor: &mut Visitor<'_>| match records {
+            Records::Memory(_) => records.visit_after(after.as_deref(), visitor),
+            Records::Disk(_) => records.visit((low, high), visitor),
+        };
+
+        let mut bytes = 0;
+        let read = |key: &[u8], row: RowRef<'_>| {
+            bytes += key.len() + row.value().len() + each(key, row)?;
+            self.records += 1;
+            if bytes < slice_bytes {
+                return Ok(ControlFlow::Continue(()));
+            }
+            self.after = Some(key.to_vec());
+            Ok(ControlFlow::Break(()))
+        };
+        try_visit(rest, read).map(|flow| flow.is_continue())
     }
 }

@@ -1,5 +1,7 @@
 //! Comparing the stored indexes of a table with its records.
 
+use std::ops::ControlFlow;
+
 use tabularaft_schema::{IndexKeys, IndexValues};
 
 use super::entries::values_of;
@@ -7,6 +9,7 @@ use super::entry::IndexBounds;
 use super::view::IndexView;
 use crate::error::StoreError;
 use crate::os::activity::note_step;
+use crate::table::bounds::ALL_KEYS;
 use crate::table::digest::TableDigest;
 use crate::table::row::RowRef;
 use crate::table::view::TableView;
@@ -38,14 +41,14 @@ impl TableView {
         }
 
         let mut values = IndexValues::default();
-        for record in self.rows() {
+        self.visit_rows(ALL_KEYS, &mut |key, row| {
             note_step();
-            let record = record?;
             for check in &mut checks {
-                values_of(self.def(), self.upgrade(), check.keys, record.row(), &mut values);
-                values.iter().for_each(|value| add_entry(&mut check.expected, value, record.key()));
+                values_of(self.def(), self.upgrade(), check.keys, row, &mut values);
+                values.iter().for_each(|value| add_entry(&mut check.expected, value, key));
             }
-        }
+            ControlFlow::Continue(())
+        })?;
         checks.iter().filter_map(|check| check.mismatch().transpose()).collect()
     }
 }

@@ -1,5 +1,6 @@
 //! Building an index in memory from the records of a view, while the table is read and written.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use tabularaft_schema::{IndexValues, TableDef, TableId, Upgrade};
@@ -91,11 +92,14 @@ impl MemoryBuild {
         let mut unsorted = Unsorted::default();
         let mut values = IndexValues::default();
         let mut log_at = records_per_log_line(self.records.len());
+        let mut number = 0;
+        let mut was_stopped = false;
 
-        for (number, record) in (0..).zip(self.records.range(ALL_KEYS, false, None)) {
+        self.records.visit(ALL_KEYS, &mut |key, row| {
             if number % RECORDS_PER_LOOK == 0 {
-                if is_stopped() {
-                    return Ok(None);
+                was_stopped = is_stopped();
+                if was_stopped {
+                    return ControlFlow::Break(());
                 }
                 self.begun.progress.reached(number);
             }
@@ -104,11 +108,12 @@ impl MemoryBuild {
                 log_at += records_per_log_line(self.records.len());
             }
 
-            let record = record?;
-            values_of(&self.def, self.upgrade.as_deref(), &self.begun.keys, record.row(), &mut values);
-            values.iter().for_each(|value| unsorted.push(value, record.key()));
-        }
-        Ok(Some(unsorted.sorted()))
+            values_of(&self.def, self.upgrade.as_deref(), &self.begun.keys, row, &mut values);
+            values.iter().for_each(|value| unsorted.push(value, key));
+            number += 1;
+            ControlFlow::Continue(())
+        })?;
+        Ok((!was_stopped).then(|| unsorted.sorted()))
     }
 
     /// Applies the changes made meanwhile: in rounds without the lock, until so few are left that the last round hardly

@@ -1,6 +1,6 @@
 //! A part of an index, made from the records for one read.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use tabularaft_schema::{IndexDef, IndexKeys, IndexValues};
 
@@ -8,7 +8,10 @@ use super::entry::IndexBounds;
 use super::entry_set::EntrySet;
 use super::view::IndexView;
 use crate::error::StoreError;
+use crate::table::bounds::ALL_KEYS;
+use crate::table::row::RowRef;
 use crate::table::view::TableView;
+use crate::table::visits::try_visit;
 
 impl IndexView {
     /// The entries within the bounds that an index with these values would have. Reads every record.
@@ -46,22 +49,23 @@ impl IndexView {
         let mut values = IndexValues::default();
         let mut scratch = Vec::new();
 
-        for stored in copy.rows() {
-            let stored = stored?;
+        let add = |key: &[u8], row: RowRef<'_>| -> Result<_, StoreError> {
             // As in an index, a record whose values cannot be computed has none.
-            let _ = keys.values(&copy.def().shape, &copy.record_bytes(&stored)?, &mut values);
-            for value in values.iter().filter(|value| part.contain(&[*value, stored.key()].concat())) {
-                entries.insert(value, stored.key(), &mut scratch);
+            let _ = keys.values(&copy.def().shape, &copy.record_of(row)?, &mut values);
+            for value in values.iter().filter(|value| part.contain(&[*value, key].concat())) {
+                entries.insert(value, key, &mut scratch);
             }
 
             if entries.len() / 2 >= wanted {
-                let (first, end) =
-                    Self::in_memory(def, keys.clone(), entries).first_entries(reverse, wanted)?;
+                let (first, end) = Self::in_memory(def, keys.clone(), std::mem::take(&mut entries))
+                    .first_entries(reverse, wanted)?;
                 entries = first;
-                part = part.up_to(&end, reverse);
+                part = part.clone().up_to(&end, reverse);
                 last = Some(end);
             }
-        }
+            Ok(ControlFlow::Continue(()))
+        };
+        let _ = try_visit(|each| copy.visit_rows(ALL_KEYS, each), add)?;
         Ok((Self::in_memory(def, keys, entries), last))
     }
 

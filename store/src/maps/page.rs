@@ -97,6 +97,11 @@ impl Page {
         touch_front(&self.bytes)
     }
 
+    /// Loads this many bytes of the page, as far as it has them.
+    pub(super) fn touch_first(&self, bytes: usize) -> usize {
+        touch(self.bytes.get(..bytes).unwrap_or(&self.bytes))
+    }
+
     /// Loads the records at these positions, as far as there are any.
     #[inline]
     pub(super) fn touch_records(&self, positions: Range<usize>) -> usize {

@@ -80,6 +80,11 @@ impl Overlay {
         &self.puts
     }
 
+    /// The deleted keys, with empty rows.
+    pub(crate) fn deletions(&self) -> &OrderedMap {
+        &self.deletes
+    }
+
     /// Changes that put an empty row under each key that these changes delete.
     pub(crate) fn deletions_as_puts(&self) -> Self {
         Self::of(false, self.deletes.clone(), OrderedMap::new())

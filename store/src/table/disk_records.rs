@@ -13,10 +13,12 @@ use crate::table::bounds::KeyBounds;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::{Overlaid, Overlay};
 use crate::table::gaps::Gap;
-use crate::table::range::{Merged, TableRange};
+use crate::table::layers::Layers;
+use crate::table::range::TableRange;
 use crate::table::record_change::RecordChange;
 use crate::table::row::{Row, RowRef};
 use crate::table::saved_rows::SavedRows;
+use crate::table::visits::Visitor;
 
 /// The records of a disc-only copy: those on disk, and an overlay of changes that are not there yet.
 #[derive(Clone)]
@@ -98,8 +100,8 @@ impl DiskRecords {
             return Ok(());
         }
         let after = (Bound::Excluded(key), Bound::Unbounded);
-        let mut older = Merged::new(self.frozen.iter(), self.disk.as_ref(), after, false)?;
-        let next = older.next().transpose()?;
+        let older = Layers { overlays: [self.frozen.as_ref(), None], disk: self.disk.as_ref() };
+        let next = TableRange::layers(older.cursor(after, false)?, None).next().transpose()?;
         self.pending.gaps.add(Gap { start: key, end: next.as_ref().map(|record| record.key()) });
         Ok(())
     }
@@ -135,10 +137,25 @@ impl DiskRecords {
     }
 
     pub(crate) fn range(&self, bounds: KeyBounds<'_>, reverse: bool, limit: Option<usize>) -> TableRange<'_> {
-        match Merged::new(self.overlays(), self.disk.as_ref(), bounds, reverse) {
-            Ok(merged) => TableRange::merged(merged, limit),
+        match self.layers().cursor(bounds, reverse) {
+            Ok(cursor) => TableRange::layers(cursor, limit),
             Err(error) => TableRange::failed(error),
         }
+    }
+
+    /// Lends the records between the bounds in key order.
+    pub(crate) fn visit(&self, bounds: KeyBounds<'_>, each: &mut Visitor<'_>) -> Result<(), StoreError> {
+        let mut cursor = self.layers().cursor(bounds, false)?;
+        loop {
+            cursor.advance()?;
+            if cursor.head().is_none_or(|(key, row)| each(key, row).is_break()) {
+                return Ok(());
+            }
+        }
+    }
+
+    fn layers(&self) -> Layers<'_> {
+        Layers { overlays: [Some(&self.pending), self.frozen.as_ref()], disk: self.disk.as_ref() }
     }
 }
 

@@ -1,7 +1,7 @@
 //! One table at one log index, as this node holds it.
 
 use std::borrow::Cow;
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, Mutex, Weak};
 
 use tabularaft_schema::{CopyMode, IndexValues, Key, Layout, TableDef, TableId, Upgrade};
@@ -23,6 +23,7 @@ use crate::table::range::TableRange;
 use crate::table::row::RowRef;
 use crate::table::sorted_scan;
 use crate::table::stored_record::StoredRecord;
+use crate::table::visits::try_visit;
 
 /// An immutable state of one table. Reading it takes no lock and is never blocked by the writer.
 pub struct TableView {
@@ -290,10 +291,10 @@ impl TableView {
     /// As [`get`](Self::get).
     pub fn digest(&self) -> Result<TableDigest, StoreError> {
         let mut digest = TableDigest::default();
-        for record in self.rows() {
-            let record = record?;
-            digest.add_row(record.key(), record.row());
-        }
+        self.visit_rows(ALL_KEYS, &mut |key, row| {
+            digest.add_row(key, row);
+            ControlFlow::Continue(())
+        })?;
         Ok(digest)
     }
 
@@ -304,10 +305,11 @@ impl TableView {
     /// As [`get`](Self::get).
     pub fn content_digest(&self) -> Result<ContentDigest, StoreError> {
         let mut digest = ContentDigest::default();
-        for record in self.rows() {
-            digest.add(&self.record_bytes(&record?)?);
-        }
-        Ok(digest)
+        let add = |_: &[u8], row: RowRef<'_>| {
+            digest.add(&self.record_of(row)?);
+            Ok(ControlFlow::Continue(()))
+        };
+        try_visit(|each| self.visit_rows(ALL_KEYS, each), add).map(|_| digest)
     }
 
     /// The records that follow `cursor` (all, if there is none) in this view's own order, up to about `bytes_max`,
@@ -317,19 +319,10 @@ impl TableView {
     /// # Errors
     /// As [`get`](Self::get).
     pub fn chunk_after(&self, cursor: Option<&[u8]>, bytes_max: usize) -> Result<CopyChunk, StoreError> {
-        self.readable()?;
         let mut chunk = ChunkWriter::new(bytes_max);
-
-        if let Records::Memory(records) = &self.records {
-            records.iter_after(cursor).all(|(key, row)| chunk.push(key, row));
-        } else {
-            for record in self.records.iter_after(cursor) {
-                let record = record?;
-                if !chunk.push(record.key(), record.row()) {
-                    break;
-                }
-            }
-        }
+        self.visit_rows_after(cursor, &mut |key, row| {
+            if chunk.push(key, row) { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+        })?;
         Ok(chunk.finish(self.id, cursor))
     }
 

@@ -1,5 +1,5 @@
 use std::iter::FusedIterator;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
 
 use super::cells::Cells;
 use super::leaf::Leaf;
@@ -21,6 +21,8 @@ pub struct HashedIter<'a> {
     left: Range<usize>,
     /// What the leaf's cells change in them; the next edit is last.
     edits: Vec<Edit<'a>>,
+    /// Whether a page is loaded as a whole when it is entered. That pays only if most of its records are read.
+    loads_pages: bool,
 }
 
 impl<'a> HashedIter<'a> {
@@ -32,6 +34,7 @@ impl<'a> HashedIter<'a> {
             cells: None,
             left: 0..0,
             edits: Vec::new(),
+            loads_pages: false,
         }
     }
 
@@ -39,7 +42,7 @@ impl<'a> HashedIter<'a> {
     pub(super) fn after(root: &'a Branch, stamps: &'a Stamps, hash: u32, key: &[u8]) -> Self {
         let mut iter = Self::all(root, stamps);
         while let Some((branch, consumed, _)) = iter.path.pop() {
-            if let Some(leaf) = iter.visit(branch, consumed, branch.position(hash, consumed)) {
+            if let Some(leaf) = iter.follow(branch, consumed, branch.position(hash, consumed)) {
                 iter.left.start = leaf.find(hash, key).map_or_else(|place| place, |found| found + 1);
                 let is_later =
                     |edit: &Edit<'_>| edit.added.is_none_or(|added| (added.head, added.key) > (hash, key));
@@ -48,6 +51,24 @@ impl<'a> HashedIter<'a> {
             }
         }
         iter
+    }
+
+    /// Lends the remaining records until `each` returns `Break`. Faster than iterating, if it gets through many pages.
+    pub(crate) fn visit(
+        mut self,
+        each: &mut dyn FnMut(&[u8], RowRef<'_>) -> ControlFlow<()>,
+    ) -> ControlFlow<()> {
+        self.loads_pages = true;
+        while let Some((key, row)) = self.next() {
+            each(key, row)?;
+
+            let unedited_end = self.edits.last().map_or(self.left.end, |edit| edit.removed.start);
+            for position in std::mem::replace(&mut self.left.start, unedited_end)..unedited_end {
+                let (key, row) = read_record(self.page.record(position));
+                each(key, row)?;
+            }
+        }
+        ControlFlow::Continue(())
     }
 
     /// The next record as it is packed.
@@ -65,13 +86,13 @@ impl<'a> HashedIter<'a> {
                 return Some(self.page.record(position));
             } else {
                 let (branch, consumed, position) = self.path.pop()?;
-                self.visit(branch, consumed, position);
+                self.follow(branch, consumed, position);
             }
         }
     }
 
     /// Follows a slot of a branch that was taken off the path. Returns the leaf if it has entered one.
-    fn visit(&mut self, branch: &'a Branch, consumed: u32, position: usize) -> Option<&'a Leaf> {
+    fn follow(&mut self, branch: &'a Branch, consumed: u32, position: usize) -> Option<&'a Leaf> {
         match branch.slots().get(position)? {
             Slot::Branch(below) => {
                 self.path.extend([(branch, consumed, position + 1), (below, consumed + branch.bits(), 0)]);
@@ -79,6 +100,10 @@ impl<'a> HashedIter<'a> {
             }
             Slot::Leaf(leaf) => {
                 self.path.push((branch, consumed, branch.slots_of(leaf, position, consumed).end));
+                if self.loads_pages {
+                    std::hint::black_box(leaf.touch_page());
+                }
+
                 let (count, page) = leaf.parts();
                 (self.page, self.left, self.edits) = (page, 0..count, leaf.edits(&[], self.stamps));
                 self.edits.reverse();

@@ -83,6 +83,12 @@ impl Leaf {
         self.cells.as_deref()
     }
 
+    /// Loads the page from front to back, which memory serves several times faster than record by record. Of a page with one
+    /// huge record only the front is loaded.
+    pub(super) fn touch_page(&self) -> usize {
+        self.page.touch_first(LEAF_BYTES)
+    }
+
     /// Loads the reference counts.
     pub(super) fn touch(&self) -> usize {
         self.page.touch() + self.cells.as_ref().map_or(0, Arc::strong_count)
