@@ -91,6 +91,8 @@ pub use table::bag_key::{bag_storage_key, key_of_storage_key};
 pub use table::bounds::{ALL_KEYS, KeyBounds};
 pub use table::content_digest::ContentDigest;
 pub use table::digest::TableDigest;
+#[doc(hidden)]
+pub use table::key_order::KeyOrder;
 pub use table::range::TableRange;
 pub use table::row::{Row, RowRef};
 pub use table::stored_record::StoredRecord;

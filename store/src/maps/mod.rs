@@ -28,10 +28,10 @@ mod tests;
 #[doc(hidden)]
 pub use hashed::RECLAIMS_EARLY;
 pub use hashed::{HashedBuilder, HashedIter, HashedMap};
-pub(crate) use hashed::{RecordBatch, STAGED_KEYS};
+pub(crate) use hashed::{RecordBatch, STAGED_KEYS, SortedPlaces};
 pub(crate) use heap::allocation_bytes;
 pub(crate) use ordered::leading_number;
 pub use ordered::{NotAscending, OrderedBuilder, OrderedMap, OrderedRange, excludes_all};
 pub(crate) use page_builder::PageBuilder;
-pub(crate) use sorted::{in_key_order, sort_keys};
+pub(crate) use sorted::{in_key_order, sort_by_keys, sort_keys};
 pub use table::{MemoryTable, TableIter};

@@ -332,6 +332,12 @@ impl<'a> Parts<'a> {
         self.record_start(position)..self.record_start(position + 1)
     }
 
+    /// The head of the record at a position below the count.
+    #[inline]
+    pub(super) fn head(&self, position: usize) -> u32 {
+        entry_head(self.entries.get(position).expect("the position is below the count"))
+    }
+
     /// The bytes of the record at a position below the count.
     #[inline]
     pub(super) fn record(&self, position: usize) -> &'a [u8] {

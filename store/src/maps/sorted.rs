@@ -16,12 +16,12 @@ pub(crate) fn sort_keys<'k>(keys: impl Iterator<Item = &'k [u8]>, count: usize) 
     sorted
 }
 
-/// Each item behind eight bytes of its key.
-fn sort_by_keys<'k>(
-    items: impl Iterator<Item = &'k [u8]>,
+/// The items in the order of their keys, each behind eight bytes of its key.
+pub(crate) fn sort_by_keys<'k, T>(
+    items: impl Iterator<Item = T>,
     count: usize,
-    key_of: impl Fn(&[u8]) -> &[u8],
-) -> Vec<(u64, &'k [u8])> {
+    key_of: impl Fn(&T) -> &'k [u8],
+) -> Vec<(u64, T)> {
     let mut sorted = Vec::with_capacity(count);
     sorted.extend(items.map(|item| (0, item)));
 
@@ -46,7 +46,7 @@ pub(super) fn read_sorted<'a, T>(
     set: &'a HashedMap,
     read: impl FnOnce(&mut dyn Iterator<Item = (&'a [u8], RowRef<'a>)>) -> T,
 ) -> T {
-    let mut all = set.iter();
+    let mut all = set.iter().loading_pages();
     let sorted =
         sort_by_keys(std::iter::from_fn(|| all.next_record()), set.len(), |record| split_key(record).0);
 

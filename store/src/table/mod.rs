@@ -12,6 +12,7 @@ pub(crate) mod first_save;
 mod first_save_steps;
 pub(crate) mod gaps;
 pub(crate) mod key_deletion;
+pub(crate) mod key_order;
 pub(crate) mod layers;
 pub(crate) mod load_disc_only;
 pub(crate) mod load_marker;

@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use crate::maps::sort_by_keys;
 use crate::table::bounds::{KeyBounds, contains};
 use crate::table::row::RowRef;
 
@@ -18,16 +19,18 @@ pub(crate) fn first<'a>(
     reverse: bool,
     limit: Option<usize>,
 ) -> Vec<Record<'a>> {
+    let records = records.filter(|(key, _)| contains(bounds, key));
+    let Some(limit) = limit else { return all(records, reverse) };
+
     let order = |left: &Record<'_>, right: &Record<'_>| match reverse {
         false => left.0.cmp(right.0),
         true => right.0.cmp(left.0),
     };
-    let limit = limit.unwrap_or(usize::MAX);
     let gathered_max = limit.saturating_mul(2).max(GATHERED_MIN);
     let mut gathered: Vec<Record<'a>> = Vec::new();
     // No record after this one belongs to the first `limit` ones.
     let mut last: Option<Record<'a>> = None;
-    for record in records.filter(|(key, _)| contains(bounds, key)) {
+    for record in records {
         if last.is_some_and(|last| order(&record, &last) == Ordering::Greater) {
             continue;
         }
@@ -39,6 +42,15 @@ pub(crate) fn first<'a>(
     keep_first(&mut gathered, limit, order);
     gathered.sort_unstable_by(order);
     gathered
+}
+
+fn all<'a>(records: impl Iterator<Item = Record<'a>>, reverse: bool) -> Vec<Record<'a>> {
+    let sorted = sort_by_keys(records, 0, |(key, _)| key);
+    let mut sorted: Vec<_> = sorted.into_iter().map(|(_, record)| record).collect();
+    if reverse {
+        sorted.reverse();
+    }
+    sorted
 }
 
 /// Drops all but the first `limit` records, and returns the last of these.

@@ -97,21 +97,28 @@ impl Cells {
     /// The last write to the key that this version sees.
     #[inline]
     pub(super) fn find(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<Write<'_>> {
-        self.find_cell(hash, key, stamps).map(Cell::write)
+        self.find_cell(hash, key, stamps).map(|(_, cell)| cell.write())
     }
 
-    /// The packed record of that write.
-    pub(super) fn find_record(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<&[u8]> {
-        Some(&self.find_cell(hash, key, stamps)?.record)
+    /// The index of that write's cell, and its packed record.
+    pub(super) fn find_indexed(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<(usize, &[u8])> {
+        self.find_cell(hash, key, stamps).map(|(index, cell)| (index, &*cell.record))
+    }
+
+    /// The packed record of a cell that is filled.
+    #[inline]
+    pub(super) fn record_at(&self, index: usize) -> Option<&[u8]> {
+        Some(&self.cells.get(index)?.get()?.record)
     }
 
     #[inline]
-    fn find_cell(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<&Cell> {
+    fn find_cell(&self, hash: u32, key: &[u8], stamps: &Stamps) -> Option<(usize, &Cell)> {
         let (mut number, limit) = (self.newest(hash)?, stamps.limit(self.born));
         loop {
-            let cell = self.cells.get(usize::from(number.checked_sub(1)?))?.get()?;
+            let index = usize::from(number.checked_sub(1)?);
+            let cell = self.cells.get(index)?.get()?;
             if cell.hash == hash && cell.stamp <= limit && split_key(&cell.record).0 == key {
-                return Some(cell);
+                return Some((index, cell));
             }
             number = cell.previous;
         }
@@ -150,7 +157,7 @@ impl Cells {
     /// The record of that cell.
     #[inline]
     pub(super) fn likely_record(&self, hash: u32) -> Option<&[u8]> {
-        Some(&self.cells.get(usize::from(self.newest(hash)?) - 1)?.get()?.record)
+        self.record_at(usize::from(self.newest(hash)?) - 1)
     }
 
     #[inline]

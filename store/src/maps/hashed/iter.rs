@@ -3,10 +3,11 @@ use std::ops::{ControlFlow, Range};
 
 use super::cells::Cells;
 use super::leaf::Leaf;
+use super::places::Place;
 use super::stamps::Stamps;
 use super::trie::{Branch, Slot};
 use crate::maps::page::{Edit, Parts};
-use crate::maps::record::read_record;
+use crate::maps::record::{read_record, small, split_key};
 use crate::table::row::RowRef;
 
 /// The records of a [`HashedMap`](super::HashedMap), in the order of their keys' hashes.
@@ -17,12 +18,18 @@ pub struct HashedIter<'a> {
     path: Vec<(&'a Branch, u32, usize)>,
     page: Parts<'a>,
     cells: Option<&'a Cells>,
-    /// The positions in the page that are left.
+    /// The positions in the page that are left; it ends where the page does.
     left: Range<usize>,
     /// What the leaf's cells change in them; the next edit is last.
     edits: Vec<Edit<'a>>,
     /// Whether a page is loaded as a whole when it is entered. That pays only if most of its records are read.
     loads_pages: bool,
+}
+
+/// Where a record is in the current leaf.
+enum Found<'a> {
+    InPage(usize),
+    InCell { hash: u32, index: usize, record: &'a [u8] },
 }
 
 impl<'a> HashedIter<'a> {
@@ -71,19 +78,43 @@ impl<'a> HashedIter<'a> {
         ControlFlow::Continue(())
     }
 
+    /// The same records for a caller that reads most of them.
+    pub(in crate::maps) fn loading_pages(self) -> Self {
+        Self { loads_pages: true, ..self }
+    }
+
     /// The next record as it is packed.
     #[inline]
     pub(in crate::maps) fn next_record(&mut self) -> Option<&'a [u8]> {
+        Some(match self.next_found()? {
+            Found::InPage(position) => self.page.record(position),
+            Found::InCell { record, .. } => record,
+        })
+    }
+
+    /// The key and the place of the next record.
+    #[inline]
+    pub(super) fn next_placed(&mut self) -> Option<(&'a [u8], Place)> {
+        let (hash, number, record) = match self.next_found()? {
+            Found::InPage(position) => (self.page.head(position), position, self.page.record(position)),
+            Found::InCell { hash, index, record } => (hash, self.left.end + index, record),
+        };
+        Some((split_key(record).0, Place { hash, number: small(number) }))
+    }
+
+    #[inline]
+    fn next_found(&mut self) -> Option<Found<'a>> {
         loop {
             if let Some(edit) = self.edits.pop_if(|edit| edit.removed.start == self.left.start) {
                 self.left.start = edit.removed.end;
                 if let Some(added) = edit.added {
-                    let record =
-                        self.cells.and_then(|cells| cells.find_record(added.head, added.key, self.stamps));
-                    return Some(record.expect("the edit was made of this cell"));
+                    let cell =
+                        self.cells.and_then(|cells| cells.find_indexed(added.head, added.key, self.stamps));
+                    let (index, record) = cell.expect("the edit was made of this cell");
+                    return Some(Found::InCell { hash: added.head, index, record });
                 }
             } else if let Some(position) = self.left.next() {
-                return Some(self.page.record(position));
+                return Some(Found::InPage(position));
             } else {
                 let (branch, consumed, position) = self.path.pop()?;
                 self.follow(branch, consumed, position);

@@ -56,6 +56,14 @@ impl Leaf {
         self.find(hash, key).ok().map(|position| read_record(self.parts().1.record(position)).1)
     }
 
+    /// The packed record with the number of a [`Place`](super::places::Place).
+    #[inline]
+    pub(super) fn record_at(&self, number: usize) -> &[u8] {
+        let (count, parts) = self.parts();
+        let Some(index) = number.checked_sub(count) else { return parts.record(number) };
+        self.cells().and_then(|cells| cells.record_at(index)).expect("the place was found in this version")
+    }
+
     /// The position of a key in the page, or where it would be inserted.
     #[inline]
     pub(super) fn find(&self, hash: u32, key: &[u8]) -> Result<usize, usize> {

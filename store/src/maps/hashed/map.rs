@@ -62,6 +62,11 @@ impl HashedMap {
         self.hashing
     }
 
+    /// What decides which records this version has, and where they lie.
+    pub(super) fn version(&self) -> (&Branch, &Stamps) {
+        (&self.root, &self.stamps)
+    }
+
     pub(crate) fn seed(&self) -> u64 {
         self.hashing.seed()
     }

@@ -8,6 +8,7 @@ mod iter;
 mod leaf;
 mod map;
 mod ordered_fill;
+mod places;
 mod stamps;
 mod trie;
 
@@ -16,5 +17,6 @@ pub(crate) use build::RecordBatch;
 pub use iter::HashedIter;
 pub use map::HashedMap;
 pub(crate) use map::STAGED_KEYS;
+pub(crate) use places::SortedPlaces;
 #[cfg(feature = "test-hooks")]
 pub use stamps::RECLAIMS_EARLY;

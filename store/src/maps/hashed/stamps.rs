@@ -49,6 +49,11 @@ impl Stamps {
         self.last
     }
 
+    /// Whether both see the same cells of a leaf.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self.last == other.last && Arc::ptr_eq(&self.line, &other.line)
+    }
+
     /// The last stamp that this version sees of cells that began at `born`.
     #[inline]
     pub(super) fn limit(&self, born: u64) -> u64 {

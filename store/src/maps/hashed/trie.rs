@@ -6,7 +6,7 @@
 //! below it.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::hashing::Hashing;
 use super::leaf::Leaf;
@@ -72,6 +72,15 @@ impl Branch {
     #[inline]
     pub(super) fn slots(&self) -> &[Slot] {
         &self.slots
+    }
+
+    /// Names this state of the branch and of all branches below it, without keeping their leaves.
+    pub(super) fn downgrade(&self) -> Weak<[Slot]> {
+        Arc::downgrade(&self.slots)
+    }
+
+    pub(super) fn is(&self, downgraded: &Weak<[Slot]>) -> bool {
+        std::ptr::addr_eq(Arc::as_ptr(&self.slots), downgraded.as_ptr())
     }
 
     /// How many bits of the hash the branch consumes.

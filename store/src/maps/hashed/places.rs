@@ -1,0 +1,113 @@
+//! The records of one version of a hashed map in key order, without their keys.
+
+use std::ops::{Bound, ControlFlow};
+use std::sync::Weak;
+
+use super::map::{HashedMap, STAGED_KEYS};
+use super::stamps::Stamps;
+use super::trie::{Branch, Slot};
+use crate::maps::record::{read_record, split_key, touch_front};
+use crate::maps::sorted::sort_by_keys;
+use crate::table::bounds::KeyBounds;
+use crate::table::row::RowRef;
+
+/// Where each record of one version lies, in the order of the keys. It keeps no record alive.
+pub(crate) struct SortedPlaces {
+    places: Box<[Place]>,
+    /// These two tell the version: no change of the trie keeps the address of a root that has a weak reference, and each
+    /// new cell has a new stamp.
+    root: Weak<[Slot]>,
+    stamps: Stamps,
+}
+
+/// Where a record lies in one version of a map.
+#[derive(Clone, Copy)]
+pub(super) struct Place {
+    /// Leads to the leaf.
+    pub(super) hash: u32,
+    /// A position in the page. The cells are numbered on from its end.
+    pub(super) number: u32,
+}
+
+impl SortedPlaces {
+    /// What is sorted, and the result beside it.
+    pub(crate) const BYTES_PER_RECORD: usize = size_of::<(u64, (&[u8], Place))>() + size_of::<Place>();
+
+    pub(crate) fn of(set: &HashedMap) -> Self {
+        let mut records = set.iter().loading_pages();
+        let keys = std::iter::from_fn(|| records.next_placed());
+        let sorted = sort_by_keys(keys, set.len(), |(key, _)| key);
+
+        let (root, stamps) = set.version();
+        let places = sorted.iter().map(|(_, (_, place))| *place).collect();
+        Self { places, root: root.downgrade(), stamps: stamps.clone() }
+    }
+
+    /// Lends the records between the bounds until `each` returns `Break`. `None` if `set` is another version, in which
+    /// the places mean nothing.
+    pub(crate) fn visit(
+        &self,
+        set: &HashedMap,
+        bounds: KeyBounds<'_>,
+        reverse: bool,
+        each: &mut dyn FnMut(&[u8], RowRef<'_>) -> ControlFlow<()>,
+    ) -> Option<()> {
+        let (root, stamps) = set.version();
+        if !root.is(&self.root) || !stamps.is_same(&self.stamps) {
+            return None;
+        }
+
+        let places = self.between(root, bounds);
+        let _ = match reverse {
+            false => places.chunks(STAGED_KEYS).try_for_each(|staged| lend(root, staged.iter(), each)),
+            true => places.rchunks(STAGED_KEYS).try_for_each(|staged| lend(root, staged.iter().rev(), each)),
+        };
+        Some(())
+    }
+
+    fn between(&self, root: &Branch, (low, high): KeyBounds<'_>) -> &[Place] {
+        let key = |place: &Place| split_key(place.record(root)).0;
+        let below = |bound: &[u8]| self.places.partition_point(|place| key(place) < bound);
+        let up_to = |bound: &[u8]| self.places.partition_point(|place| key(place) <= bound);
+
+        let start = match low {
+            Bound::Unbounded => 0,
+            Bound::Included(low) => below(low),
+            Bound::Excluded(low) => up_to(low),
+        };
+        let end = match high {
+            Bound::Unbounded => self.places.len(),
+            Bound::Included(high) => up_to(high),
+            Bound::Excluded(high) => below(high),
+        };
+        self.places.get(start..end).unwrap_or_default()
+    }
+}
+
+impl Place {
+    #[inline]
+    fn record(self, root: &Branch) -> &[u8] {
+        root.leaf(self.hash).record_at(self.number as usize)
+    }
+}
+
+/// Lends the records of up to [`STAGED_KEYS`] places. Each waits for memory twice; in stages, the waits of all overlap.
+fn lend<'p>(
+    root: &Branch,
+    places: impl ExactSizeIterator<Item = &'p Place>,
+    each: &mut dyn FnMut(&[u8], RowRef<'_>) -> ControlFlow<()>,
+) -> ControlFlow<()> {
+    let count = places.len();
+    let mut leaves = [None; STAGED_KEYS];
+    for (leaf, place) in leaves.iter_mut().zip(places) {
+        *leaf = Some((root.leaf(place.hash), place.number as usize));
+    }
+
+    let mut records = [&[][..]; STAGED_KEYS];
+    for (record, (leaf, number)) in records.iter_mut().zip(leaves.into_iter().flatten()) {
+        *record = leaf.record_at(number);
+    }
+    std::hint::black_box(records.into_iter().map(touch_front).sum::<usize>());
+
+    records.into_iter().take(count).map(read_record).try_for_each(|(key, row)| each(key, row))
+}
