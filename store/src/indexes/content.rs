@@ -10,7 +10,6 @@ use super::place::Place;
 use super::stored_build::StoredBuild;
 use super::stored_entries::{IndexTrees, StoredEntries};
 use crate::checkpoint::{IndexJob, TablesFile};
-use crate::error::StoreError;
 use crate::os::drop_thread::Garbage;
 use crate::table::unsaved_changes::UnsavedChanges;
 
@@ -103,16 +102,11 @@ impl Content {
         unsaved
     }
 
-    pub(super) fn remove(
-        &mut self,
-        value: &[u8],
-        key: &[u8],
-        scratch: &mut Vec<u8>,
-    ) -> Result<UnsavedChanges, StoreError> {
+    pub(super) fn remove(&mut self, value: &[u8], key: &[u8], scratch: &mut Vec<u8>) -> UnsavedChanges {
         let mut unsaved = UnsavedChanges::default();
         match &mut self.entries {
             Some(Entries::Memory(entries)) => entries.remove(value, key, scratch),
-            Some(Entries::Stored(entries)) => unsaved += entries.remove(joined(scratch, value, key))?,
+            Some(Entries::Stored(entries)) => unsaved += entries.remove(joined(scratch, value, key)),
             None => {}
         }
         match self.build.as_mut().map(|build| &mut build.target) {
@@ -120,7 +114,7 @@ impl Content {
             Some(BuildTarget::Stored(build)) => unsaved += build.remove(joined(scratch, value, key)),
             None => {}
         }
-        Ok(unsaved)
+        unsaved
     }
 
     /// Adds what the next checkpoint has to write. At most one tree gets the stamp, since no index is built while its entries

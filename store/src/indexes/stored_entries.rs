@@ -10,8 +10,8 @@ use tabularaft_schema::TableId;
 
 use super::place::Place;
 use crate::checkpoint::{DiskTable, Generation, IndexJob, TablesFile};
-use crate::error::StoreError;
 use crate::table::disk_records::DiskRecords;
+use crate::table::noted_gaps::STEPS_PER_GAP;
 use crate::table::row::RowRef;
 use crate::table::unsaved_changes::UnsavedChanges;
 
@@ -68,14 +68,13 @@ impl StoredEntries {
     }
 
     /// Removes an entry that the index has.
-    pub(super) fn remove(&mut self, entry: &[u8]) -> Result<UnsavedChanges, StoreError> {
-        self.records.note_gap(entry)?;
+    pub(super) fn remove(&mut self, entry: &[u8]) -> UnsavedChanges {
         self.records.pending.delete(entry);
         self.records.len = self.records.len.saturating_sub(1);
         self.records.bytes = self.records.bytes.saturating_sub(entry_bytes(entry) as u64);
 
-        // The gap takes as much memory as the deletion.
-        Ok(UnsavedChanges::one(2 * entry_bytes(entry)))
+        // A scan may note a gap of two keys for a run of deletions.
+        UnsavedChanges::one(entry_bytes(entry) + 2 * entry_bytes(entry) / STEPS_PER_GAP)
     }
 
     /// What the next checkpoint has to write. There is a job even without changes: opening the tree again releases the

@@ -73,14 +73,14 @@ impl TableIndexes {
         upgrade: Option<&Upgrade>,
         change: RecordChange<'_>,
         before: Option<RowRef<'_>>,
-    ) -> Result<UnsavedChanges, StoreError> {
+    ) -> UnsavedChanges {
         let mut unsaved = UnsavedChanges::default();
         let (key, after) = match change {
             RecordChange::Put { key, row } => (key, Some(row)),
             RecordChange::Delete { key } => (key, None),
             RecordChange::Clear => {
                 self.clear();
-                return Ok(unsaved);
+                return unsaved;
             }
         };
 
@@ -98,13 +98,13 @@ impl TableIndexes {
             }
 
             for value in old.iter().filter(|value| !new.contains(value)) {
-                unsaved += index.content.remove(value, key, entry)?;
+                unsaved += index.content.remove(value, key, entry);
             }
             for value in new.iter().filter(|value| !old.contains(value)) {
                 unsaved += index.content.insert(value, key, entry);
             }
         }
-        Ok(unsaved)
+        unsaved
     }
 
     /// All records were replaced without a note: the entries have to be rebuilt.

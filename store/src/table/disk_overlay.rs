@@ -1,7 +1,7 @@
 //! Changes of a disc-only table that its checkpoint does not hold yet.
 
 use crate::maps::OrderedMap;
-use crate::table::gaps::Gaps;
+use crate::table::noted_gaps::NotedGaps;
 use crate::table::record_change::RecordChange;
 use crate::table::row::RowRef;
 
@@ -13,8 +13,8 @@ pub(crate) struct Overlay {
     puts: OrderedMap,
     /// Keys without a record; disjoint from the keys of `puts`. The rows are empty.
     deletes: OrderedMap,
-    /// Only a shortcut for scans: a deleted key need not be in one.
-    pub(super) gaps: Gaps,
+    /// Only a shortcut for scans: a deleted key need not be in one. They are true only as long as no key leaves both maps.
+    pub(super) gaps: NotedGaps,
 }
 
 /// What an overlay contains for a key.
@@ -35,7 +35,7 @@ impl Overlay {
 
     /// The two maps have no key in common.
     pub(crate) fn of(whole: bool, puts: OrderedMap, deletes: OrderedMap) -> Self {
-        Self { whole, puts, deletes, gaps: Gaps::default() }
+        Self { whole, puts, deletes, gaps: NotedGaps::default() }
     }
 
     pub(crate) fn is_whole(&self) -> bool {
@@ -63,6 +63,7 @@ impl Overlay {
     }
 
     pub(crate) fn put(&mut self, key: &[u8], row: RowRef<'_>) {
+        self.gaps.advance();
         self.puts.insert(key, row);
         if !self.deletes.is_empty() {
             self.deletes.remove(key);
@@ -70,6 +71,7 @@ impl Overlay {
     }
 
     pub(crate) fn delete(&mut self, key: &[u8]) {
+        self.gaps.advance();
         self.puts.remove(key);
         if !self.whole {
             self.deletes.insert(key, RowRef::EMPTY);

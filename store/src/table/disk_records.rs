@@ -1,6 +1,5 @@
 //! The records of a disc-only copy, or the entries of a stored index.
 
-use std::ops::Bound;
 use std::panic::RefUnwindSafe;
 use std::sync::Arc;
 
@@ -12,7 +11,6 @@ use crate::maps::MemoryTable;
 use crate::table::bounds::KeyBounds;
 use crate::table::dirty_keys::DirtyKeys;
 use crate::table::disk_overlay::{Overlaid, Overlay};
-use crate::table::gaps::Gap;
 use crate::table::layers::Layers;
 use crate::table::range::TableRange;
 use crate::table::record_change::RecordChange;
@@ -80,11 +78,7 @@ impl DiskRecords {
                 self.bytes += stored_bytes(key, row);
                 old
             }
-            RecordChange::Delete { key } => {
-                let old = self.discount(key)?;
-                self.note_gap(key)?;
-                old
-            }
+            RecordChange::Delete { key } => self.discount(key)?,
             RecordChange::Clear => {
                 (self.len, self.bytes) = (0, 0);
                 None
@@ -92,18 +86,6 @@ impl DiskRecords {
         };
         self.pending.apply(change);
         Ok(old)
-    }
-
-    /// Notes that the older state shows nothing from a deleted key up to its own next one.
-    pub(crate) fn note_gap(&mut self, key: &[u8]) -> Result<(), StoreError> {
-        if self.pending.is_whole() || self.pending.gaps.around(key).is_some() {
-            return Ok(());
-        }
-        let after = (Bound::Excluded(key), Bound::Unbounded);
-        let older = Layers { overlays: [self.frozen.as_ref(), None], disk: self.disk.as_ref() };
-        let next = TableRange::layers(older.cursor(after, false)?, None).next().transpose()?;
-        self.pending.gaps.add(Gap { start: key, end: next.as_ref().map(|record| record.key()) });
-        Ok(())
     }
 
     /// Subtracts a record that is about to be replaced from the counts. This read of the disk is the price of exact

@@ -137,7 +137,7 @@ impl LocalTables {
                         table.upgrade.as_deref(),
                         change,
                         before.as_ref().map(Row::as_row_ref),
-                    )?;
+                    );
                 }
             }
             if let Body::Memory { .. } = table.body {

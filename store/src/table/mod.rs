@@ -1,4 +1,10 @@
 //! One node's copy of one table: records in memory or on disk, digests, and reads.
+//!
+//! # Invariants
+//!
+//! - A scan notes the gaps that deletions have left, and a deletion does not. An older view never uses a newer gap
+//!   (`noted_gaps.rs`, `overlay_cursor.rs`).
+//! - A visitor runs under no lock, and its panic is never taken for damage (`visits.rs`).
 
 pub(crate) mod bag_key;
 pub(crate) mod bounds;
@@ -21,11 +27,14 @@ pub(crate) mod local_tables;
 mod lookups;
 pub(crate) mod migrated_record;
 pub(crate) mod mode_change;
+pub(crate) mod noted_gaps;
 mod overlay_cursor;
 pub(crate) mod range;
 pub(crate) mod record_change;
 pub(crate) mod row;
 pub(crate) mod saved_rows;
+#[cfg(test)]
+mod scan_tests;
 pub(crate) mod sorted_scan;
 pub(crate) mod state;
 pub(crate) mod stored_record;

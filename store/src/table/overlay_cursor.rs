@@ -7,15 +7,22 @@ use crate::error::StoreError;
 use crate::maps::{OrderedMap, OrderedRange};
 use crate::table::bounds::KeyBounds;
 use crate::table::disk_overlay::Overlay;
+use crate::table::gaps::{Gap, Gaps};
 use crate::table::layers::{LayerCursor, Layers};
+use crate::table::noted_gaps::STEPS_PER_GAP;
 use crate::table::row::RowRef;
 use crate::table::stored_record::StoredRecord;
+
+/// What a jump over a gap counts as: two jumps in a row join their gaps, and one alone notes nothing again.
+const STEPS_PER_JUMP: usize = STEPS_PER_GAP / 2;
 
 /// A [`LayerCursor`] over the records of an overlay, and the older records that the overlay neither replaces nor deletes.
 pub(crate) struct OverlayCursor<'a> {
     overlay: &'a Overlay,
     puts: MapCursor<'a>,
     deletions: MapCursor<'a>,
+    /// `None` until the scan meets a deleted record.
+    gaps: Option<Gaps>,
     below: Layers<'a>,
     /// Never rests on a deleted record.
     older: LayerCursor<'a>,
@@ -52,6 +59,7 @@ impl<'a> OverlayCursor<'a> {
             overlay,
             puts: MapCursor { rest: overlay.puts().range(bounds), head: None },
             deletions: MapCursor::at_first(overlay.deletions(), bounds, reverse),
+            gaps: None,
             below,
             older: below.cursor(bounds, reverse)?,
             source: HeadSource::Both,
@@ -96,26 +104,37 @@ impl<'a> OverlayCursor<'a> {
         self.puts.head.map(|(key, row)| StoredRecord::borrowed(key, row))
     }
 
-    /// Moves the older cursor past the records that the overlay deletes.
+    /// Moves the older cursor past the records that the overlay deletes, and notes them as a gap if that took long.
     fn skip_deleted(&mut self) -> Result<(), StoreError> {
-        while let Some(key) = self.deleted_older_key() {
-            if let Some(gap) = self.overlay.gaps.around(key) {
-                let start = if self.reverse {
-                    Some(Bound::Excluded(gap.start))
-                } else {
-                    gap.end.map(Bound::Included)
-                };
-                let until = self.until.as_ref().map(Vec::as_slice);
-                self.older = match start {
-                    Some(start) => {
-                        self.below.cursor(scan_bounds(start, until, self.reverse), self.reverse)?
-                    }
-                    None => LayerCursor::Empty,
-                };
-            }
+        let Some(start) = self.deleted_older_key() else { return Ok(()) };
+        let (mut end, mut steps) = (start, 0);
+
+        loop {
+            steps += if self.jump_over_gap(end)? { STEPS_PER_JUMP } else { 1 };
             self.older.advance()?;
+            let Some(deleted) = self.deleted_older_key() else { break };
+            end = deleted;
+        }
+
+        // The new gap overlaps each gap that was jumped over, so they all become one.
+        if steps >= STEPS_PER_GAP {
+            self.overlay.gaps.note(Gap { first: start.min(end), last: start.max(end) });
         }
         Ok(())
+    }
+
+    /// If the key is in a gap, the older cursor begins anew on the other side of that gap.
+    fn jump_over_gap(&mut self, key: &[u8]) -> Result<bool, StoreError> {
+        #[cfg(test)]
+        super::scan_tests::count_step();
+
+        let gaps = self.gaps.get_or_insert_with(|| self.overlay.gaps.known());
+        let Some(gap) = gaps.around(key) else { return Ok(false) };
+
+        let start = Bound::Excluded(if self.reverse { gap.first } else { gap.last });
+        let rest = scan_bounds(start, self.until.as_ref().map(Vec::as_slice), self.reverse);
+        self.older = self.below.cursor(rest, self.reverse)?;
+        Ok(true)
     }
 
     /// The key of the older record, if the overlay deletes that record.

@@ -208,7 +208,7 @@ impl TableState {
         }
         if !self.indexes.is_empty() {
             let upgrade = self.upgrade.as_deref();
-            unsaved += self.indexes.note(&self.def, upgrade, change, old.as_ref().map(Row::as_row_ref))?;
+            unsaved += self.indexes.note(&self.def, upgrade, change, old.as_ref().map(Row::as_row_ref));
         }
         Ok(Changed { unsaved, old, began_empty: false })
     }

@@ -25,7 +25,7 @@ use crate::table::sorted_scan;
 use crate::table::stored_record::StoredRecord;
 use crate::table::visits::try_visit;
 
-/// An immutable state of one table. Reading it takes no lock and is never blocked by the writer.
+/// An immutable state of one table. Reading it never waits for the writer to apply or to save changes.
 pub struct TableView {
     pub(crate) id: TableId,
     pub(crate) def: Arc<TableDef>,
