@@ -1,5 +1,8 @@
 //! From records to the entries of an index.
 
+use std::borrow::Cow;
+use std::fmt::Display;
+
 use tabularaft_schema::{IndexKeys, IndexValues, TableDef, Upgrade};
 
 use crate::table::migrated_record::record_of;
@@ -15,14 +18,26 @@ pub(crate) fn values_of(
     row: RowRef<'_>,
     values: &mut IndexValues,
 ) {
-    let gathered = match record_of(def, upgrade, row) {
-        Ok(record) => keys.values(&def.shape, &record, values).map_err(|error| error.to_string()),
-        Err(error) => {
-            values.clear();
-            Err(error.to_string())
-        }
-    };
-    if let Err(error) = gathered {
-        tracing::debug!(%error, table = %def.name, "a record that cannot be read is not indexed");
+    values_in(def, keys, readable_record(def, upgrade, row).as_deref(), values);
+}
+
+/// The first half of [`values_of`], which all indexes of a table can share: the record in the present shape.
+pub(super) fn readable_record<'r>(
+    def: &TableDef,
+    upgrade: Option<&Upgrade>,
+    row: RowRef<'r>,
+) -> Option<Cow<'r, [u8]>> {
+    record_of(def, upgrade, row).inspect_err(|error| log_unreadable(def, error)).ok()
+}
+
+/// The second half of [`values_of`]. Without a record there are no values.
+pub(super) fn values_in(def: &TableDef, keys: &IndexKeys, record: Option<&[u8]>, values: &mut IndexValues) {
+    let Some(record) = record else { return values.clear() };
+    if let Err(error) = keys.values(&def.shape, record, values) {
+        log_unreadable(def, &error);
     }
+}
+
+fn log_unreadable(def: &TableDef, error: &dyn Display) {
+    tracing::debug!(%error, table = %def.name, "a record that cannot be read is not indexed");
 }

@@ -1,5 +1,6 @@
 //! The secondary indexes of one table, as the writer has them.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use tabularaft_schema::{IndexDef, IndexKeys, IndexValues, Layout, Table, TableDe
 
 use super::build_progress::BuildProgress;
 use super::content::{Build, BuildTarget, Content, Entries};
-use super::entries::values_of;
+use super::entries::{readable_record, values_in};
 use super::entry_set::{EntryChanges, EntrySet};
 use super::place::{Place, Placement};
 use super::secondary_index::SecondaryIndex;
@@ -84,11 +85,15 @@ impl TableIndexes {
             }
         };
 
+        // A row of a former version is migrated once for all indexes, and not at all if none follows the changes.
+        let old_record = LazyCell::new(|| readable_record(def, upgrade, before?));
+        let new_record = LazyCell::new(|| readable_record(def, upgrade, after?));
+
         let Scratch { before: old, after: new, entry } = &mut self.scratch;
         for index in &mut self.all {
             let Some(keys) = index.followed() else { continue };
-            gather(def, upgrade, keys, before, old);
-            gather(def, upgrade, keys, after, new);
+            values_in(def, keys, old_record.as_deref(), old);
+            values_in(def, keys, new_record.as_deref(), new);
             if old == new {
                 continue;
             }
@@ -359,17 +364,4 @@ fn begin_build(index: &mut SecondaryIndex, ticket: u64, records: u64, target: Bu
     index.awaited_free_bytes = None;
     index.content.build = Some(Build { ticket, progress: Arc::clone(&progress), target });
     Some(Begun { name: index.def.name.clone(), ticket, keys, progress, trees })
-}
-
-fn gather(
-    def: &TableDef,
-    upgrade: Option<&Upgrade>,
-    keys: &IndexKeys,
-    row: Option<RowRef<'_>>,
-    values: &mut IndexValues,
-) {
-    match row {
-        Some(row) => values_of(def, upgrade, keys, row, values),
-        None => values.clear(),
-    }
 }
