@@ -3,7 +3,8 @@
 //!
 //! Each change takes place while four writers overwrite records of the table through all nodes. Figures for each
 //! change: `NAME_took`, its duration; `NAME_p99` and `NAME_longest`, the latencies of the writes meanwhile, to
-//! compare with `before_p99`, which is without a change. `failed_writes` counts all writes that failed.
+//! compare with `before_p99`, which is without a change. `NAME_share` is the writers' rate as a multiple of their rate
+//! without a change. `failed_writes` counts all writes that failed.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -72,20 +73,28 @@ pub(super) async fn take(records: u64) -> Result<(), Failure> {
     load(first, records).await?;
 
     let writers = Writers::start(&nodes, records);
-    writers
+    let calm_rate = writers
         .watch("before", async || {
             tokio::time::sleep(BEFORE).await;
             Ok(())
         })
         .await?;
-    writers.watch("index_added", async || first.add_index(&table, IndexDef::on_field("group")).await).await?;
-    writers.watch("mode_changed", async || first.set_copy_mode(&table, CopyMode::Disc).await).await?;
-    writers
+    let indexing = writers
+        .watch("index_added", async || first.add_index(&table, IndexDef::on_field("group")).await)
+        .await?;
+    let saving =
+        writers.watch("mode_changed", async || first.set_copy_mode(&table, CopyMode::Disc).await).await?;
+    let transforming = writers
         .watch("transformed", async || {
             first.transform::<Labelled>().await?;
             first.transformed(&table).await
         })
         .await?;
+
+    for (name, rate) in [("index_added", indexing), ("mode_changed", saving), ("transformed", transforming)] {
+        report::figure(format!("{name}_share"), rate / calm_rate, "times");
+    }
+
     let failed = writers.stop().await;
     report::figure("failed_writes", failed as f64, "writes");
     for node in nodes {
@@ -147,27 +156,24 @@ impl Writers {
         Self { shared, tasks }
     }
 
-    /// Reports how long `change` took, and the latencies of the writes meanwhile.
+    /// Reports how long `change` took, and the latencies of the writes meanwhile. Returns the writes per second.
     async fn watch(
         &self,
         name: &str,
         change: impl AsyncFnOnce() -> Result<(), TableError>,
-    ) -> Result<(), Failure> {
+    ) -> Result<f64, Failure> {
         report::step(name);
         self.shared.micros().reset();
         let began = Instant::now();
         change().await?;
         report::figure(format!("{name}_took"), began.elapsed().as_secs_f64(), "s");
         let micros = self.shared.micros().clone();
-        report::figure(
-            format!("{name}_writes"),
-            micros.len() as f64 / began.elapsed().as_secs_f64(),
-            "ops/s",
-        );
+        let rate = micros.len() as f64 / began.elapsed().as_secs_f64();
+        report::figure(format!("{name}_writes"), rate, "ops/s");
         report::figure(format!("{name}_p50"), micros.value_at_quantile(0.5) as f64, "µs");
         report::figure(format!("{name}_p99"), micros.value_at_quantile(0.99) as f64, "µs");
         report::figure(format!("{name}_longest"), micros.max() as f64, "µs");
-        Ok(())
+        Ok(rate)
     }
 
     /// How many writes failed in total.
