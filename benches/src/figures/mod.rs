@@ -14,6 +14,7 @@ pub mod overload;
 mod schema_changes;
 mod shards;
 mod transactions;
+mod whole_tables;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -77,6 +78,8 @@ pub enum Figure {
     },
     /// A disc-only table that is much larger than the memory of its node
     Large(large::Large),
+    /// Work on a whole table, beside SQLite and Mnesia; prints tables
+    WholeTables(whole_tables::Plan),
     /// A node process, which the measuring process starts
     #[command(hide = true)]
     Node(bench_node::NodeArgs),
@@ -100,6 +103,7 @@ impl Figure {
             Self::Expiry => expiry::take().await,
             Self::Growth { part } => growth::take(part.as_deref()).await,
             Self::Large(large) => large::take(&large).await,
+            Self::WholeTables(plan) => whole_tables::take(&plan).await,
             Self::Node(node) => bench_node::run(node).await,
         }
     }
