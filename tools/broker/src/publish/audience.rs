@@ -89,7 +89,7 @@ impl<'v> Audience<'v> {
                 ..Self::default()
             });
         }
-        let nodes = exact.iter().map(|route| route.node).chain(filters.iter().map(|route| route.node));
+        let nodes = exact.into_iter().chain(filters.iter().map(|route| route.node));
         let mut nodes: Vec<_> = nodes.filter_map(|node| view.member_name(node)).collect();
         nodes.sort_unstable();
         nodes.dedup();

@@ -68,7 +68,7 @@ impl Router {
     pub fn lookup(&self, topic: &str) -> Result<usize, ReadError> {
         let view = self.node.view()?;
         let Matches { exact, filters, durable } = std::hint::black_box(self.routes.lookup(&view, topic)?);
-        let nodes = exact.iter().map(|route| route.node).chain(filters.iter().map(|route| route.node));
+        let nodes = exact.into_iter().chain(filters.iter().map(|route| route.node));
         Ok(nodes.filter_map(|node| view.member_name(node)).count() + durable.len())
     }
 

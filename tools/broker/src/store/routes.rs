@@ -1,7 +1,9 @@
 //! Who wants a topic. A look-up reads one view of the local copies.
 
 use tabularaft::schema::CompoundKey;
-use tabularaft::{Node, ReadError, ReadTable, ReadView, Record, Table, TransactionError, TxError, TxTable};
+use tabularaft::{
+    Node, NodeId, ReadError, ReadTable, ReadView, Record, Table, TransactionError, TxError, TxTable,
+};
 
 use super::tables::{FilterRoute, Route, Subscription};
 use crate::bugs::Bug;
@@ -15,7 +17,8 @@ pub(crate) struct Routes {
 }
 
 pub(crate) struct Matches {
-    pub(crate) exact: Vec<Route>,
+    /// The nodes that have a route of the topic itself.
+    pub(crate) exact: Vec<NodeId>,
     pub(crate) filters: Vec<FilterRoute>,
     pub(crate) durable: Vec<Subscription>,
 }
@@ -72,8 +75,17 @@ fn take_over(table: &TxTable<'_, Route>, route: &Route) -> Result<(), TxError> {
     table.insert(route)
 }
 
-pub(crate) fn exact_routes(table: &ReadTable<'_, Route>, topic: &str) -> Result<Vec<Route>, ReadError> {
-    Ok(table.get_all(hash(topic))?.into_iter().filter(|route| route.topic == topic).collect())
+/// The nodes with a route of this topic. Each PUBLISH asks, so the stored topics are compared without a copy.
+pub(crate) fn exact_routes(table: &ReadTable<'_, Route>, topic: &str) -> Result<Vec<NodeId>, ReadError> {
+    let fields = Route::fields();
+    let mut nodes = Vec::new();
+    table.get_all_with(hash(topic), |route| {
+        if route.borrow(fields.topic)? == topic {
+            nodes.push(route.get(fields.node)?);
+        }
+        Ok(())
+    })?;
+    Ok(nodes)
 }
 
 fn matching<R>(table: &ReadTable<'_, R>, topic: &str) -> Result<Vec<R>, ReadError>
