@@ -12,9 +12,10 @@ use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::voters::Voters;
 use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, Table, TableName};
+use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, Table, TableId, TableName};
 use tabularaft_store::View;
 
+use super::advice_report::AdviceReport;
 use super::details::{self, Reported};
 use crate::node::shared::NodeShared;
 
@@ -54,15 +55,12 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
     let has_quorum = voters.has_majority(|voter| answering.contains(&voter));
     let can_copy_to = |node: &NodeId| voters.has(*node) && answering.contains(node) && has_quorum;
     let warning = |table: &Arc<Table>| {
-        let unsaved = reports
-            .iter()
-            .filter(|it| it.standing.as_ref().is_some_and(|its| its.unsaved_tables.contains(&table.id)));
-        let unsaved: Vec<_> = unsaved.map(|it| &it.details.name).collect();
-        let with_disk = view
-            .system()
-            .members
-            .iter()
-            .filter(|(_, member)| !diskless.contains(&member.name) && !unsaved.contains(&&member.name));
+        let unsaved = listing(reports, table, |its| &its.unsaved_tables);
+        // An ordered copy is no disk yet. While its table waits for a member, the copy may stay empty for hours.
+        let arriving = listing(reports, table, |its| &its.arriving_tables);
+        let lacks_disk =
+            |name: &NodeName| diskless.contains(name) || unsaved.contains(&name) || arriving.contains(&name);
+        let with_disk = view.system().members.iter().filter(|(_, member)| !lacks_disk(&member.name));
         let (holders, others): (Vec<_>, Vec<_>) =
             with_disk.partition(|(_, member)| table.mode_on(&member.name).is_some_and(CopyMode::is_on_disk));
         if voters.has_majority(|voter| holders.iter().any(|(id, _)| **id == voter))
@@ -85,6 +83,9 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
                 "add a disk once the table is loaded".to_owned()
             }
             _ if !unsaved.is_empty() => format!("free some space on {}", joined(unsaved, " and ")),
+            _ if !arriving.is_empty() => {
+                format!("the copy on {} is still loading", joined(arriving, " and "))
+            }
             Some((_, voter)) => {
                 format!("`store-admin copy-table {name} --to {} --copy disc` adds a disk", voter.name)
             }
@@ -101,6 +102,17 @@ pub(crate) fn on_few_disks(replica: &Replica, reports: &[Reported]) -> BTreeMap<
     let replicated =
         view.schema().tables().filter(|table| !table.def.options.local_content && !table.def.is_system());
     replicated.filter_map(warning).lean_collect()
+}
+
+/// The members whose reports have the table in this list.
+fn listing<'r>(
+    reports: &'r [Reported],
+    table: &Table,
+    list: fn(&AdviceReport) -> &[TableId],
+) -> Vec<&'r NodeName> {
+    let lists_table =
+        |report: &&Reported| report.standing.as_ref().is_some_and(|its| list(its).contains(&table.id));
+    reports.iter().filter(lists_table).map(|report| &report.details.name).collect()
 }
 
 /// A task of the leader. It gives a voter the tables that it lacks, since releases up to 0.1.1 promote such nodes, and

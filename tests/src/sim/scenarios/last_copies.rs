@@ -209,6 +209,21 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
     assert_warns(&mut world, "disc_word is on the disks of 1 of 3 voters");
 }
 
+/// The advised restore loses the write that the holder has missed, so the warning of that loss has to stay.
+#[test]
+fn a_copy_that_is_ordered_while_its_table_waits_counts_as_no_disk() {
+    let mut world = cluster_with_outdated_holder();
+    in_time(&mut world, 0, |node| async move {
+        let (table, target) = (table(), name(1));
+        let copying = node.copy_table(&table, &target, CopyMode::DiscOnly);
+        tokio::time::timeout(std::time::Duration::from_secs(3), copying).await.expect_err("the table waits");
+    });
+
+    let view = node(&world, 1).unwrap().store_view().unwrap();
+    assert_eq!(view.schema().table(DiscWord::TABLE).unwrap().mode_on(&name(1)), Some(CopyMode::DiscOnly));
+    assert_warns(&mut world, "disc_word is on the disks of 1 of 3 voters");
+}
+
 /// The other voter and the holder elect a leader that commits nothing, so the crashed voter can get no new id.
 #[test]
 fn beside_an_outdated_holder_either_voter_comes_back_after_a_crash_of_its_machine() {
