@@ -32,6 +32,8 @@ pub struct BulkWindow<'a, T> {
     bytes_allowed: usize,
     bytes_allowed_min: usize,
     quickest: Duration,
+    /// How long a request may always queue.
+    tolerated_wait: Duration,
 }
 
 impl_debug!(BulkWindow<'a, T>);
@@ -59,12 +61,23 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
             bytes_allowed: BYTES_AT_FIRST,
             bytes_allowed_min: BYTES_AT_FIRST,
             quickest: Duration::MAX,
+            tolerated_wait: QUEUED_AFTER,
         }
     }
 
     /// Whether [`next_outcome`](Self::next_outcome) has to come before the next request.
     pub fn is_full(&self) -> bool {
         self.bytes >= self.bytes_allowed || !self.outcomes.is_empty()
+    }
+
+    /// Whether the window has shrunk below its first size. Then the time of an answer goes to work, and not to distance.
+    pub(super) fn has_shrunk(&self) -> bool {
+        self.bytes_allowed < BYTES_AT_FIRST
+    }
+
+    /// Beside callers, even a queue of a millisecond narrows the window.
+    pub(super) fn note_callers(&mut self, have_written: bool) {
+        self.tolerated_wait = if have_written { Duration::ZERO } else { QUEUED_AFTER };
     }
 
     /// Starts a request, without waiting for it.
@@ -105,7 +118,7 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
             self.quickest += (took - self.quickest) / RELEARNING_ANSWERS;
         }
 
-        if took > self.quickest + QUEUED_AFTER.max(self.quickest / 2) {
+        if took > self.quickest + self.tolerated_wait.max(self.quickest / 2) {
             self.bytes_allowed = self.bytes_allowed.saturating_sub(bytes / 2).max(self.bytes_allowed_min);
         } else if 2 * self.bytes >= self.bytes_allowed {
             self.bytes_allowed = (self.bytes_allowed + bytes).min(BYTES_MAX);

@@ -12,6 +12,7 @@
 
 pub mod backoff;
 pub mod budget;
+pub(crate) mod bulk_rests;
 pub mod bulk_window;
 pub mod concurrent;
 pub mod counters;

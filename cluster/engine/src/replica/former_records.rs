@@ -83,11 +83,11 @@ fn next_orphans(
     own: Incarnation,
 ) -> Result<Vec<Orphan>, StoreError> {
     let mut orphans = Vec::new();
-    scan.read_slice(copy, &mut |stored| {
-        let Some(owner) = stored.owner().filter(|owner| *owner != own) else { return };
+    scan.read_slice(copy, &mut |key, row| {
+        let Some(owner) = row.owner().filter(|owner| *owner != own) else { return };
         // This incarnation may not be announced yet.
         if owner.node == own.node || has_ended(system, owner) {
-            orphans.push(Orphan { storage_key: stored.key().to_vec(), version: stored.version() });
+            orphans.push(Orphan { storage_key: key.to_vec(), version: row.version() });
         }
     })?;
     Ok(orphans)

@@ -8,32 +8,21 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableKind};
-use tabularaft_store::{StoreError, StoredRecord, TableView, View, bag_storage_key};
+use tabularaft_store::{RowRef, StoreError, TableView, bag_storage_key, key_of_storage_key};
 
 use super::Replica;
 use super::reconcile::{Next, Reconcile};
+use super::sliced_scan::SlicedScan;
 use super::task_writes::BulkWriter;
+use crate::base::bulk_rests::BulkRests;
 use crate::base::{logging, runtime, simulation};
 use crate::write::{Op, Request, Rewritten};
 
-/// Between two batches, so that callers' writes are not delayed for long.
-const PAUSE_MS: u64 = 2;
 const BATCH_RECORDS: usize = 500;
 const BATCH_BYTES: usize = 128 * 1024;
-/// How many records one batch scans at most.
-const LOOKED_AT_MAX: usize = 50_000;
-
-/// How many records a batch has at most, and the pause after the batch in milliseconds.
-fn pace() -> (usize, u64) {
-    if simulation::has_slow_rewrites() { (4, 20) } else { (BATCH_RECORDS, PAUSE_MS) }
-}
-
-/// Some records to be rewritten, and the key after which the scan continues.
-struct Batch {
-    records: Vec<Rewritten>,
-    /// `None` after the last record.
-    next: Option<Vec<u8>>,
-}
+/// With these, the small tables of a simulation take as long as large tables.
+const SLOW_BATCH_RECORDS: usize = 4;
+const SLOW_PAUSE_MS: u64 = 20;
 
 pub(crate) struct Migrations;
 
@@ -64,67 +53,74 @@ async fn rewrite(
     replica: &Arc<Replica>,
     id: TableId,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    let mut view = replica.store.view();
-    let Some(copy) = view.table(id).filter(|copy| copy.is_ready()) else { return Ok(()) };
-    let (name, record_version) = (copy.def().name.clone(), copy.def().shape.version);
-    let (mut cursor, mut found) = (None, false);
-    let (records_max, pause_ms) = pace();
+    let ready_copy = || replica.store.view().table(id).filter(|copy| copy.is_ready()).cloned();
+    let begun = ready_copy()
+        .map(|copy| (copy.def().name.clone(), copy.def().shape.version, SlicedScan::begin(&copy)));
+    let Some((name, record_version, mut scan)) = begun else { return Ok(()) };
+
     let mut writer = BulkWriter::new(replica);
-    loop {
-        let (held, after) = (Arc::clone(&view), cursor.take());
-        let batch = runtime::blocking(move || batch(&held, id, after.as_deref(), records_max));
-        let Batch { records, next } = batch.await??;
-        if !records.is_empty() {
-            found = true;
+    let mut rests = BulkRests::new(replica.store.read().last_version());
+    let mut has_found = false;
+    while !scan.is_complete() {
+        // After another transformation, the earlier slices have records of a former version again.
+        let Some(copy) = ready_copy().filter(|copy| copy.def().shape.version == record_version) else {
+            return Ok(writer.flush().await?);
+        };
+        let read = move || next_batches(&mut scan, &copy).map(|batches| (scan, batches));
+        let batches;
+        (scan, batches) = runtime::blocking(read).await??;
+
+        for records in batches {
+            has_found = true;
             let count = records.len() as u64;
-            writer.send(Request::one(Op::Rewrite { table: id, record_version, records })).await?;
+            let request = Request::one(Op::Rewrite { table: id, record_version, records });
+            writer.send_after_callers(request, &mut rests).await?;
             replica.rewriting.add(id, count);
-            runtime::sleep(runtime::ms(pause_ms)).await;
-        }
-        match next {
-            Some(next) => cursor = Some(next),
-            None => break,
-        }
-        // A held view keeps the space of all that is rewritten meanwhile. In key order the pass can continue in a newer one.
-        let is_continued =
-            |copy: &Arc<TableView>| copy.is_ordered() && copy.def().shape.version == record_version;
-        let newest = replica.store.view();
-        if [&view, &newest].iter().all(|view| view.table(id).is_some_and(is_continued)) {
-            view = newest;
+            if simulation::has_slow_rewrites() {
+                runtime::sleep(runtime::ms(SLOW_PAUSE_MS)).await;
+            }
         }
     }
-    if found {
+    if has_found {
         return Ok(writer.flush().await?);
     }
+
     replica.rewriting.forget(id);
     let forget = Op::Schema(SchemaChange::ForgetFormerShapes { table: name });
     replica.write_for_task(Request::one(forget).with_record_version(id, record_version)).await?;
     Ok(())
 }
 
-fn batch(view: &View, id: TableId, after: Option<&[u8]>, records_max: usize) -> Result<Batch, StoreError> {
-    let Some(copy) = view.table(id) else { return Ok(Batch { records: Vec::new(), next: None }) };
-    let (mut records, mut bytes) = (Vec::new(), 0);
-    for (looked_at, stored) in (1..).zip(copy.rows_after(after)) {
-        let stored = stored?;
-        if stored.record_version() != copy.def().shape.version {
-            let record = rewritten(copy, &stored)?;
-            bytes += record.bytes();
-            records.push(record);
+/// The records of former versions in the next slice, in the present shape.
+fn next_batches(scan: &mut SlicedScan, copy: &TableView) -> Result<Vec<Vec<Rewritten>>, StoreError> {
+    let mut records = Vec::new();
+    scan.read_slice(copy, &mut |key, row| {
+        if row.record_version() != copy.def().shape.version {
+            records.push(rewritten(copy, key, row));
         }
-        if records.len() >= records_max || bytes >= BATCH_BYTES || looked_at >= LOOKED_AT_MAX {
-            return Ok(Batch { records, next: Some(stored.key().to_vec()) });
+    })?;
+
+    let records_max = if simulation::has_slow_rewrites() { SLOW_BATCH_RECORDS } else { BATCH_RECORDS };
+    let (mut batches, mut batch, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for record in records {
+        let record = record?;
+        bytes += record.bytes();
+        batch.push(record);
+        if batch.len() >= records_max || bytes >= BATCH_BYTES {
+            batches.push(std::mem::take(&mut batch));
+            bytes = 0;
         }
     }
-    Ok(Batch { records, next: None })
+    batches.extend((!batch.is_empty()).then_some(batch));
+    Ok(batches)
 }
 
-fn rewritten(copy: &TableView, stored: &StoredRecord<'_>) -> Result<Rewritten, StoreError> {
-    let value = Bytes::copy_from_slice(&copy.record_bytes(stored)?);
-    let key = Bytes::copy_from_slice(stored.key());
+fn rewritten(copy: &TableView, key: &[u8], row: RowRef<'_>) -> Result<Rewritten, StoreError> {
+    let value = Bytes::from(copy.record_of(row)?.into_owned());
+    let key = Bytes::copy_from_slice(key);
     let to = match copy.def().kind {
-        TableKind::Bag => bag_storage_key(copy.record_key(stored), &value),
+        TableKind::Bag => bag_storage_key(key_of_storage_key(copy.def(), &key), &value),
         _ => key.clone(),
     };
-    Ok(Rewritten { key, version: stored.version(), to, value })
+    Ok(Rewritten { key, version: row.version(), to, value })
 }

@@ -10,7 +10,7 @@
 //! - A record with `#[expires]` expires only when the clocks of a majority of the voters have passed the
 //!   record's time. The deletion misses a record that has been renewed (`record_ends.rs`).
 //! - No record is deleted by an expiry rule that has been changed or removed (`ttl.rs`, `record_ends.rs`).
-//! - A task that deletes records holds one slice of a table at a time, and holds no view between two slices
+//! - A task that deletes or rewrites records holds one slice of a table at a time, and holds no view between two slices
 //!   (`sliced_scan.rs`, `record_ends.rs`).
 //! - A copy catches up by the same effects that apply takes from the log (`copy_catch_up.rs`,
 //!   `store/src/copy/catch_up.rs`). The log that is kept for a copy is limited to twice the size of the

@@ -204,11 +204,11 @@ fn next_orphans(
 ) -> Result<Vec<Request>, StoreError> {
     // Grouped by owner if that has not ended: it may still be running, and then has to find out what was deleted.
     let mut found: LiteMap<Option<Incarnation>, Vec<(Bytes, u64)>> = LiteMap::new();
-    scan.read_slice(copy, &mut |stored| {
-        let Some(owner) = stored.owner().filter(|_| stored.version() <= last_version) else { return };
+    scan.read_slice(copy, &mut |key, row| {
+        let Some(owner) = row.owner().filter(|_| row.version() <= last_version) else { return };
         let has_ended = has_ended(system, owner);
         if has_ended || unreachable.contains(&owner.node) {
-            let record = (Bytes::copy_from_slice(stored.key()), stored.version());
+            let record = (Bytes::copy_from_slice(key), row.version());
             found.entry((!has_ended).then_some(owner)).or_default().push(record);
         }
     })?;

@@ -1,10 +1,12 @@
 //! One pass over a table, in slices that may each come from a newer view.
 //!
-//! A task that deletes what it finds holds the keys of only one slice. It holds no view between two slices, since that would
-//! keep the space of all that it deletes.
+//! A task that deletes or rewrites what it finds holds only one slice. It holds no view between two slices, since that would
+//! keep the space of all that it changes.
+
+use std::ops::ControlFlow;
 
 use tabularaft_schema::TableKind;
-use tabularaft_store::{StoreError, StoredRecord, TableView};
+use tabularaft_store::{RowRef, StoreError, TableView};
 
 use crate::base::simulation;
 
@@ -54,11 +56,11 @@ impl SlicedScan {
         self.order == RecordOrder::of(copy)
     }
 
-    /// Visits the next records; the first ones again if the order has changed. Blocks while it reads the disk.
+    /// Visits the next storage keys and rows; the first ones again if the order has changed. Blocks while it reads the disk.
     pub(super) fn read_slice(
         &mut self,
         copy: &TableView,
-        visit: &mut dyn FnMut(&StoredRecord<'_>),
+        visit: &mut dyn FnMut(&[u8], RowRef<'_>),
     ) -> Result<(), StoreError> {
         if !self.has_order_of(copy) {
             *self = Self::begin(copy);
@@ -67,17 +69,22 @@ impl SlicedScan {
         let is_short = simulation::is_running() && copy.is_ordered() && self.after.is_none();
         let records_max = if is_short { SIMULATED_FIRST_RECORDS } else { SLICE_RECORDS };
 
-        let mut bytes = 0;
-        for (records, stored) in (1..).zip(copy.rows_after(self.after.as_deref())) {
-            let stored = stored?;
-            visit(&stored);
-            bytes += stored.key().len() + stored.value().len();
-            if records >= records_max || bytes >= SLICE_BYTES {
-                self.after = Some(stored.key().to_vec());
-                return Ok(());
+        let (mut records, mut bytes, mut last_key) = (0, 0, None);
+        copy.visit_rows_after(self.after.as_deref(), &mut |key, row| {
+            visit(key, row);
+            records += 1;
+            bytes += key.len() + row.value().len();
+            if records < records_max && bytes < SLICE_BYTES {
+                return ControlFlow::Continue(());
             }
+            last_key = Some(key.to_vec());
+            ControlFlow::Break(())
+        })?;
+
+        match last_key {
+            Some(key) => self.after = Some(key),
+            None => self.is_complete = true,
         }
-        self.is_complete = true;
         Ok(())
     }
 }
@@ -131,7 +138,7 @@ mod tests {
 
     fn next_keys(scan: &mut SlicedScan, store: &Store) -> Vec<Bytes> {
         let mut keys = Vec::new();
-        scan.read_slice(&copy(store), &mut |stored| keys.push(Bytes::copy_from_slice(stored.key()))).unwrap();
+        scan.read_slice(&copy(store), &mut |key, _| keys.push(Bytes::copy_from_slice(key))).unwrap();
         keys
     }
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::handle::Replica;
+use crate::base::bulk_rests::BulkRests;
 use crate::base::bulk_window::BulkWindow;
 use crate::base::runtime::{self, Boxed};
 use crate::base::simulation::{self, Mutation};
@@ -80,6 +81,21 @@ impl<'a> BulkWriter<'a> {
 
         self.window.start(request.bytes(), Box::pin(self.replica.write_for_task(request))).await;
         Ok(())
+    }
+
+    /// As [`send`](Self::send), after a rest if callers need one. The requests must raise no version. Expiry never rests,
+    /// because expiry has to keep up with the writers.
+    pub(super) async fn send_after_callers(
+        &mut self,
+        request: Request,
+        rests: &mut BulkRests,
+    ) -> Result<(), WriteError> {
+        let last_version = self.replica.store.read().last_version();
+        if self.window.is_full() && rests.is_due(&mut self.window, last_version) {
+            self.flush().await?;
+            rests.rest().await;
+        }
+        self.send(request).await
     }
 
     /// Waits for all requests, and returns the first error.

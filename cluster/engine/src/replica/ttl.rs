@@ -220,11 +220,11 @@ impl Pass {
     /// The storage keys and versions of the next slice's records up to this version.
     fn next_expired(&mut self, copy: &TableView, version: u64) -> Result<Vec<(Bytes, u64)>, StoreError> {
         let mut expired = Vec::new();
-        self.scan.read_slice(copy, &mut |stored| {
-            if stored.version() <= version {
-                expired.push((Bytes::copy_from_slice(stored.key()), stored.version()));
+        self.scan.read_slice(copy, &mut |key, row| {
+            if row.version() <= version {
+                expired.push((Bytes::copy_from_slice(key), row.version()));
             } else {
-                self.gone_upto = self.gone_upto.min(stored.version().saturating_sub(1));
+                self.gone_upto = self.gone_upto.min(row.version().saturating_sub(1));
             }
         })?;
         Ok(expired)
