@@ -12,7 +12,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::transfer::stride::Stride;
 use tabularaft_engine::transfer::view_leases::ViewLeases;
 use tabularaft_schema::TableName;
-use tabularaft_store::{BackupPart, BackupSource, View};
+use tabularaft_store::{BackupPart, BackupSource, KeyOrder, View};
 use tokio::sync::watch;
 
 use super::backup::scheduled::BackupSchedule;
@@ -89,15 +89,15 @@ impl AdminState {
 /// What is kept of a scan between two pages.
 pub(crate) struct HeldScan {
     pub(super) view: Arc<View>,
-    /// Storage keys of a set in memory, which has no order of its own. They are sorted for the second page and kept for
-    /// the pages after it, if the budget has room.
+    /// The key order of a set in memory, which has no order of its own. The order is made for the second page, and kept
+    /// for the later pages, if the budget has room.
     pub(super) sorted: Mutex<Option<Arc<SortedKeys>>>,
     /// Whether another scan has taken the room of those keys.
     pub(super) has_lost_keys: AtomicBool,
 }
 
 pub(crate) struct SortedKeys {
-    pub(super) keys: Vec<Vec<u8>>,
+    pub(super) order: KeyOrder,
     pub(super) _share: Share,
 }
 

@@ -101,7 +101,10 @@ fn of_layouts(request: &LayoutRequest) -> Action<'_> {
         | LayoutRequest::Losses(table, _)
         | LayoutRequest::Check(table, _)
         | LayoutRequest::Versions(table) => return Action::Describes(table),
-        LayoutRequest::Scan(scan, _) | LayoutRequest::Explain(scan, _) => {
+        LayoutRequest::Scan(scan, _)
+        | LayoutRequest::Explain(scan, _)
+        | LayoutRequest::Count(scan, _)
+        | LayoutRequest::Slice(scan, _) => {
             return Action::Reads(Some(&scan.table));
         }
         LayoutRequest::Put { table, .. }

@@ -15,7 +15,8 @@ use crate::admin::handlers::server::answer;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::token_role::TokenRole;
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, CoordinationRequest, LISTING_ITEMS_MAX, LayoutRequest, TableRef,
+    AdminReply, AdminRequest, CoordinationRequest, LISTING_ITEMS_MAX, LayoutRequest, Page, PartialCount,
+    TableRef,
 };
 use crate::node::journal::JOURNAL_EVENTS_MAX;
 use crate::node::shared::NodeShared;
@@ -56,8 +57,10 @@ pub(crate) async fn answer_caller(
 
     let mut reply = answer?;
     match (&mut reply, audit) {
-        (AdminReply::Page(page), _) if caller.role < TokenRole::Admin && holds_new_view => {
-            scans::leave_room_for_administrators(node, page)?;
+        (AdminReply::Page(Page { next, .. }) | AdminReply::Counted(PartialCount { next, .. }), _)
+            if caller.role < TokenRole::Admin && holds_new_view =>
+        {
+            scans::leave_room_for_administrators(node, next.as_ref())?;
         }
         (AdminReply::Tables(tables), _) => tables.retain(|table| caller.covers(Some(&table.name))),
         (AdminReply::Watched(page), _) => tokens::check_watched(node, caller, page)?,
@@ -92,7 +95,8 @@ fn target(table: Option<&TableRef>) -> Target {
 
 fn resumes_scan(request: &AdminRequest) -> bool {
     match request {
-        AdminRequest::Scan(scan) | AdminRequest::Layouts(LayoutRequest::Scan(scan, _)) => {
+        AdminRequest::Scan(scan)
+        | AdminRequest::Layouts(LayoutRequest::Scan(scan, _) | LayoutRequest::Count(scan, _)) => {
             scan.after.is_some()
         }
         _ => false,

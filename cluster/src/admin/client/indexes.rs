@@ -7,7 +7,8 @@ use crate::admin::protocol::document::IndexSummary;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::filter::RecordFilter;
 use crate::admin::protocol::{
-    AdminRequest, Comparison, LayoutRequest, OperationStatus, PAGE_RECORDS_MAX, Page, ScanPlan, ScanRequest,
+    AdminRequest, Comparison, LayoutRequest, OperationStatus, PAGE_RECORDS_MAX, Page, PartialCount, ScanPlan,
+    ScanRequest, Slice,
 };
 
 /// Secondary indexes. Errors are the same as for all requests.
@@ -82,6 +83,36 @@ impl AdminClient {
             }
             reply => reply,
         }
+    }
+
+    /// The next part of the count of a scan's records; `None` if the node runs release 0.1.5 or older.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    #[doc(hidden)]
+    pub async fn count_where(
+        &self,
+        scan: &ScanRequest,
+        comparisons: &[Comparison],
+    ) -> Result<Option<PartialCount>, AdminError> {
+        self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::Count(scan.clone(), comparisons.to_vec())))
+            .await
+    }
+
+    /// The next records of a scan in no particular order; `None` if the node runs release 0.1.5 or older.
+    ///
+    /// # Cancel safety
+    ///
+    /// Safe: dropping the future changes nothing.
+    #[doc(hidden)]
+    pub async fn slice_where(
+        &self,
+        scan: &ScanRequest,
+        comparisons: &[Comparison],
+    ) -> Result<Option<Slice>, AdminError> {
+        self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::Slice(scan.clone(), comparisons.to_vec())))
+            .await
     }
 
     /// How [`scan_where`](Self::scan_where) finds its records.

@@ -12,7 +12,8 @@ use crate::admin::protocol::coordination_request::{Listing, NeedsListing, Provid
 use crate::admin::protocol::document::{IndexSummary, TableInfo, TableSummary};
 use crate::admin::protocol::watch_request::WatchPage;
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, CoordinationReply, OperationId, OperationStatus, Page, ScanPlan, TableLayout,
+    AdminReply, AdminRequest, CoordinationReply, OperationId, OperationStatus, Page, PartialCount, ScanPlan,
+    Slice, TableLayout,
 };
 use crate::coordination::locks::info::LockInfo;
 use crate::coordination::services::provider::Provider;
@@ -81,6 +82,8 @@ replies! {
     AdminReply::Versions(members) => members, Vec<MemberVersions>;
     AdminReply::Status(status) => status, ClusterStatus;
     AdminReply::Page(page) => page, Page;
+    AdminReply::Counted(count) => count, PartialCount;
+    AdminReply::Slice(slice) => slice, Slice;
     AdminReply::Indexes(indexes) => indexes, Vec<IndexSummary>;
     AdminReply::Plan(plan) => plan, ScanPlan;
     AdminReply::Membership(membership) => membership, Membership;

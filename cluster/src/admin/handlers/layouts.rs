@@ -10,7 +10,7 @@ use tabularaft_schema::{Layout, TableDef, TableName};
 use tabularaft_store::feature_level::LAYOUTS;
 
 use super::response::{no_table, replica, start_operation};
-use super::{records, scans, table_changes};
+use super::{records, scans, slices, table_changes};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, LayoutRequest, Outcome, TableChange, TableLayout};
 use crate::data::ddl::checked::CheckedChange;
@@ -61,6 +61,8 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share
             records::delete_exactly(node, &table, stored_version, records).await
         }
         LayoutRequest::Scan(scan, comparisons) => scans::scan(node, scan, comparisons, share).await,
+        LayoutRequest::Count(scan, comparisons) => scans::count(node, scan, comparisons).await,
+        LayoutRequest::Slice(scan, comparisons) => slices::slice(node, scan, comparisons, share).await,
         LayoutRequest::Explain(scan, comparisons) => scans::explain(node, scan, comparisons).await,
     }
 }

@@ -16,6 +16,7 @@ mod restore_room;
 mod restores;
 pub(crate) mod scans;
 pub(crate) mod server;
+mod slices;
 pub(crate) mod status;
 pub(crate) mod table_changes;
 

@@ -1,6 +1,6 @@
-//! Reads by administrative request: one key, and scans over one held view.
+//! Reads by administrative request: one key, and scans and counts over one held view.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -10,22 +10,20 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_schema::TableKind;
-use tabularaft_store::{IndexBounds, KeyBounds, Store, TableView};
+use tabularaft_store::{IndexBounds, KeyOrder, Store, TableView};
 
 use super::records::{copy, wait};
 use super::response::{replica, room};
 use crate::admin::protocol::{
-    AdminReply, AdminResult, Comparison, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, ScanPlan,
-    ScanRequest, TableRef,
+    AdminReply, AdminResult, Comparison, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, PartialCount,
+    ReadMode, ScanPlan, ScanRequest, TableRef,
 };
 use crate::admin::state::{HeldScan, SCANS_MAX, SortedKeys};
 use crate::admin::{AdminError, RecordFilter};
-use crate::data::paging::{PageLimits, Paged, Pager, Resume};
+use crate::data::paging::{PageLimits, Paged, Pager, Resume, read_in_own_order};
 use crate::data::transaction::Reading;
 use crate::node::shared::NodeShared;
 
-/// What a sorted key of the usual length takes.
-const SORTED_KEY_BYTES: usize = 64;
 /// A scan that has asked for no page for this long loses its sorted keys to a scan that lacks room.
 const IDLE_SCAN: Duration = Duration::from_millis(500);
 
@@ -78,27 +76,57 @@ pub(crate) async fn scan(
     if resumed.is_none() {
         wait(node, &replica, scan.read).await?;
     }
-    let own_limit =
-        replica.store.view().table(scan.table.id).and_then(|copy| copy.def().options.record_bytes_max);
-    *share = node.transport.budget.share(Part::Pages);
-    room(node, share, PAGE_BYTES_MAX + own_limit.unwrap_or(node.config.record_bytes_max) as usize).await?;
+    take_room_for_page(node, &replica.store, &scan, share).await?;
+
     let inner = Arc::clone(node);
-    let page = node.transport.budget.work(Part::Pages, move || match resumed {
-        Some((held, resumed_at)) => page(&inner, &held, Some(resumed_at), &scan, &comparisons),
-        None => page(
-            &inner,
-            &Arc::new(HeldScan::begin(&replica.store, &scan, &comparisons)),
-            None,
-            &scan,
-            &comparisons,
-        ),
+    let page = node.transport.budget.work(Part::Pages, move || {
+        let step = ScanStep::new(&replica.store, resumed, &scan, &comparisons);
+        let Paged { records, next } = step.held.read(&inner, &scan, &comparisons, step.after.as_deref())?;
+
+        let records = records.into_iter().map(|(_, found)| found.record.into()).collect();
+        Ok(Page { records, log_index: step.held.view.applied_index().0, next: step.finish(&inner, next)? })
     });
     page.await.map_err(AdminError::internal)?.map(AdminReply::Page)
 }
 
-/// Ends the scan of this first page if it takes one of the views that are kept for administrators.
-pub(crate) fn leave_room_for_administrators(node: &NodeShared, first: &Page) -> Result<(), AdminError> {
-    let Some(cursor) = first.next.as_ref().filter(|_| node.admin.scans.count() > SCANS_MAX / 2) else {
+pub(super) async fn count(
+    node: &Arc<NodeShared>,
+    scan: ScanRequest,
+    comparisons: Vec<Comparison>,
+) -> AdminResult {
+    let replica = replica(node)?;
+    let resumed = scan.after.as_ref().map(|cursor| resume(node, cursor)).transpose()?;
+    if resumed.is_none() {
+        wait(node, &replica, scan.read).await?;
+    }
+
+    let inner = Arc::clone(node);
+    let counted = node.transport.budget.work(Part::Pages, move || {
+        let step = ScanStep::new(&replica.store, resumed, &scan, &comparisons);
+        let (records, next) = step.held.count(&inner, &scan, &comparisons, step.after.as_deref())?;
+        Ok(PartialCount { records, next: step.finish(&inner, next)? })
+    });
+    counted.await.map_err(AdminError::internal)?.map(AdminReply::Counted)
+}
+
+/// Makes `share` as large as the largest page of the scan.
+pub(super) async fn take_room_for_page(
+    node: &NodeShared,
+    store: &Store,
+    scan: &ScanRequest,
+    share: &mut Share,
+) -> Result<(), AdminError> {
+    let own_limit = store.view().table(scan.table.id).and_then(|copy| copy.def().options.record_bytes_max);
+    *share = node.transport.budget.share(Part::Pages);
+    room(node, share, PAGE_BYTES_MAX + own_limit.unwrap_or(node.config.record_bytes_max) as usize).await
+}
+
+/// Ends the scan of this first cursor if it takes one of the views that are kept for administrators.
+pub(crate) fn leave_room_for_administrators(
+    node: &NodeShared,
+    first: Option<&Cursor>,
+) -> Result<(), AdminError> {
+    let Some(cursor) = first.filter(|_| node.admin.scans.count() > SCANS_MAX / 2) else {
         return Ok(());
     };
     node.admin.scans.close(resume(node, cursor)?.1.view);
@@ -129,55 +157,55 @@ impl HeldScan {
     }
 
     /// Without room for the sorted keys, each page of a set looks at all keys.
-    fn sorted_keys(
-        &self,
-        node: &NodeShared,
-        copy: &TableView,
-        bounds: KeyBounds<'_>,
-    ) -> Result<Option<Arc<SortedKeys>>, AdminError> {
+    fn sorted_keys(&self, node: &NodeShared, copy: &TableView) -> Option<Arc<SortedKeys>> {
         let known = self.sorted.lock().clone();
         if known.is_some() || copy.is_ordered() {
-            return Ok(known);
+            return known;
         }
 
         let mut share = node.transport.budget.share(Part::Keys);
         // Two slow scans would otherwise take each other's room, and sort again for each page.
         let may_take_room = !self.has_lost_keys.load(Ordering::Relaxed);
         let mut idle_scans = if may_take_room { node.admin.scans.idle_for(IDLE_SCAN) } else { Vec::new() };
-        while !share.try_resize(copy.len() as usize * SORTED_KEY_BYTES) {
-            let Some(idle) = idle_scans.pop() else { return Ok(None) };
+        while !share.try_resize(copy.len() as usize * KeyOrder::BYTES_PER_RECORD) {
+            let idle = idle_scans.pop()?;
             idle.has_lost_keys.fetch_or(idle.sorted.lock().take().is_some(), Ordering::Relaxed);
         }
 
-        let keys = copy.in_key_order(bounds, false, None);
-        let keys = keys.map(|stored| stored.map(|stored| stored.key().to_vec())).collect::<Result<_, _>>();
-        let sorted = Arc::new(SortedKeys { keys: keys.map_err(AdminError::internal)?, _share: share });
+        let sorted = Arc::new(SortedKeys { order: copy.key_order()?, _share: share });
         *self.sorted.lock() = Some(Arc::clone(&sorted));
-        Ok(Some(sorted))
-    }
-}
-
-fn page(
-    node: &NodeShared,
-    held: &Arc<HeldScan>,
-    resumed_at: Option<ScanCursor>,
-    scan: &ScanRequest,
-    comparisons: &[Comparison],
-) -> Result<Page, AdminError> {
-    let (token, after) = resumed_at.map(|resumed_at| (resumed_at.view, resumed_at.key)).unzip();
-    let Paged { records, next: more_after } = held.read(node, scan, comparisons, after.as_deref())?;
-    match token {
-        Some(token) if more_after.is_none() => node.admin.scans.close(token),
-        // A sort takes long, and the scan is idle only from now on.
-        Some(token) => drop(node.admin.scans.get(token)),
-        None => {}
+        Some(sorted)
     }
 
-    let records = records.into_iter().map(|(_, found)| found.record.into()).collect();
-    Ok(Page { records, next: next(node, held, token, more_after)?, log_index: held.view.applied_index().0 })
-}
+    /// The number of the next records, and the storage key after which the count continues.
+    fn count(
+        &self,
+        node: &NodeShared,
+        scan: &ScanRequest,
+        comparisons: &[Comparison],
+        after: Option<&[u8]>,
+    ) -> Result<(u64, Option<Vec<u8>>), AdminError> {
+        let copy = copy(&self.view, &scan.table)?;
+        let filter = RecordFilter::new(copy.def(), copy.layout(), &scan.filters, comparisons)?;
+        let keys = bounds(scan);
+        // The view is held, so each part of the count finds the same path.
+        if !filter.plan(copy, keys.clone(), scan.reverse).is_scan() {
+            let page = self.read(node, scan, comparisons, after)?;
+            return Ok((page.records.len() as u64, page.next));
+        }
 
-impl HeldScan {
+        let mut records = 0;
+        let next = read_in_own_order(copy, &keys, after, &mut |record| {
+            records += u64::from(filter.passes(copy.def(), record));
+            if records < scan.limit.max(1).into() {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
+        });
+        Ok((records, next.map_err(AdminError::internal)?))
+    }
+
     fn read(
         &self,
         node: &NodeShared,
@@ -195,14 +223,10 @@ impl HeldScan {
         let mut pager = Pager::new(Reading::of(copy), limits, scan.reverse, resume).in_held_view();
 
         // Most scans have no second page.
-        let sorted = if after.is_some() && path.is_scan() {
-            self.sorted_keys(node, copy, keys.as_bytes())?
-        } else {
-            None
-        };
+        let sorted = if after.is_some() && path.is_scan() { self.sorted_keys(node, copy) } else { None };
         let passes = |_: &[u8], record: &[u8]| Ok(filter.passes(copy.def(), record));
         let filled = match &sorted {
-            Some(sorted) => pager.read_listed(&sorted.keys, keys, &passes),
+            Some(sorted) => pager.read_in_order(&sorted.order, keys, &passes),
             None => path.fill(&mut pager, &passes),
         };
         filled.map_err(AdminError::internal)?;
@@ -227,20 +251,48 @@ pub(crate) async fn explain(
     planned.await.map_err(AdminError::internal)?
 }
 
-fn next(
-    node: &NodeShared,
-    held: &Arc<HeldScan>,
+/// One request of a scan over a held view.
+struct ScanStep {
+    held: Arc<HeldScan>,
+    /// Under which the node holds the view; `None` in the first request.
     token: Option<u64>,
-    last: Option<Vec<u8>>,
-) -> Result<Option<Cursor>, AdminError> {
-    let Some(key) = last else { return Ok(None) };
-    let view = token.or_else(|| node.admin.scans.hold(Arc::clone(held))).ok_or_else(too_many_scans)?;
-    let bytes = postcard::to_stdvec(&ScanCursor { view, key }).map_err(AdminError::internal)?;
-    Ok(Some(Cursor(bytes.into())))
+    /// The storage key at which the previous request has ended.
+    after: Option<Vec<u8>>,
+}
+
+impl ScanStep {
+    fn new(
+        store: &Store,
+        resumed: Option<(Arc<HeldScan>, ScanCursor)>,
+        scan: &ScanRequest,
+        comparisons: &[Comparison],
+    ) -> Self {
+        match resumed {
+            Some((held, ScanCursor { view, key })) => Self { held, token: Some(view), after: Some(key) },
+            None => {
+                Self { held: Arc::new(HeldScan::begin(store, scan, comparisons)), token: None, after: None }
+            }
+        }
+    }
+
+    /// Holds the view if the scan continues after a storage key, and else releases the view.
+    fn finish(self, node: &NodeShared, last: Option<Vec<u8>>) -> Result<Option<Cursor>, AdminError> {
+        match self.token {
+            Some(token) if last.is_none() => node.admin.scans.close(token),
+            // A sort takes long, and the scan is idle only from now on.
+            Some(token) => drop(node.admin.scans.get(token)),
+            None => {}
+        }
+
+        let Some(key) = last else { return Ok(None) };
+        let view = self.token.or_else(|| node.admin.scans.hold(self.held)).ok_or_else(too_many_scans)?;
+        let bytes = postcard::to_stdvec(&ScanCursor { view, key }).map_err(AdminError::internal)?;
+        Ok(Some(Cursor(bytes.into())))
+    }
 }
 
 /// The tightest bounds of the range and the prefix.
-fn bounds(scan: &ScanRequest) -> IndexBounds {
+pub(super) fn bounds(scan: &ScanRequest) -> IndexBounds {
     let range = IndexBounds {
         low: scan.from.as_ref().map_or(Bound::Unbounded, |from| Bound::Included(from.to_vec())),
         high: scan.to.as_ref().map_or(Bound::Unbounded, |to| Bound::Excluded(to.to_vec())),

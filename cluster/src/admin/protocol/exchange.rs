@@ -14,7 +14,7 @@ use super::error::AdminError;
 use super::layout_request::{LayoutRequest, TableLayout};
 use super::operation_status::{OperationId, OperationStatus};
 use super::restore_request::RestoreRequest;
-use super::scans::{Page, ReadMode, ScanPlan, ScanRequest};
+use super::scans::{Page, PartialCount, ReadMode, ScanPlan, ScanRequest, Slice};
 use super::table_ref::TableRef;
 pub use super::table_ref::TableSwap;
 use super::token_request::{TokenInfo, TokenRequest};
@@ -371,6 +371,10 @@ pub enum AdminReply {
     Tokens(Vec<TokenInfo>),
     /// A document to which fields can be added.
     Json(String),
+    /// To [`LayoutRequest::Count`].
+    Counted(PartialCount),
+    /// To [`LayoutRequest::Slice`].
+    Slice(Slice),
 }
 
 pub(crate) type AdminResult = Result<AdminReply, AdminError>;

@@ -91,6 +91,12 @@ pub enum LayoutRequest {
         #[serde(deserialize_with = "super::batch::bounded")]
         records: Vec<Bytes>,
     },
+    /// The next part of the count of a scan's records. All parts come from one view, and a part ends at the scan's limit.
+    /// Since release 0.1.6, as the next one.
+    Count(ScanRequest, Vec<Comparison>),
+    /// The next records of a scan, in no particular order. Each slice comes from the newest view, so the node holds
+    /// nothing between two slices. A record that stays unchanged is in exactly one slice.
+    Slice(ScanRequest, Vec<Comparison>),
 }
 
 /// A change of a table that may lose something.

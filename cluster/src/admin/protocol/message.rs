@@ -108,6 +108,8 @@ impl AdminRequest {
                         | LayoutRequest::Check(..)
                         | LayoutRequest::Versions(_)
                         | LayoutRequest::Scan(..)
+                        | LayoutRequest::Count(..)
+                        | LayoutRequest::Slice(..)
                         | LayoutRequest::Explain(..)
                 )
                 | Self::Tokens(TokenRequest::List | TokenRequest::ListScoped)

@@ -43,8 +43,8 @@ pub use layout_request::{LayoutRequest, TableChange, TableLayout};
 pub use operation_status::{OperationId, OperationStatus, Outcome};
 pub use restore_request::RestoreRequest;
 pub use scans::{
-    Comparison, Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, ReadMode, Relation, ScanPlan,
-    ScanRequest,
+    Comparison, Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, PartialCount, ReadMode,
+    Relation, ScanPlan, ScanRequest, Slice,
 };
 pub use table_ref::TableRef;
 pub use token_request::{ScopedToken, TokenInfo, TokenRequest, TokenScope};

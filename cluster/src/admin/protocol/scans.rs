@@ -125,6 +125,28 @@ pub struct Page {
     pub log_index: u64,
 }
 
+/// A part of the count of a scan's records.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PartialCount {
+    /// The records since the previous part.
+    pub records: u64,
+    /// Where to continue; absent after the last part.
+    pub next: Option<Cursor>,
+}
+
+/// Records of a scan in no particular order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Slice {
+    /// Encoded records. May be empty although `next` is present.
+    pub records: Vec<Bytes>,
+    /// Where to continue; absent after the last slice.
+    pub next: Option<Cursor>,
+    /// The scan has ended early, because the node holds the table in another order by now, as after a restart.
+    pub is_interrupted: bool,
+}
+
 /// How a scan finds its records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScanPlan {

@@ -1,20 +1,21 @@
 //! Decides which records belong to a page, and when reading may stop.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use tabularaft_engine::error::ReadError;
 use tabularaft_schema::TableId;
 use tabularaft_store::IndexBounds;
 
+use super::found_records::FoundRecords;
 use super::resume::{DIGEST_BYTES, Resume, is_bag_in_rewrite, place_after, present_key};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::data::transaction::{Next, Passes, Reading};
 
 /// The most records that a request examines, however few pass its filter: the page must arrive before its caller times out.
-const EXAMINED_MAX: usize = 200_000;
+pub(super) const EXAMINED_MAX: usize = 200_000;
 /// The same for the bytes of records that are read from a disk.
-const EXAMINED_BYTES_MAX: usize = 4 << 20;
+pub(super) const EXAMINED_BYTES_MAX: usize = 4 << 20;
 
 /// Where a page ends.
 #[derive(Debug, Clone, Copy)]
@@ -79,7 +80,7 @@ pub(crate) struct Pager<'t> {
     is_view_held: bool,
     /// The places after the cursor.
     places: IndexBounds,
-    found: BTreeMap<Vec<u8>, PagedRecord>,
+    found: FoundRecords<PagedRecord>,
     bytes: usize,
     /// The last place of the page, once it is known that the page is not the last one. No found record lies beyond.
     end: Option<Vec<u8>>,
@@ -137,7 +138,7 @@ impl<'t> Pager<'t> {
             resume,
             value_of: None,
             is_view_held: false,
-            found: BTreeMap::new(),
+            found: FoundRecords::new(reverse),
             bytes: 0,
             end: None,
             following: None,
@@ -199,10 +200,10 @@ impl<'t> Pager<'t> {
         passes: Passes<'_>,
     ) -> Next {
         let is_moving = !self.is_view_held && is_bag_in_rewrite(self.reading.copy);
-        let place = if is_moving {
-            [value, &present_key(self.reading.copy, storage_key, record)].concat()
-        } else {
-            [value, storage_key].concat()
+        let place: Cow<'_, [u8]> = match value {
+            _ if is_moving => [value, &present_key(self.reading.copy, storage_key, record)].concat().into(),
+            [] => storage_key.into(),
+            _ => [value, storage_key].concat().into(),
         };
         if !self.places.contain(&place) {
             return Ok(ControlFlow::Continue(()));
@@ -222,7 +223,7 @@ impl<'t> Pager<'t> {
         if let Some(end) = self.end.as_ref().filter(|end| self.is_beyond(&place, end)) {
             self.run.is_over = !end.starts_with(lead);
             if self.following.as_ref().is_some_and(|following| self.is_beyond(following, &place)) {
-                self.following = Some(place);
+                self.following = Some(place.into_owned());
             }
         } else {
             self.note_examined(&place, record);
@@ -232,7 +233,7 @@ impl<'t> Pager<'t> {
             // Stopping here spares a transaction the read of one more record.
             self.run.is_over = lead.len() == place.len()
                 && self.end.as_ref().is_some_and(|end| !self.is_beyond(end, &place));
-            if self.run.is_over && self.end.as_ref() == Some(&place) {
+            if self.run.is_over && self.end.as_deref() == Some(&place) {
                 // The unread next record of this run may come before the one that an earlier run has left.
                 self.following = None;
             }
@@ -241,11 +242,7 @@ impl<'t> Pager<'t> {
     }
 
     pub(crate) fn finish(self) -> Paged {
-        let mut records = Vec::from_iter(self.found);
-        if self.reverse {
-            records.reverse();
-        }
-
+        let records = self.found.into_vec();
         let next = match self.end {
             Some(end) if !self.is_view_held => {
                 Some(place_after(self.reading.copy.def(), &end, self.following.as_deref(), self.reverse))
@@ -271,7 +268,7 @@ impl<'t> Pager<'t> {
 
     fn keep(&mut self, place: &[u8], storage_key: &[u8], record: &[u8]) {
         // A record may have several entries in an index, and two records of a bag may have become equal.
-        if self.found.contains_key(place) {
+        if self.found.has(place) {
             return;
         }
         self.bytes += place.len() + record.len();
@@ -282,43 +279,38 @@ impl<'t> Pager<'t> {
 
         while self.is_overfull() {
             self.following = self.drop_last();
-            self.end = self.last().map(|(place, _)| place.clone());
+            self.end = self.found.last().map(|(place, _)| place.clone());
         }
         if !self.limits.looks_ahead && self.found.len() == self.limits.records {
             self.following = None;
-            self.end = self.last().map(|(place, _)| place.clone());
+            self.end = self.found.last().map(|(place, _)| place.clone());
         }
     }
 
     fn is_overfull(&self) -> bool {
-        let last_bytes = self.last().map_or(0, |(place, last)| place.len() + last.record.len());
+        let last_bytes = self.found.last().map_or(0, |(place, last)| place.len() + last.record.len());
         self.found.len() > self.limits.records || self.bytes - last_bytes >= self.limits.bytes
     }
 
     /// Ends the page where this run has got to. Every record of the run up to that place has been offered.
     fn end_at_furthest(&mut self) {
         let furthest = self.run.furthest.clone();
-        let first = if self.reverse { self.found.keys().next_back() } else { self.found.keys().next() };
-        let has_record = first.is_some_and(|first| !self.is_beyond(first, &furthest));
+        let has_record = self.found.first_place().is_some_and(|first| !self.is_beyond(first, &furthest));
         let ends_earlier = self.end.as_ref().is_some_and(|end| !self.is_beyond(end, &furthest));
         if ends_earlier || !(has_record || self.limits.may_be_empty) {
             return;
         }
 
         // An earlier run may have got further.
-        while self.last().is_some_and(|(last, _)| self.is_beyond(last, &furthest)) {
+        while self.found.last().is_some_and(|(last, _)| self.is_beyond(last, &furthest)) {
             self.drop_last();
         }
         self.end = Some(furthest);
         self.following = None;
     }
 
-    fn last(&self) -> Option<(&Vec<u8>, &PagedRecord)> {
-        if self.reverse { self.found.first_key_value() } else { self.found.last_key_value() }
-    }
-
     fn drop_last(&mut self) -> Option<Vec<u8>> {
-        let (place, dropped) = if self.reverse { self.found.pop_first() } else { self.found.pop_last() }?;
+        let (place, dropped) = self.found.pop_last()?;
         self.bytes -= place.len() + dropped.record.len();
         Some(place)
     }

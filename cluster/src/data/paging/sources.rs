@@ -7,10 +7,10 @@ use std::ops::Bound;
 use bytes::Bytes;
 use tabularaft_engine::error::ReadError;
 use tabularaft_store::maps::excludes_all;
-use tabularaft_store::{IndexBounds, IndexView};
+use tabularaft_store::{IndexBounds, IndexView, KeyOrder};
 
 use super::pager::{Arrival, Pager};
-use crate::data::transaction::{Passes, Span};
+use crate::data::transaction::{Passes, Span, visit_records};
 
 /// Each batch of a set in memory costs a look at all keys, so batches begin large and grow quickly.
 const SORTED_BATCH_MIN: usize = 1_024;
@@ -56,6 +56,19 @@ impl Pager<'_> {
             batch = batch.saturating_mul(SORTED_BATCH_GROWTH);
         }
         Ok(())
+    }
+
+    /// As [`read_keys`](Self::read_keys), for a set in memory whose order was made from this very view.
+    pub(crate) fn read_in_order(
+        &mut self,
+        order: &KeyOrder,
+        bounds: IndexBounds,
+        passes: Passes<'_>,
+    ) -> Result<(), ReadError> {
+        let (copy, reverse) = (self.reading.copy, self.reverse);
+        let bounds = bounds.and(self.seek(&[]));
+        let offer = |key: &[u8], record: &[u8]| self.offer(Arrival::ByPlace, key, record, passes);
+        visit_records(copy, offer, |each| copy.visit_in_order(order, bounds.as_bytes(), reverse, each))
     }
 
     /// The records under those of the ascending storage keys that lie within the bounds.

@@ -12,7 +12,7 @@ use super::first_records::FirstRecords;
 use super::order::Order;
 use super::plan::{Chosen, Path};
 use crate::data::paging::directed;
-use crate::data::transaction::{Next, Reading, Span};
+use crate::data::transaction::{Next, Reading, Span, visit_records};
 
 /// An access path, and the conditions that are still to be checked on each record.
 pub(crate) struct Prepared {
@@ -196,6 +196,10 @@ impl Prepared {
         reverse: bool,
         visit: Visit<'_>,
     ) -> Result<(), ReadError> {
+        if self.chosen.path == Path::Scan && !reverse {
+            return visit_records(copy, visit, |each| copy.visit_rows(within.as_bytes(), each));
+        }
+
         let mut give = |stored: Result<StoredRecord<'_>, StoreError>| {
             let stored = stored?;
             if !within.contain(stored.key()) {

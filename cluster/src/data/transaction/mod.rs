@@ -24,6 +24,7 @@ mod bag_tests;
 mod conditional_writes;
 pub(crate) mod conflict;
 mod error;
+mod lent_records;
 mod node;
 mod options;
 mod read_table;
@@ -40,6 +41,7 @@ mod writes;
 mod writing;
 
 pub use error::{TransactionError, TxError};
+pub(crate) use lent_records::visit_records;
 pub use options::{Transacted, TransactionOptions};
 pub use read_table::ReadTable;
 pub(crate) use reading::{Next, Passes, Reading, Span};

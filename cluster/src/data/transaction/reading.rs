@@ -15,6 +15,7 @@ use tabularaft_store::{
     IndexBounds, RowRef, StoredRecord, TableRange, TableView, bag_storage_key, key_of_storage_key,
 };
 
+use super::lent_records::visit_records;
 use super::reads::Range;
 use super::state::TxState;
 use super::writes::Own;
@@ -180,6 +181,12 @@ impl<'t> Reading<'t> {
         span: &Span,
         visit: &mut dyn FnMut(&[u8], &[u8]) -> Next,
     ) -> Result<(), ReadError> {
+        if self.copy.is_read_from_disk() && !span.reverse {
+            return visit_records(self.copy, visit, |each| {
+                self.copy.visit_rows(span.bounds.as_bytes(), each)
+            });
+        }
+
         for stored in &mut self.copy.in_key_order(span.bounds.as_bytes(), span.reverse, None) {
             let stored = stored?;
             if visit(stored.key(), &self.copy.record_of(stored.row())?)?.is_break() {

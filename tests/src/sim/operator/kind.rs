@@ -155,6 +155,8 @@ fn of_layouts(request: &LayoutRequest) -> Result<TableKind, &'static str> {
         | Ask::Losses(..)
         | Ask::Versions(_)
         | Ask::Scan(..)
+        | Ask::Count(..)
+        | Ask::Slice(..)
         | Ask::Explain(..) => return Err(READS),
     })
 }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
-use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::{
     Comparison, FieldFilter, PAGE_RECORDS_MAX, ReadMode, Relation, ScanRequest, TableRef,
 };
+use tabularaft::admin::{AdminClient, AdminError};
 use tabularaft::schema::IndexOn;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -162,10 +162,42 @@ pub(super) async fn command_line(admin: &AdminClient, table: &str, request: &Req
         after,
         read: ReadMode::Local,
     };
+    if matches!(request.read, Read::Count) {
+        return Ok((outcomes, Answer::Count(count(admin, scan, &comparisons).await?)));
+    }
+
     let page = admin.scan_where(&scan, &comparisons).await?;
     let records = page.records.iter().map(|record| first_layout.to_json(record).unwrap());
     let next = page.next.map(|cursor| Next::CommandLine(cursor, Arc::clone(first_layout)));
     Ok((outcomes, answer(request, records, next)))
+}
+
+/// Counts a few records at a time: by the parts of a count, or in reverse by the slices of a deletion.
+async fn count(
+    admin: &AdminClient,
+    scan: ScanRequest,
+    comparisons: &[Comparison],
+) -> Result<u64, AdminError> {
+    let mut scan = ScanRequest { limit: 3, ..scan };
+    let mut count = 0;
+    loop {
+        if scan.reverse {
+            let slice = admin.slice_where(&scan, comparisons).await?.unwrap();
+            if slice.is_interrupted {
+                (count, scan.after) = (0, None);
+                continue;
+            }
+            count += slice.records.len() as u64;
+            scan.after = slice.next;
+        } else {
+            let part = admin.count_where(&scan, comparisons).await?.unwrap();
+            count += part.records;
+            scan.after = part.next;
+        }
+        if scan.after.is_none() {
+            return Ok(count);
+        }
+    }
 }
 
 fn conditions(query: &Query) -> (Vec<FieldFilter>, Vec<Comparison>) {

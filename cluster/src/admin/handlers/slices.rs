@@ -1,0 +1,133 @@
+//! The records of a scan in slices that each come from the newest view, for a caller that deletes what it finds.
+//!
+//! A held view would keep each deleted record, in memory or in the checkpoint, until the scan ends.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::budget::{Part, Share};
+use tabularaft_engine::error::ReadError;
+use tabularaft_schema::TableKind;
+use tabularaft_store::{IndexBounds, TableView};
+
+use super::records::{copy, wait};
+use super::response::replica;
+use super::scans::{bounds, take_room_for_page};
+use crate::admin::protocol::error::reshaped;
+use crate::admin::protocol::{
+    AdminReply, AdminResult, Comparison, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, ScanRequest, Slice,
+};
+use crate::admin::{AdminError, RecordFilter};
+use crate::data::paging::{PageLimits, Pager, Resume, read_in_own_order};
+use crate::data::query::Prepared;
+use crate::data::transaction::Reading;
+use crate::node::shared::NodeShared;
+
+/// Where a slice has ended. The first slice chooses the order, and the scan keeps that order whatever the planner would
+/// choose later.
+#[derive(Serialize, Deserialize)]
+enum SliceCursor {
+    /// After a storage key, in the order that has this mark.
+    OwnOrder { order_mark: u64, key: Vec<u8> },
+    /// After a place of the pager, which follows keys and indexes, and the moving records of a bag.
+    KeyOrder { place: Vec<u8> },
+}
+
+type Found = Result<(Vec<Bytes>, Option<SliceCursor>), ReadError>;
+
+pub(super) async fn slice(
+    node: &Arc<NodeShared>,
+    scan: ScanRequest,
+    comparisons: Vec<Comparison>,
+    share: &mut Share,
+) -> AdminResult {
+    let replica = replica(node)?;
+    // Before each slice, because the node may have restarted with an older state.
+    wait(node, &replica, scan.read).await?;
+    take_room_for_page(node, &replica.store, &scan, share).await?;
+
+    let slice = node.transport.budget.work(Part::Pages, move || {
+        let view = replica.store.view();
+        read(copy(&view, &scan.table)?, &scan, &comparisons)
+    });
+    slice.await.map_err(AdminError::internal)?.map(AdminReply::Slice)
+}
+
+fn read(copy: &TableView, scan: &ScanRequest, comparisons: &[Comparison]) -> Result<Slice, AdminError> {
+    let after = scan.after.as_ref().map(|cursor| postcard::from_bytes(&cursor.0)).transpose();
+    let after = after.map_err(|_| AdminError::invalid("the cursor was not issued for a slice"))?;
+    let reader = SliceReader {
+        copy,
+        filter: RecordFilter::new(copy.def(), copy.layout(), &scan.filters, comparisons)?,
+        keys: bounds(scan),
+        records_max: scan.limit.min(PAGE_RECORDS_MAX) as usize,
+    };
+
+    let found = match after {
+        Some(SliceCursor::OwnOrder { order_mark, .. }) if order_mark != order_mark_of(copy) => {
+            return Ok(Slice { records: Vec::new(), next: None, is_interrupted: true });
+        }
+        Some(SliceCursor::OwnOrder { key, .. }) => reader.in_own_order(Some(&key)),
+        Some(SliceCursor::KeyOrder { place }) => reader.in_key_order(&reader.path(), Some(&place)),
+        None => match reader.path() {
+            path if path.is_scan() && copy.def().kind != TableKind::Bag => reader.in_own_order(None),
+            path => reader.in_key_order(&path, None),
+        },
+    };
+    let (records, next) = found.map_err(|error| match error {
+        ReadError::Cursor => AdminError::not_ready(reshaped(&scan.table.name)),
+        other => AdminError::internal(other),
+    })?;
+
+    let next = next.map(|next| postcard::to_stdvec(&next)).transpose().map_err(AdminError::internal)?;
+    Ok(Slice { records, next: next.map(|bytes| Cursor(bytes.into())), is_interrupted: false })
+}
+
+/// Tells the orders of copies apart. The seed itself stays in the node, since it would let a client choose colliding keys.
+fn order_mark_of(copy: &TableView) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    copy.order_seed().hash(&mut hasher);
+    hasher.finish()
+}
+
+struct SliceReader<'c> {
+    copy: &'c TableView,
+    filter: RecordFilter,
+    keys: IndexBounds,
+    records_max: usize,
+}
+
+impl SliceReader<'_> {
+    fn path(&self) -> Prepared {
+        self.filter.plan(self.copy, self.keys.clone(), false)
+    }
+
+    fn in_own_order(&self, after: Option<&[u8]>) -> Found {
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        let last_key = read_in_own_order(self.copy, &self.keys, after, &mut |record| {
+            if !self.filter.passes(self.copy.def(), record) {
+                return ControlFlow::Continue(());
+            }
+            bytes += record.len();
+            records.push(Bytes::copy_from_slice(record));
+
+            let is_full = records.len() >= self.records_max || bytes >= PAGE_BYTES_MAX;
+            if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        Ok((records, last_key.map(|key| SliceCursor::OwnOrder { order_mark: order_mark_of(self.copy), key })))
+    }
+
+    fn in_key_order(&self, path: &Prepared, after: Option<&[u8]>) -> Found {
+        let resume = after.map(|after| Resume::parse(self.copy, None, after, false)).transpose()?;
+        let limits = PageLimits::of_request(self.records_max, PAGE_BYTES_MAX);
+        let mut pager = Pager::new(Reading::of(self.copy), limits, false, resume);
+        path.fill(&mut pager, &|_, record| Ok(self.filter.passes(self.copy.def(), record)))?;
+
+        let page = pager.finish();
+        let records = page.records.into_iter().map(|(_, found)| found.record.into()).collect();
+        Ok((records, page.next.map(|place| SliceCursor::KeyOrder { place })))
+    }
+}
