@@ -1,5 +1,6 @@
 //! One field of a record, read where the field lies.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use crate::error::RecordError;
@@ -40,7 +41,25 @@ impl<'r> FieldValue<'r> {
             }?;
         }
 
-        let required = match &field.field_type {
+        Self::decode(&mut reader, &field.field_type)
+    }
+
+    /// Reads all fields.
+    ///
+    /// # Errors
+    /// [`RecordError`] if the bytes are no record of this shape. The error names no field.
+    pub fn read_all(shape: &RecordShape, record: &'r [u8]) -> Result<Vec<Self>, RecordError> {
+        let mut reader = Reader::new(record);
+        let mut values = Vec::with_capacity(shape.fields.len());
+        for field in &shape.fields {
+            values.push(Self::decode(&mut reader, &field.field_type)?);
+        }
+        reader.finish().map(|()| values)
+    }
+
+    #[inline]
+    fn decode(reader: &mut Reader<'r>, field_type: &FieldType) -> Result<Self, RecordError> {
+        let required = match field_type {
             FieldType::Optional(inner) if reader.is_some()? => inner,
             FieldType::Optional(_) => return Ok(Self::Owned(Value::Null)),
             required => required,
@@ -48,7 +67,7 @@ impl<'r> FieldValue<'r> {
         match required {
             FieldType::String => reader.string().map(Self::Text),
             FieldType::Bytes => reader.bytes().map(Self::Bytes),
-            _ => value_codec::decode(&mut reader, required).map(Self::Owned),
+            _ => value_codec::decode(reader, required).map(Self::Owned),
         }
     }
 
@@ -74,6 +93,16 @@ impl<'r> FieldValue<'r> {
             Self::Text(text) => Some(text),
             Self::Owned(Value::String(text)) => Some(text),
             _ => None,
+        }
+    }
+
+    /// The same as a [`Value`], for which text and bytes are copied.
+    #[must_use]
+    pub fn to_value(&self) -> Cow<'_, Value> {
+        match self {
+            Self::Text(text) => Cow::Owned((*text).into()),
+            Self::Bytes(bytes) => Cow::Owned(bytes.to_vec().into()),
+            Self::Owned(value) => Cow::Borrowed(value),
         }
     }
 
@@ -118,6 +147,11 @@ mod tests {
                 prop_assert_eq!(FieldValue::read(&shape, short, place).ok().map(FieldValue::into_value), decoded);
             }
             prop_assert!(FieldValue::read(&shape, &record, values.len()).is_err());
+
+            let all = FieldValue::read_all(&shape, &record).unwrap();
+            prop_assert_eq!(Vec::from_iter(all.iter().map(|field| field.to_value().into_owned())), values);
+            prop_assert!(FieldValue::read_all(&shape, short).is_err());
+            prop_assert!(FieldValue::read_all(&shape, &[&record[..], &[0]].concat()).is_err());
         }
     }
 }

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft::admin::protocol::{Cursor, PAGE_RECORDS_MAX, ReadMode, ScanRequest, TableRef};
+use tabularaft::admin::protocol::{Cursor, PAGE_RECORDS_MAX, ReadMode, ScanRequest, Slice, TableRef};
 use tabularaft::admin::{AdminClient, AdminError, ScanPlan, TableInfo};
 use tabularaft::remote::raw::{Row, Rows, Selection, Shape, UntypedTable, Writes};
 use tabularaft::store::IndexBounds;
@@ -21,6 +21,36 @@ impl NodeRecords<'_> {
     /// How the node would find the records.
     pub(crate) async fn explain(&self, selection: &Selection) -> Result<ScanPlan, AdminError> {
         self.client.explain_where(&self.request(selection), &selection.conditions.1).await
+    }
+
+    /// The next records in no particular order, from the node's newest view; `None` if the node's release has no slices.
+    pub(crate) async fn slice(
+        &self,
+        selection: &Selection,
+        after: Option<Cursor>,
+    ) -> Result<Option<Slice>, AdminError> {
+        self.client
+            .slice_where(&ScanRequest { after, ..self.request(selection) }, &selection.conditions.1)
+            .await
+    }
+
+    /// The number of the next records, and the cursor after them. A node of release 0.1.5 sends the records themselves.
+    async fn count_next(
+        &self,
+        selection: &Selection,
+        after: Option<Vec<u8>>,
+    ) -> Result<(u64, Option<Vec<u8>>), AdminError> {
+        let request = ScanRequest {
+            limit: u32::try_from(selection.limit).unwrap_or(u32::MAX),
+            after: after.clone().map(|bytes| Cursor(bytes.into())),
+            ..self.request(selection)
+        };
+        if let Some(part) = self.client.count_where(&request, &selection.conditions.1).await? {
+            return Ok((part.records, part.next.map(|cursor| cursor.0.to_vec())));
+        }
+
+        let page = self.page(selection.clone(), after).await?;
+        Ok((page.rows.len() as u64, page.next))
     }
 
     fn reference(&self) -> TableRef {
@@ -89,17 +119,16 @@ impl UntypedTable<AdminError, AdminError> for NodeRecords<'_> {
         })
     }
 
-    /// The protocol has no request that counts, so the records travel.
     fn count(&self, mut selection: Selection) -> BoxFuture<'_, Result<u64, AdminError>> {
         Box::pin(async move {
             let mut found = 0;
             let mut after = None;
             while selection.limit > 0 {
-                let page = self.page(selection.clone(), after).await?;
-                let records = page.rows.len().min(selection.limit);
-                found += records as u64;
-                selection.limit -= records;
-                after = page.next;
+                let (records, next) = self.count_next(&selection, after).await?;
+                let records = records.min(selection.limit as u64);
+                found += records;
+                selection.limit -= records as usize;
+                after = next;
                 if after.is_none() {
                     break;
                 }

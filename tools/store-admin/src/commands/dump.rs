@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::backup::warn_of_other_shards;
-use super::scan::Pages;
+use super::pages::Pages;
 use super::with_progress;
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
@@ -64,7 +64,7 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
 /// Writes all records in key order, so that dumps of equal copies are equal byte by byte.
 async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome {
     let file = OutputFile::open(&args.file, args.overwrite)?;
-    let table = OpenTable::open(global, name).await?;
+    let table = Arc::new(OpenTable::open(global, name).await?);
     // Scripts rely on JSON lines in a file of any name.
     let format = args.format.unwrap_or(Format::Ndjson);
     if args.format.is_none() && args.file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv")) {

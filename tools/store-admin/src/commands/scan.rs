@@ -1,26 +1,25 @@
-//! `scan`, and the reading of pages that `dump` and `delete` use too.
+//! `scan`, and the selection of records that `delete` uses too.
 
 use std::ops::Bound;
 use std::path::Path;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use tabularaft::admin::ScanPlan;
-use tabularaft::admin::protocol::ReadMode;
 use tabularaft::remote::raw::Selection;
 use tabularaft::store::IndexBounds;
 
+use super::pages::Pages;
 use super::sorted_records::SortedRecords;
 use crate::args::{GlobalArgs, KeyRange, ScanArgs, WhereArg};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::output_file::OutputFile;
 use crate::files::records::{Format, RecordWriter};
 use crate::output;
-use crate::session::{OpenTable, Records};
+use crate::session::OpenTable;
 
 /// Prints the selected records, their number, or the plan.
 pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
-    let table = OpenTable::open(global, &args.table).await?;
+    let table = Arc::new(OpenTable::open(global, &args.table).await?);
     let mut selection = selection_of(&table, &args.range, &args.filters)?;
     selection.reverse = args.reverse;
     let limit = args.limit.and_then(|limit| limit.try_into().ok()).unwrap_or(usize::MAX);
@@ -49,12 +48,7 @@ pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
 }
 
 /// Returns how many records the pages had.
-async fn print(
-    table: &OpenTable,
-    pages: Pages<'_>,
-    mut sorted: SortedRecords,
-    args: &ScanArgs,
-) -> Outcome<u64> {
+async fn print(table: &OpenTable, pages: Pages, mut sorted: SortedRecords, args: &ScanArgs) -> Outcome<u64> {
     let format = args.format.unwrap_or(if args.output.json { Format::Json } else { Format::Ndjson });
     let stdout = OutputFile::open(Path::new("-"), false)?;
     let mut writer = RecordWriter::new(stdout, format, Arc::clone(&table.layout), &args.fields, args.writing)
@@ -143,45 +137,4 @@ fn bounds_of(table: &OpenTable, range: &KeyRange) -> Outcome<IndexBounds> {
         bounds = bounds.and(IndexBounds::prefix(&table.key_prefix(prefix)?));
     }
     Ok(bounds)
-}
-
-/// The pages of a scan.
-pub(super) struct Pages<'t> {
-    records: Records<'t>,
-    /// Its limit is the number of records that are still wanted.
-    selection: Selection,
-    after: Option<Vec<u8>>,
-}
-
-impl<'t> Pages<'t> {
-    pub(super) fn new(table: &'t OpenTable, read: ReadMode, selection: Selection) -> Self {
-        Self { records: table.records(read), selection, after: None }
-    }
-
-    /// All records between the bounds.
-    pub(super) fn between(table: &'t OpenTable, read: ReadMode, keys: IndexBounds) -> Self {
-        Self::new(table, read, Selection::of_keys(table.shape(), keys))
-    }
-
-    /// Hands on the records of each page. Releases the node's cursor also if `take` fails, as it does at a closed pipe.
-    pub(super) async fn for_each(mut self, mut take: impl AsyncFnMut(Vec<Bytes>) -> Outcome) -> Outcome {
-        let mut taken = Ok(());
-        while taken.is_ok() && self.selection.limit > 0 {
-            taken = take(self.next().await?).await;
-        }
-
-        if let Some(cursor) = self.after {
-            self.records.release(cursor).await;
-        }
-        taken
-    }
-
-    async fn next(&mut self) -> Outcome<Vec<Bytes>> {
-        let page = self.records.page(self.selection.clone(), self.after.take()).await?;
-        let records: Vec<_> =
-            page.rows.into_iter().take(self.selection.limit).map(|row| row.record).collect();
-        self.selection.limit = if page.next.is_some() { self.selection.limit - records.len() } else { 0 };
-        self.after = page.next;
-        Ok(records)
-    }
 }

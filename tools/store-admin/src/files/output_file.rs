@@ -11,6 +11,9 @@ use crate::failure::{Context, Failure, Outcome};
 use crate::output::escaped;
 use crate::system;
 
+/// A dump writes a file in pieces of this size.
+const FILE_BUFFER_BYTES: usize = 256 << 10;
+
 /// The destination of a command's lines.
 pub(crate) enum OutputFile {
     Stdout(BufWriter<io::Stdout>),
@@ -56,7 +59,8 @@ impl OutputFile {
         let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
         // Only its owner may read it; the permissions stay when it gets its name.
         let file = tempfile::Builder::new().suffix(".part").tempfile_in(dir);
-        let out = BufWriter::new(file.map_err(|error| cause(&error)).context(cannot_write(path))?);
+        let file = file.map_err(|error| cause(&error)).context(cannot_write(path))?;
+        let out = BufWriter::with_capacity(FILE_BUFFER_BYTES, file);
         Ok(Self::File { out, path: path.into(), overwrite })
     }
 

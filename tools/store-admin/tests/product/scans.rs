@@ -93,6 +93,7 @@ fn scans_that_end_at_their_limit_leave_no_view_open() {
     let node = node_with(&TABLES, &records(9));
     for scan in 0..70 * TABLES.len() {
         assert_eq!(found(&node, &format!("scan t{} --where b>0 --limit 1", scan % TABLES.len())).len(), 1);
+        assert_eq!(node.done(&format!("scan t{} --where b>0 --limit 1 --count", scan % TABLES.len())), "1\n");
     }
 }
 
@@ -164,4 +165,25 @@ fn a_deletion_refuses_a_slip_that_would_match_every_record() {
         node.done(&["delete", "user", "--yes", "--where", "role!=war and peace"]),
         "deleted 2 records\n"
     );
+}
+
+#[test]
+fn counts_dumps_and_deletions_continue_over_pages_and_slices() {
+    let all = records(23_000);
+    let node = node_with(&TABLES, &all);
+    let kept: Vec<_> = all.iter().filter(|record| record["plain"] == 0).cloned().collect();
+
+    for table in 0..TABLES.len() {
+        let dumped = found(&node, &format!("dump t{table} -"));
+        assert!(dumped == all, "t{table}");
+        let reversed = found(&node, &format!("scan t{table} --reverse --where plain>0"));
+        assert!(reversed.iter().eq(all.iter().rev().filter(|record| record["plain"] != 0)), "t{table}");
+
+        let matching = all.len() - kept.len();
+        assert_eq!(node.done(&format!("scan t{table} --count --where plain>0")), format!("{matching}\n"));
+        assert_eq!(node.done(&format!("scan t{table} --count --where plain>0 --limit 7")), "7\n");
+        let deleted = node.done(&format!("delete t{table} --where plain>0 --yes"));
+        assert_eq!(deleted.replace(',', ""), format!("deleted {matching} records\n"));
+        assert!(found(&node, &format!("scan t{table}")) == kept, "t{table}");
+    }
 }

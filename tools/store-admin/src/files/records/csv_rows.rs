@@ -1,32 +1,48 @@
 //! The rows of CSV that `dump` and `scan` write.
 
+use std::borrow::Cow;
+use std::fmt::Write as _;
+
 use tabularaft::schema::__private::LogicalType;
 use tabularaft::schema::{RecordError, Value};
 
-use super::csv_cells::{TEXT_MARK, is_number, needs_mark, quoted};
+use super::column_value::ColumnValue;
+use super::csv_cells::{TEXT_MARK, is_number, needs_mark};
 use super::missing_words::known_word;
 use crate::output;
 
 /// A cell before it gets its mark and its quotes.
-pub(super) struct WrittenCell {
-    /// `None` for a missing value.
-    text: Option<String>,
-    needs_mark: bool,
+pub(super) enum WrittenCell<'r> {
+    Missing,
+    Text { text: Cow<'r, str>, needs_mark: bool },
+    Unsigned(u64),
+    Signed(i64),
 }
 
-impl WrittenCell {
-    pub(super) fn of_name(name: &str) -> Self {
-        Self { text: Some(name.to_owned()), needs_mark: needs_mark(name) }
+impl<'r> WrittenCell<'r> {
+    pub(super) fn of_name(name: &'r str) -> Self {
+        Self::Text { text: name.into(), needs_mark: needs_mark(name) }
     }
 
     /// A missing value is an empty cell. So is empty text, unless the field is optional.
-    pub(super) fn of_value(of: &LogicalType, value: &Value) -> Result<Self, RecordError> {
-        if value.is_null() {
-            return Ok(Self { text: None, needs_mark: false });
-        }
-        let text = of.required().to_text(value)?;
+    pub(super) fn of_value(of: &LogicalType, value: ColumnValue<'r>) -> Result<Self, RecordError> {
+        let text: Cow<'r, str> = match value {
+            ColumnValue::Unsigned(number) => return Ok(Self::Unsigned(number)),
+            ColumnValue::Signed(number) => return Ok(Self::Signed(number)),
+            ColumnValue::Other(Value::Null) => return Ok(Self::Missing),
+            ColumnValue::Text(text) => text.into(),
+            ColumnValue::Other(value) => of.required().to_text(&value)?.into(),
+        };
         let is_safe = is_number(of) || (text.is_empty() && of.required() == of);
-        Ok(Self { needs_mark: !is_safe && needs_mark(&text), text: Some(text) })
+        Ok(Self::Text { needs_mark: !is_safe && needs_mark(&text), text })
+    }
+
+    fn is_blank(&self) -> bool {
+        match self {
+            Self::Missing => true,
+            Self::Text { text, needs_mark } => text.is_empty() && !needs_mark,
+            Self::Unsigned(_) | Self::Signed(_) => false,
+        }
     }
 }
 
@@ -40,15 +56,27 @@ impl CsvRows {
         Self { is_plain, marked_cells: 0 }
     }
 
-    /// One row, separated by commas.
-    pub(super) fn row(&mut self, mut cells: Vec<WrittenCell>) -> String {
+    /// Appends one row, separated by commas.
+    pub(super) fn append_row(&mut self, mut cells: Vec<WrittenCell<'_>>, line: &mut String) {
         // A blank row would be skipped by a load, so one of its texts gets a mark.
-        if cells.iter().all(|cell| !cell.needs_mark && cell.text.as_ref().is_none_or(String::is_empty))
-            && let Some(cell) = cells.iter_mut().find(|cell| cell.text.is_some())
+        if cells.iter().all(WrittenCell::is_blank)
+            && let Some(WrittenCell::Text { needs_mark, .. }) =
+                cells.iter_mut().find(|cell| matches!(cell, WrittenCell::Text { .. }))
         {
-            cell.needs_mark = true;
+            *needs_mark = true;
         }
-        cells.into_iter().map(|cell| self.cell(cell)).collect::<Vec<_>>().join(",")
+
+        for (place, cell) in cells.iter().enumerate() {
+            if place > 0 {
+                line.push(',');
+            }
+            match cell {
+                WrittenCell::Missing => {}
+                WrittenCell::Text { text, needs_mark } => self.append_text(text, *needs_mark, line),
+                WrittenCell::Unsigned(number) => write!(line, "{number}").expect("a string takes any text"),
+                WrittenCell::Signed(number) => write!(line, "{number}").expect("a string takes any text"),
+            }
+        }
     }
 
     /// Says how many cells differ from their values.
@@ -64,14 +92,24 @@ impl CsvRows {
     }
 
     /// Cells with the separators of other regions are quoted too. In plain text, only quotes tell text from a missing value.
-    fn cell(&mut self, cell: WrittenCell) -> String {
-        let Some(mut text) = cell.text else { return String::new() };
-        if cell.needs_mark && !self.is_plain {
-            text.insert(0, TEXT_MARK);
-            self.marked_cells += 1;
-        }
+    fn append_text(&mut self, text: &str, needs_mark: bool, line: &mut String) {
+        let has_mark = needs_mark && !self.is_plain;
+        self.marked_cells += u64::from(has_mark);
 
-        let looks_missing = self.is_plain && (text.is_empty() || known_word(&text).is_some());
-        if looks_missing || text.contains([',', ';', '\t', '"', '\r', '\n']) { quoted(&text) } else { text }
+        let looks_missing = self.is_plain && (text.is_empty() || known_word(text).is_some());
+        // Without an early end, the loop compares many bytes at once.
+        let has_separator = text
+            .bytes()
+            .fold(false, |has, byte| has | matches!(byte, b',' | b';' | b'\t' | b'"' | b'\r' | b'\n'));
+        let is_quoted = looks_missing || has_separator;
+
+        line.extend(is_quoted.then_some('"'));
+        line.extend(has_mark.then_some(TEXT_MARK));
+        if is_quoted {
+            line.push_str(&text.replace('"', "\"\""));
+            line.push('"');
+        } else {
+            line.push_str(text);
+        }
     }
 }

@@ -4,6 +4,7 @@ mod batches;
 mod cell;
 mod cell_values;
 mod column_names;
+mod column_value;
 mod csv_cells;
 mod csv_numbers;
 mod csv_reader;
@@ -28,6 +29,8 @@ mod source;
 #[cfg(test)]
 mod tests;
 mod writer;
+#[cfg(test)]
+mod writer_tests;
 
 pub(crate) use batches::{BadLine, Batch, Batches};
 pub(crate) use format::Format;

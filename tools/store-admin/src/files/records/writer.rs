@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use serde_json::Map;
-use tabularaft::schema::__private::FieldPath;
-use tabularaft::schema::{Layout, RecordError, Value};
+use tabularaft::schema::__private::{FieldPath, FieldValue};
+use tabularaft::schema::{Layout, RecordError, RecordShape};
 
+use super::column_value::ColumnValue;
 use super::csv_rows::{CsvRows, WrittenCell};
 use super::format::{BYTE_ORDER_MARK, Format};
 use crate::failure::Outcome;
@@ -15,7 +15,12 @@ pub(crate) struct RecordWriter {
     out: OutputFile,
     format: Format,
     layout: Arc<Layout>,
+    shape: RecordShape,
     columns: Vec<FieldPath>,
+    /// The name of each column in JSON, with its colon.
+    member_heads: Vec<String>,
+    /// The memory of a line that has been written, for the next line.
+    spare_line: String,
     /// The last item of a JSON array, which gets a comma if another one follows.
     held: Option<String>,
     has_begun: bool,
@@ -45,12 +50,27 @@ impl RecordWriter {
     ) -> Result<Self, String> {
         let all: Vec<String> = layout.fields().iter().map(|field| field.name.clone()).collect();
         let paths = if paths.is_empty() { &all } else { paths };
-        let columns = paths.iter().map(|path| layout.path(path)).collect::<Result<_, _>>()?;
+
+        let mut columns: Vec<FieldPath> = Vec::new();
+        for path in paths {
+            let column = layout.path(path)?;
+            // An object has each name once.
+            if format == Format::Csv || columns.iter().all(|other| other.name() != column.name()) {
+                columns.push(column);
+            }
+        }
+
         Ok(Self {
             out,
             format,
+            shape: layout.shape(1),
             layout,
+            member_heads: columns
+                .iter()
+                .map(|column| format!("{}:", serde_json::json!(column.name())))
+                .collect(),
             columns,
+            spare_line: String::new(),
             held: None,
             has_begun: false,
             is_for_spreadsheets: !options.plain_text,
@@ -60,39 +80,57 @@ impl RecordWriter {
 
     /// The text of a record, for [`push`](Self::push).
     pub(crate) fn text(&mut self, record: &[u8]) -> Result<String, RecordError> {
-        let values = self.layout.values(record)?;
-        let (mut cells, mut object) = (Vec::new(), Map::new());
-        for column in &self.columns {
-            let written =
-                column.value(values.get(column.first_field()).unwrap_or(&Value::Null)).and_then(|value| {
-                    match self.format {
-                        Format::Csv => {
-                            WrittenCell::of_value(column.of(), &value).map(|cell| cells.push(cell))
-                        }
-                        _ => column
-                            .of()
-                            .to_json(&value)
-                            .map(|json| drop(object.insert(column.name().to_owned(), json))),
-                    }
-                });
-            written.map_err(|error| error.within(column.name()))?;
-        }
-        if self.format != Format::Csv {
-            return Ok(serde_json::Value::Object(object).to_string());
-        }
-        Ok(self.rows.row(cells))
+        // The layout also reads the unordered maps of older releases, and names the field that is wrong.
+        let by_layout = |_| {
+            Ok::<_, RecordError>(self.layout.values(record)?.into_iter().map(FieldValue::Owned).collect())
+        };
+        let fields = FieldValue::read_all(&self.shape, record).or_else(by_layout)?;
+
+        let mut line = std::mem::take(&mut self.spare_line);
+        line.clear();
+        if self.format == Format::Csv { self.csv_row(&fields, line) } else { self.json_object(&fields, line) }
     }
 
-    pub(crate) fn push(&mut self, text: String) -> Outcome {
+    fn csv_row(&mut self, fields: &[FieldValue<'_>], mut line: String) -> Result<String, RecordError> {
+        let mut cells = Vec::with_capacity(self.columns.len());
+        for column in &self.columns {
+            let cell =
+                ColumnValue::of(column, fields).and_then(|value| WrittenCell::of_value(column.of(), value));
+            cells.push(cell.map_err(|error| error.within(column.name()))?);
+        }
+
+        self.rows.append_row(cells, &mut line);
+        Ok(line)
+    }
+
+    fn json_object(&self, fields: &[FieldValue<'_>], line: String) -> Result<String, RecordError> {
+        let mut line = line.into_bytes();
+        line.push(b'{');
+        for (place, (column, head)) in self.columns.iter().zip(&self.member_heads).enumerate() {
+            line.extend((place > 0).then_some(b','));
+            line.extend_from_slice(head.as_bytes());
+            let written =
+                ColumnValue::of(column, fields).and_then(|value| value.append_json(column.of(), &mut line));
+            written.map_err(|error| error.within(column.name()))?;
+        }
+
+        line.push(b'}');
+        Ok(String::from_utf8(line).expect("JSON is UTF-8"))
+    }
+
+    pub(crate) fn push(&mut self, mut text: String) -> Outcome {
         self.begin()?;
         match self.format {
-            Format::Ndjson => self.out.write_line(&text),
-            Format::Csv => self.write_row(&text),
-            Format::Json => match self.held.replace(text) {
-                Some(before) => self.out.write_line(&format!("{before},")),
-                None => self.out.write_line("["),
-            },
+            Format::Ndjson => {}
+            Format::Csv => text.push('\r'),
+            Format::Json => {
+                text = self.held.replace(text).map_or_else(|| "[".to_owned(), |before| before + ",")
+            }
         }
+
+        self.out.write_line(&text)?;
+        self.spare_line = text;
+        Ok(())
     }
 
     /// Returns the warning that the user should get about the output.
@@ -112,13 +150,9 @@ impl RecordWriter {
             return Ok(());
         }
         let has_mark = self.is_for_spreadsheets && matches!(self.out, OutputFile::File { .. });
-        let mark = if has_mark { BYTE_ORDER_MARK } else { "" };
-        let names =
-            self.rows.row(self.columns.iter().map(|column| WrittenCell::of_name(column.name())).collect());
-        self.write_row(&format!("{mark}{names}"))
-    }
-
-    fn write_row(&mut self, row: &str) -> Outcome {
-        self.out.write_line(&format!("{row}\r"))
+        let mut line = if has_mark { BYTE_ORDER_MARK } else { "" }.to_owned();
+        let names = self.columns.iter().map(|column| WrittenCell::of_name(column.name()));
+        self.rows.append_row(names.collect(), &mut line);
+        self.out.write_line(&(line + "\r"))
     }
 }

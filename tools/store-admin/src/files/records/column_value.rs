@@ -1,0 +1,40 @@
+//! The value of a column in a record. Plain text and integers are written as they lie in the record.
+
+use tabularaft::schema::__private::{FieldPath, FieldValue, LogicalType};
+use tabularaft::schema::{RecordError, Value};
+
+pub(super) enum ColumnValue<'r> {
+    Text(&'r str),
+    Unsigned(u64),
+    Signed(i64),
+    /// A stored value, of which only the column's type knows the readable form.
+    Other(Value),
+}
+
+impl<'r> ColumnValue<'r> {
+    /// `fields` are all fields of the record.
+    pub(super) fn of(column: &FieldPath, fields: &[FieldValue<'r>]) -> Result<Self, RecordError> {
+        let Some(field) = fields.get(column.first_field()) else { return Ok(Self::Other(Value::Null)) };
+        let whole_type = column.is_whole_field().then(|| column.of().required());
+
+        Ok(match (whole_type, field) {
+            (Some(LogicalType::String), FieldValue::Text(text)) => Self::Text(text),
+            (Some(LogicalType::Integer(_)), FieldValue::Owned(Value::U64(number))) => Self::Unsigned(*number),
+            (Some(LogicalType::Integer(_)), FieldValue::Owned(Value::I64(number))) => Self::Signed(*number),
+            (Some(_), _) => Self::Other(field.to_value().into_owned()),
+            (None, _) => Self::Other(column.value(&field.to_value())?.into_owned()),
+        })
+    }
+
+    /// Appends the value in JSON.
+    pub(super) fn append_json(&self, of: &LogicalType, line: &mut Vec<u8>) -> Result<(), RecordError> {
+        let written = match self {
+            Self::Text(text) => serde_json::to_writer(line, text),
+            Self::Unsigned(number) => serde_json::to_writer(line, number),
+            Self::Signed(number) => serde_json::to_writer(line, number),
+            Self::Other(value) => serde_json::to_writer(line, &of.to_json(value)?),
+        };
+        written.expect("a vector takes any JSON");
+        Ok(())
+    }
+}
