@@ -111,3 +111,52 @@ fn lend<'p>(
 
     records.into_iter().take(count).map(read_record).try_for_each(|(key, row)| each(key, row))
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::table::bounds::ALL_KEYS;
+
+    fn read(places: &SortedPlaces, set: &HashedMap) -> Option<Vec<(Vec<u8>, u64)>> {
+        let mut found = Vec::new();
+        places.visit(set, ALL_KEYS, false, &mut |key, row| {
+            found.push((key.to_vec(), row.version()));
+            ControlFlow::Continue(())
+        })?;
+        Some(found)
+    }
+
+    proptest! {
+        #[test]
+        fn places_serve_their_own_version_and_give_no_wrong_record_of_another(
+            writes in prop::collection::vec((prop::collection::vec(0..3_u8, 0..11), any::<bool>(), 0..3_usize), 1..60),
+            hash_mask in prop_oneof![Just(u32::MAX), Just(0xC000_0000)],
+        ) {
+            let mut forks = vec![(HashedMap::with_hash_mask(hash_mask), BTreeMap::new()); 3];
+            let mut orders = Vec::new();
+            for (version, (key, puts, fork)) in (0..).zip(writes) {
+                let (set, model) = &mut forks[fork];
+                if puts {
+                    set.insert(&key, RowRef::new(version, None, &[0; 2_000][..key.len() * key.len() * 20]));
+                    model.insert(key, version);
+                } else if let Some((key, _)) = model.pop_first() {
+                    set.remove(&key);
+                }
+
+                let expected = Vec::from_iter(model.clone());
+                let own = SortedPlaces::of(set);
+                prop_assert_eq!(read(&own, set), Some(expected.clone()));
+                prop_assert!(orders.iter().filter_map(|other| read(other, set)).all(|found| found == expected));
+                orders.push(own);
+
+                if version % 8 == 7 {
+                    forks[(fork + 1) % 3] = forks[fork].clone();
+                }
+            }
+        }
+    }
+}

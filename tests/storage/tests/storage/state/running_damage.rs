@@ -4,11 +4,12 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tabularaft_schema::{CopyMode, TableId, TableKind};
-use tabularaft_store::{Batch, Effect, Position, Store, StoreError, StoreOptions};
+use tabularaft_store::{ALL_KEYS, Batch, Effect, Position, Store, StoreError, StoreOptions};
 
 use super::harness::{Log, TERM, def, on_disk, options, table};
 use crate::whole_node::damages::{self, Damage, Numbers};
@@ -100,6 +101,14 @@ impl Subject {
             let row = table.get(key)?.expect("a record is hidden");
             assert!(allowed.contains(&row.value().to_vec()), "a record has another value");
         }
+
+        let mut allowed = self.allowed.iter();
+        table.visit_rows(ALL_KEYS, &mut |key, row| {
+            let (wanted, values) = allowed.next().expect("a visit has a record too many");
+            assert!(key == wanted && values.contains(&row.value().to_vec()), "a visit is wrong");
+            ControlFlow::Continue(())
+        })?;
+        assert!(allowed.next().is_none(), "a visit ends early");
 
         let mut scanned = table.rows();
         for (key, allowed) in &self.allowed {
