@@ -24,7 +24,6 @@ pub struct LoadedTable {
 }
 
 /// The records, and what their generation lacks.
-#[expect(clippy::large_enum_variant, reason = "it is moved once")]
 pub(crate) enum LoadedRecords {
     Memory { records: MemoryTable, changed: DirtyKeys },
     Disk(DiskRecords),

@@ -56,7 +56,6 @@ pub(crate) struct TableState {
 }
 
 /// Where the records are.
-#[expect(clippy::large_enum_variant, reason = "a box would slow reads")]
 pub(crate) enum Body {
     Memory { records: MemoryTable, changed: DirtyKeys },
     Disk(DiskRecords),
