@@ -4,6 +4,9 @@ use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+/// Begins a command that only the page's test needs. Readers do not see the comment.
+const TEST_ONLY: &str = "<!-- test: ";
+
 pub(crate) struct Block {
     /// The text after the three backticks.
     pub(crate) kind: String,
@@ -16,7 +19,7 @@ pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The blocks of the page at this path from the root.
+/// The blocks of the page at this path from the root. A line `<!-- test: COMMAND -->` counts as a block of the kind `sh`.
 pub(crate) fn blocks(page: &str) -> Vec<Block> {
     let mut blocks = Vec::new();
     let mut open: Option<Block> = None;
@@ -33,6 +36,12 @@ pub(crate) fn blocks(page: &str) -> Vec<Block> {
                 blocks.extend(open.take());
             }
             (Some(block), None) => writeln!(block.text, "{line}").unwrap(),
+            (None, None) if line.starts_with(TEST_ONLY) => {
+                let command = line.strip_prefix(TEST_ONLY).and_then(|rest| rest.strip_suffix(" -->"));
+                let command = command.unwrap_or_else(|| panic!("{page}:{number}: the comment has no end"));
+                let text = format!("{command}\n");
+                blocks.push(Block { kind: "sh".to_owned(), text, last_line_above: String::new() });
+            }
             (None, None) => {
                 let hidden = ["    ", "\t", "~~~", "$ ", "<pre"].iter().any(|start| line.starts_with(start));
                 assert!(!hidden, "{page}:{number}: what is run stands between three backticks: {line}");

@@ -6,6 +6,8 @@
 //! | `rs` | the example `web_service`, from which its paragraphs are taken; `under_faults` runs the `main` for production |
 //! | `sh` | this test: all blocks of a page, from top to bottom, in one shell in an empty directory |
 //! | a line of `sh` that begins with `cargo` | `.ci/run`, which has the same line |
+//! | a line of `sh` that ends with `# exits with 1` | this test, which expects the exit code that the line names |
+//! | a line `<!-- test: COMMAND -->` between blocks | this test; for a fault, a wait or a clean-up that no reader should copy |
 //!
 //! Other blocks are settings and diagrams. One thing is changed for the test: `127.0.0.1:71xx` has a free port in place of `71xx`.
 //! The tutorial has a test of its own, which also writes its files and compares its outputs.
@@ -114,13 +116,20 @@ fn is_for_cargo(line: &str) -> bool {
     line.starts_with("cargo ")
 }
 
+/// The shell ends at the first failure, so a command that has to fail becomes a check of its exit code.
+fn script_line(line: &str) -> String {
+    match line.split_once("# exits with ") {
+        Some((command, code)) => format!("code=0; {command} || code=$?; test $code = {code}\n"),
+        None => format!("{line}\n"),
+    }
+}
+
 #[test]
 fn every_shell_block_runs_as_it_is_printed() {
     let pages = pages().into_iter().filter(|(page, _)| page != tutorial::PAGE);
     let sessions = pages.filter_map(|(page, blocks)| {
         let lines = blocks.iter().filter(|block| block.kind == "sh").flat_map(|block| block.text.lines());
-        let script: String =
-            lines.filter(|line| !is_for_cargo(line)).map(|line| format!("{line}\n")).collect();
+        let script: String = lines.filter(|line| !is_for_cargo(line)).map(script_line).collect();
         (!script.trim().is_empty()).then_some((page, script))
     });
     let sessions: Vec<_> = sessions.collect();
