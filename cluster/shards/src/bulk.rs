@@ -9,6 +9,7 @@ use tabularaft::remote::raw::{Classified, Fate};
 use tabularaft::schema::Key;
 use tabularaft::{Record, TransactionError, WriteError};
 
+use crate::example::example;
 use crate::table::ShardedTable;
 
 /// How many records are divided among the shards at once.
@@ -56,6 +57,11 @@ impl From<ShardedBulkError> for tabularaft::Error {
 impl<R: Record> ShardedTable<R> {
     /// Inserts records, and returns their number. The shards write in parallel, and the records of one key are written
     /// in their order.
+    ///
+    #[doc = example!(
+        "let new_lines = (100..200).map(|customer| CartLine { customer, item: 1, amount: 1 });"
+        "assert_eq!(lines.bulk_insert(new_lines).await?, 100);"
+    )]
     ///
     /// # Errors
     /// [`ShardedBulkError`] says which records are written.

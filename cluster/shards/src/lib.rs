@@ -33,6 +33,7 @@ mod compiler_hints;
 mod definitions;
 mod directory;
 mod error;
+mod example;
 mod faults;
 mod home;
 mod home_tasks;

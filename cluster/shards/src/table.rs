@@ -14,6 +14,7 @@ use tabularaft::remote::{RemoteIndex, RemoteQuery, RemoteTable};
 use tabularaft::schema::{FieldUpdate, IndexHandle, Key, KeyFor, KeyPrefix};
 use tabularaft::{Durability, Function, ReadError, Record, RemoteError, Sum, TransactionError, WriteError};
 
+use crate::example::example;
 use crate::partition::Partition;
 use crate::parts::{Parts, Stopped};
 use crate::setback::Setback;
@@ -73,6 +74,8 @@ impl<R: Record> ShardedTable<R> {
     }
 
     /// The same table, whose reads see every write that was acknowledged before them. They need the quorum of their shards.
+    ///
+    #[doc = example!("assert!(lines.linearizable().contains((7, 1)).await?);")]
     #[must_use]
     pub fn linearizable(&self) -> Self {
         self.with(|parts| parts.is_linearizable = true)
@@ -91,6 +94,8 @@ impl<R: Record> ShardedTable<R> {
     }
 
     /// The partition with these first key fields. Fails if they are fewer than those of the partition key.
+    ///
+    #[doc = example!("assert_eq!(lines.partition((7,))?, lines.partition_of((7, 1)));")]
     pub fn partition(&self, fields: impl KeyPrefix<R::Key>) -> Result<Partition, ReadError> {
         let partition = self.parts.partition(&fields.to_prefix()).map(|key| self.partition_at(key));
         partition.ok_or_else(|| {
@@ -117,6 +122,11 @@ impl<R: Record> ShardedTable<R> {
     }
 
     /// The record under the key; of a bag, the first one.
+    ///
+    #[doc = example!(
+        "assert_eq!(lines.get((7, 1)).await?.map(|line| line.amount), Some(2));"
+        "assert_eq!(lines.get((7, 2)).await?, None);"
+    )]
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
@@ -215,6 +225,8 @@ impl<R: Record> ShardedTable<R> {
 
     /// How many records there are. Each shard looks at all its keys for that.
     ///
+    #[doc = example!("assert_eq!(lines.count().await?, 2);")]
+    ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn count(&self) -> Result<u64, ReadError> {
@@ -232,6 +244,11 @@ impl<R: Record> ShardedTable<R> {
     }
 
     /// Begins a query of the records whose first key fields are exactly these.
+    ///
+    #[doc = example!(
+        "let of_customer_7 = lines.under((7,)).records().await?;"
+        "assert_eq!(of_customer_7, [CartLine { customer: 7, item: 1, amount: 2 }]);"
+    )]
     pub fn under(&self, fields: impl KeyPrefix<R::Key>) -> RemoteQuery<R> {
         self.query().under(fields)
     }
@@ -250,6 +267,11 @@ impl<R: Record> ShardedTable<R> {
 /// # Writing
 impl<R: Record> ShardedTable<R> {
     /// As [`RemoteTable::insert`].
+    ///
+    #[doc = example!(
+        "lines.insert(&CartLine { customer: 7, item: 2, amount: 1 }).await?;"
+        "assert!(lines.contains((7, 2)).await?);"
+    )]
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
@@ -307,6 +329,11 @@ impl<R: Record> ShardedTable<R> {
 
     /// As [`RemoteTable::delete`].
     ///
+    #[doc = example!(
+        "assert_eq!(lines.delete((7, 1)).await?, 1);"
+        "assert_eq!(lines.delete((7, 1)).await?, 0);"
+    )]
+    ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.
     #[doc(alias = "remove")]
@@ -339,6 +366,11 @@ impl<R: Record> ShardedTable<R> {
 
     /// Deletes every record, on each shard at another moment. It fails while slots are being moved. If only some
     /// shards were cleared, the error is [`WriteError::Unknown`].
+    ///
+    #[doc = example!(
+        "lines.clear().await?;"
+        "assert_eq!(lines.count().await?, 0);"
+    )]
     ///
     /// # Cancel safety
     /// If the future is dropped, a part may be done; the same call completes it.

@@ -6,6 +6,7 @@ use parking_lot::Mutex;
 use tabularaft::remote::{RemoteTx, RemoteTxTable};
 use tabularaft::{ReadError, Record, TransactionError, TxError};
 
+use crate::example::example;
 use crate::partition::Partition;
 use crate::routing::{Route, Router};
 use crate::table::ShardedTable;
@@ -55,6 +56,17 @@ impl ShardedTx {
 impl<R: Record> ShardedTable<R> {
     /// As [`Client::transaction`](tabularaft::remote::Client::transaction), over one partition of this table and of others. It has the
     /// time limit and the durability of this handle.
+    ///
+    #[doc = example!(
+        "let customer = lines.partition((7,))?;"
+        "let added = lines.transaction(&customer, async |tx| {"
+        "    let lines = tx.open(&lines).await?;"
+        "    let item = lines.count().await? + 1; // Only the lines of customer 7 count."
+        "    lines.insert(&CartLine { customer: 7, item, amount: 1 }).await"
+        "});"
+        "added.await?;"
+        "assert!(lines.contains((7, 2)).await?);"
+    )]
     ///
     /// # Cancel safety
     /// A write whose future is dropped may or may not happen, but never twice.

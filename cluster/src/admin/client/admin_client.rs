@@ -10,6 +10,7 @@ use tabularaft_engine::rpc::member_outcome::RemoveOptions;
 use tabularaft_engine::transport::Secret;
 use tabularaft_schema::NodeName;
 
+use super::example::admin_example;
 use super::link::{Direct, Link};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{
@@ -61,6 +62,12 @@ pub struct AdminClient {
 impl AdminClient {
     /// Connects to the node at `address`, `host:port`. `timeout` also applies to each later request.
     ///
+    #[doc = admin_example!(
+        "// Beyond loopback, give the cluster's secret in place of `None`."
+        "let admin = AdminClient::connect(&address, None, std::time::Duration::from_secs(15)).await?;"
+        "assert_eq!(admin.address(), address);"
+    )]
+    ///
     /// # Errors
     /// [`Unreachable`](crate::admin::AdminErrorKind::Unreachable) with the reason.
     ///
@@ -88,6 +95,12 @@ impl AdminClient {
 
     /// The status of the cluster, as the node sees it.
     ///
+    #[doc = admin_example!(
+        "let status = admin.status().await?;"
+        "assert!(status.ready);"
+        "assert_eq!(status.leader, Some(status.node));"
+    )]
+    ///
     /// # Errors
     /// See [`AdminErrorKind`](crate::admin::AdminErrorKind); this holds for all requests.
     ///
@@ -102,6 +115,17 @@ impl AdminClient {
     ///
     /// The counters of [sequences](crate::table::Sequence) are only raised, 500 at a time, because older clients merge backups with
     /// this request. [`AdminClient::put_records`] sets a counter to any value.
+    ///
+    #[doc = admin_example!(
+        "use tabularaft::admin::protocol::TableRef;"
+        ""
+        r#"let name = "user".parse()?;"#
+        "let id = admin.table(&name).await?.id;"
+        r#"let bob = User { id: 2, name: "bob".into(), visits: 0 };"#
+        "let written = admin.put_many(&TableRef { name, id }, vec![bob.encode()?.into()]).await?;"
+        "assert_eq!(written.records, 1);"
+        "assert_eq!(users.get(2)?, Some(bob));"
+    )]
     ///
     /// # Cancel safety
     ///
@@ -149,6 +173,18 @@ impl AdminClient {
     /// The node joins the cluster of `peer`. Returns whether anything changed, and the files to which its former
     /// records were exported.
     ///
+    #[doc = admin_example!(
+        "use tabularaft::membership::LocalData;"
+        ""
+        r#"# let n2 = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0").start().await?;"#
+        "// The request goes to the node that joins, and `address` is that of a member."
+        "let at_n2 = AdminClient::connect(&n2.listen_address().to_string(), None, timeout).await?;"
+        "let (changed, exported) = at_n2.join(&address, LocalData::Refuse, |_| {}).await?;"
+        "assert!(changed && exported.is_empty());"
+        "assert_eq!(at_n2.status().await?.nodes.len(), 2);"
+        "# n2.shutdown().await;"
+    )]
+    ///
     /// # Cancel safety
     ///
     /// If the future is dropped after the request has reached the node, the node completes the operation.
@@ -166,6 +202,16 @@ impl AdminClient {
     }
 
     /// The node leaves its cluster and serves alone.
+    ///
+    #[doc = admin_example!(
+        r#"# let n2 = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0").start().await?;"#
+        "# n2.join(&address).await?;"
+        "// The request goes to the member that leaves."
+        "let at_n2 = AdminClient::connect(&n2.listen_address().to_string(), None, timeout).await?;"
+        "at_n2.leave(|_| {}).await?;"
+        "assert_eq!(at_n2.status().await?.nodes.len(), 1);"
+        "# n2.shutdown().await;"
+    )]
     ///
     /// # Cancel safety
     ///

@@ -9,6 +9,7 @@ use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 use tabularaft_store::feature_level::STORED_INDEXES;
 
 use super::admin_client::{AdminClient, Written};
+use super::example::admin_example;
 use crate::admin::protocol::document::TableInfo;
 use crate::admin::protocol::error::{AdminError, reshaped};
 use crate::admin::protocol::{
@@ -19,6 +20,14 @@ use crate::data::ddl::versions::MemberVersions;
 /// Layouts and record versions. Errors are the same as for all requests.
 impl AdminClient {
     /// The layout that converts the records of this table from and to JSON.
+    ///
+    #[doc = admin_example!(
+        r#"let name = "user".parse()?;"#
+        "let layout = admin.layout(&admin.table(&name).await?).await?;"
+        r#"let record = layout.from_json(&serde_json::json!({ "id": 2, "name": "bob", "visits": 0 }))?;"#
+        r#"assert_eq!(User::decode(&record)?.name, "bob");"#
+        r#"assert_eq!(layout.to_json(&record)?["name"], "bob");"#
+    )]
     ///
     /// # Errors
     /// Also [`NotReady`](crate::admin::AdminErrorKind::NotReady) if the table has changed its shape

@@ -3,6 +3,7 @@
 use tabularaft_store::feature_level;
 
 use super::admin_client::AdminClient;
+use super::example::admin_example;
 use crate::admin::protocol::document::ClusterStatus;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::{AdminReply, AdminRequest, ControlRequest};
@@ -22,6 +23,12 @@ impl AdminClient {
     }
 
     /// As [`AdminClient::status`], with the details that later releases have added.
+    ///
+    #[doc = admin_example!(
+        "let (status, details) = admin.detailed_status().await?;"
+        "assert!(status.ready);"
+        "assert_eq!(details.feature_level, Some(node.feature_level()?));"
+    )]
     ///
     /// # Cancel safety
     ///
@@ -72,6 +79,14 @@ impl AdminClient {
     }
 
     /// Has the node carry out the request, and waits for its end.
+    ///
+    #[doc = admin_example!(
+        "use tabularaft::admin::protocol::ControlRequest;"
+        ""
+        "admin.control(ControlRequest::Drain).await?;"
+        "assert!(!node.health().is_ready());"
+        "admin.control(ControlRequest::Undrain).await?;"
+    )]
     ///
     /// # Cancel safety
     ///

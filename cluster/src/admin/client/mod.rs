@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod admin_client;
 pub(crate) mod coordination;
 mod copies;
+mod example;
 pub(crate) mod indexes;
 pub(crate) mod layouts;
 pub(crate) mod link;

@@ -3,6 +3,7 @@
 use tabularaft_schema::{CopyMode, NodeName, RecordShape, TableDef, TableId, TableName, TableOption};
 
 use super::admin_client::{AdminClient, Written};
+use super::example::admin_example;
 use crate::admin::protocol::document::{TableInfo, TableSummary};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminRequest, OperationStatus, Outcome};
@@ -10,6 +11,11 @@ use crate::admin::protocol::{AdminRequest, OperationStatus, Outcome};
 /// Tables and their copies. Errors are the same as for all requests.
 impl AdminClient {
     /// All tables.
+    ///
+    #[doc = admin_example!(
+        "let tables = admin.tables().await?;"
+        r#"assert!(tables.iter().any(|table| table.name.as_str() == "user"));"#
+    )]
     ///
     /// # Cancel safety
     ///
@@ -19,6 +25,13 @@ impl AdminClient {
     }
 
     /// The definition and the copies of a table.
+    ///
+    #[doc = admin_example!(
+        r#"let name = "user".parse()?;"#
+        "let table = admin.table(&name).await?;"
+        "assert_eq!(table.def.copy, tabularaft::CopyMode::Ram);"
+        "assert_eq!(table.copies.len(), 1);"
+    )]
     ///
     /// # Cancel safety
     ///
