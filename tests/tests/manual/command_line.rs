@@ -2,6 +2,7 @@
 //!
 //! With `TABULARAFT_WRITE_PAGES` set, the test writes that part of the page.
 
+use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write as _;
 use std::fs;
 use std::os::unix::process::CommandExt as _;
@@ -16,8 +17,11 @@ const MARKER: &str = " -->\n";
 /// Clap indents a description that has lines of its own by this much, and a name by less.
 const DESCRIPTION_INDENT: &str = "          ";
 
+/// A shorter description is repeated, because a link to it would save the reader nothing.
+const LINKED_BYTES_MIN: usize = 50;
+
 /// A subcommand, an argument or a flag.
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct Entry {
     name: String,
     description: String,
@@ -86,19 +90,44 @@ fn cell(description: &str) -> String {
     format!("{meaning}{}", values.replace(" - ", "<br>- "))
 }
 
+/// The flags that an earlier section explains, each with the name of that section's command.
+type Explained = HashMap<Entry, String>;
+
+/// Appends a table of the arguments. A flag that an earlier section explains in the same words gets a link.
+fn render_arguments(command: &str, arguments: &[&Entry], explained: &mut Explained, page: &mut String) {
+    let mut rows = String::new();
+    let mut repeated: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for &entry in arguments {
+        if let Some(earlier) = explained.get(entry) {
+            repeated.entry(earlier.clone()).or_default().push(format!("`{}`", entry.name));
+            continue;
+        }
+        let meaning = cell(&entry.description);
+        writeln!(rows, "| `{}` | {meaning} |", entry.name.replace('|', "\\|")).unwrap();
+        if entry.name.starts_with('-') && meaning.len() >= LINKED_BYTES_MIN {
+            explained.insert(entry.clone(), command.to_owned());
+        }
+    }
+    if !rows.is_empty() {
+        write!(page, "\n| argument | meaning |\n|---|---|\n{rows}").unwrap();
+    }
+    if !repeated.is_empty() {
+        page.push('\n');
+    }
+    for (earlier, flags) in repeated {
+        let (flags, anchor) = (flags.join(", "), earlier.replace(' ', "-"));
+        writeln!(page, "* {flags}: see [`{earlier}`](#store-admin-{anchor}).").unwrap();
+    }
+}
+
 /// Appends the section of a command, without the `global` flags, and then the sections of its subcommands.
-fn render(command: &[&str], global: &[Entry], page: &mut String) {
+fn render(command: &[&str], global: &[Entry], explained: &mut Explained, page: &mut String) {
     let help = Help::of(command);
     let title = format!("store-admin {}", command.join(" "));
     writeln!(page, "\n### `{}`\n\n{}", title.trim_end(), markdown(&help.about)).unwrap();
     writeln!(page, "\n```text\n{}\n```", help.usage).unwrap();
     let own: Vec<&Entry> = help.arguments.iter().filter(|entry| !global.contains(entry)).collect();
-    if !own.is_empty() {
-        page.push_str("\n| argument | meaning |\n|---|---|\n");
-    }
-    for entry in own {
-        writeln!(page, "| `{}` | {} |", entry.name.replace('|', "\\|"), cell(&entry.description)).unwrap();
-    }
+    render_arguments(&command.join(" "), &own, explained, page);
     if help.commands.is_empty() && !help.examples.is_empty() {
         writeln!(page, "\n```text\n{}```", help.examples).unwrap();
     }
@@ -106,7 +135,7 @@ fn render(command: &[&str], global: &[Entry], page: &mut String) {
     for subcommand in &help.commands {
         let mut words = command.to_vec();
         words.push(subcommand.name.as_str());
-        render(&words, global, page);
+        render(&words, global, explained, page);
     }
 }
 
@@ -116,7 +145,7 @@ fn the_page_has_the_help_of_every_command() {
     let page = fs::read_to_string(&path).unwrap();
     let (introduction, _) = page.split_once(MARKER).unwrap();
     let mut expected = format!("{introduction}{MARKER}");
-    render(&[], &[], &mut expected);
+    render(&[], &[], &mut Explained::new(), &mut expected);
     assert!(expected.contains("### `store-admin node run`"), "the walk reaches nested commands");
     if std::env::var_os("TABULARAFT_WRITE_PAGES").is_some() {
         fs::write(&path, &expected).unwrap();
