@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use litemap::LiteMap;
@@ -16,6 +16,7 @@ use super::reconcile::{Next, Reconcile};
 use super::sliced_scan::{RecordOrder, SlicedScan};
 use super::task_writes::BulkWriter;
 use crate::base::{logging, runtime, simulation};
+use crate::error::WriteError;
 use crate::raft::Leadership;
 use crate::rpc::dial_log::has_said_goodbye;
 use crate::transport::fault_log::{FaultLog, Report};
@@ -23,10 +24,16 @@ use crate::write::{Op, Request, conditional_deletions};
 
 /// A member that has stopped in order may be silent for this long without a warning.
 const RESTART_MS: u64 = 60_000;
-/// An entry with a `Purged` holds up all other writes for a round trip, so it takes this many operations.
-const DELETIONS_PER_PURGE: usize = 10;
+/// An entry with a `Purged` holds up all other writes for a round trip and for its own work. So the entry takes one
+/// operation, and a further operation for each such part of a round trip.
+const TRIP_PER_OPERATION: Duration = Duration::from_millis(4);
+const OPERATIONS_PER_PURGE_MAX: usize = 10;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+/// The storage keys and versions of records, by their owner if that owner has not ended: the owner may still be running,
+/// and then has to find out what was deleted.
+type Orphans = LiteMap<Option<Incarnation>, Vec<(Bytes, u64)>>;
 
 /// The number of each member's present incarnation.
 type Starts = Vec<(NodeId, u64)>;
@@ -180,11 +187,11 @@ async fn delete_orphans(
             next_orphans(&mut scan, &copy, view.system(), &unreachable, last_version)
                 .map(|found| (scan, found))
         };
-        let (scan, deletions) = runtime::blocking(read).await??;
+        let (scan, orphans) = runtime::blocking(read).await??;
 
-        is_clean &= deletions.is_empty();
-        for request in deletions {
-            writer.send(replica.in_this_term(request)?).await?;
+        is_clean &= orphans.is_empty();
+        for (unreachable, records) in orphans {
+            delete(replica, &mut writer, unreachable, conditional_deletions(table, records)).await?;
         }
         if scan.is_complete() {
             writer.flush().await?;
@@ -194,16 +201,15 @@ async fn delete_orphans(
     }
 }
 
-/// Requests that delete those records of the next slice, unless a record has been written again meanwhile.
+/// The records of the next slice that have outlived their owners.
 fn next_orphans(
     scan: &mut SlicedScan,
     copy: &TableView,
     system: &SystemState,
     unreachable: &BTreeSet<NodeId>,
     last_version: u64,
-) -> Result<Vec<Request>, StoreError> {
-    // Grouped by owner if that has not ended: it may still be running, and then has to find out what was deleted.
-    let mut found: LiteMap<Option<Incarnation>, Vec<(Bytes, u64)>> = LiteMap::new();
+) -> Result<Orphans, StoreError> {
+    let mut found = Orphans::new();
     scan.read_slice(copy, &mut |key, row| {
         let Some(owner) = row.owner().filter(|_| row.version() <= last_version) else { return };
         let has_ended = has_ended(system, owner);
@@ -212,23 +218,39 @@ fn next_orphans(
             found.entry((!has_ended).then_some(owner)).or_default().push(record);
         }
     })?;
-
-    let mut requests = Vec::new();
-    for (unreachable, records) in found {
-        requests.extend(requests_for(unreachable, conditional_deletions(copy.id(), records)));
-    }
-    Ok(requests)
+    Ok(found)
 }
 
 /// An owner that may still run learns of the deletions from the `Purged` in the same entry.
-fn requests_for(unreachable: Option<Incarnation>, deletions: Vec<Op>) -> Vec<Request> {
+async fn delete(
+    replica: &Replica,
+    writer: &mut BulkWriter<'_>,
+    unreachable: Option<Incarnation>,
+    deletions: Vec<Op>,
+) -> Result<(), WriteError> {
     let Some(Incarnation { node, start }) = unreachable else {
-        return deletions.into_iter().map(Request::one).collect();
+        for deletion in deletions {
+            writer.send(replica.in_this_term(Request::one(deletion))?).await?;
+        }
+        return Ok(());
     };
 
     let purged = [Op::Member(MemberChange::Purged { node, start })];
-    let ops = deletions.chunks(DELETIONS_PER_PURGE).map(|some| [&purged, some].concat());
-    ops.map(|ops| Request::transaction(Vec::new(), ops, None)).collect()
+    for some in deletions.chunks(operations_per_purge(replica)) {
+        let request = Request::transaction(Vec::new(), [&purged, some].concat(), None);
+        writer.send(replica.in_this_term(request)?).await?;
+        // The leader commits such entries one by one, so a second entry in flight would only stand before callers' writes.
+        writer.flush().await?;
+    }
+    Ok(())
+}
+
+/// A commit waits for a majority, so the median of the probes' round trips counts.
+fn operations_per_purge(replica: &Replica) -> usize {
+    let mut trips: Vec<Duration> = replica.round_trips.lock().values().copied().collect();
+    trips.sort_unstable();
+    let trip = trips.get(trips.len() / 2).copied().unwrap_or_default();
+    OPERATIONS_PER_PURGE_MAX.min(1 + trip.div_duration_f64(TRIP_PER_OPERATION) as usize)
 }
 
 /// An incarnation has ended when its node was removed, or has started a newer one.
