@@ -29,13 +29,16 @@ const PEER_TIMEOUT: Duration = OBSERVATION_LIFETIME.saturating_mul(2);
 const ROUTES_PER_TRANSACTION: usize = 128;
 /// So transactions travel together only between distant nodes: a further one for each such part of a commit's time.
 const TIME_PER_TRANSACTION: Duration = Duration::from_millis(2);
+/// A slow commit lengthens the time of a quick commit by only this part, so the time follows a distance that has grown.
+const RELEARNING_PART: u32 = 16;
 
 #[derive(Default)]
 pub(crate) struct RouteWriter {
     subscribers: RwLock<Subscribers>,
     waiting: Mutex<Waiting>,
-    /// Of the last transactions.
-    commit_time: Mutex<Duration>,
+    /// The time of a quick commit, which goes to distance. The time of a usual commit grows with the transactions that
+    /// travel together, and would ask for ever more of them.
+    commit_time: Mutex<Option<Duration>>,
     /// It is not known which routes the store has.
     is_invalid: AtomicBool,
     wanted: Notify,
@@ -125,7 +128,8 @@ impl RouteWriter {
         mut changes: &[(Interest, bool)],
     ) -> Result<(), TransactionError> {
         while !changes.is_empty() {
-            let transactions = 1 + self.commit_time.lock().div_duration_f64(TIME_PER_TRANSACTION) as usize;
+            let quick = *self.commit_time.lock();
+            let transactions = 1 + quick.unwrap_or_default().div_duration_f64(TIME_PER_TRANSACTION) as usize;
             // A route is its own key, so it counts twice.
             let sizes = changes.iter().map(|(route, _)| 2 * route.bytes());
             let (together, later) =
@@ -138,7 +142,8 @@ impl RouteWriter {
             }
             // All end before an error returns, so that no transaction is still under way when the routes are compared.
             let times: Result<Vec<_>, _> = futures::future::join_all(writes).await.into_iter().collect();
-            *self.commit_time.lock() = times?.into_iter().min().unwrap_or_default();
+            let relearned = quick.map(|quick| quick + quick / RELEARNING_PART);
+            *self.commit_time.lock() = times?.into_iter().chain(relearned).min();
         }
         Ok(())
     }
