@@ -173,7 +173,11 @@ impl Inbound {
         loop {
             let routed = match is_published {
                 true => batch.len(),
-                false => fan_out(of.broker, &mut batch, stamp.is_some(), Some(&of.unconfirmed), None).await?,
+                // Boxed for the same reason.
+                false => {
+                    Box::pin(fan_out(of.broker, &mut batch, stamp.is_some(), Some(&of.unconfirmed), None))
+                        .await?
+                }
             };
             for (publication, id) in batch.drain(..routed).zip(&mut ids).filter(|(_, id)| *id != 0) {
                 wire.send(&self.answer(of, publication, id, writes)?)?;
