@@ -1,7 +1,7 @@
 //! When bulk work that nobody waits for rests, so that the application's writes have the cluster to themselves.
 //!
 //! A caller's write queues behind each batch in flight, however small the window is. So beside callers the work takes a
-//! quarter of the time. The work never rests on an idle cluster, nor across a distance, where a batch mostly travels.
+//! fifth of the time. The work never rests on an idle cluster, nor across a distance, where a batch mostly travels.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use super::bulk_window::BulkWindow;
 use super::runtime;
 
 /// A rest takes this many times as long as the work before the rest.
-const REST_PER_WORK: u32 = 3;
+const REST_PER_WORK: u32 = 4;
 const REST_MAX: Duration = Duration::from_millis(100);
 
 pub(crate) struct BulkRests {
@@ -83,7 +83,7 @@ mod tests {
             let (idle, beside_callers) =
                 (busy_percent(0, work_ms, false).await, busy_percent(0, work_ms, true).await);
             assert!(
-                idle >= 90 && (20..=30).contains(&beside_callers),
+                idle >= 90 && (15..=25).contains(&beside_callers),
                 "{work_ms} ms: {idle} %, {beside_callers} %"
             );
         }

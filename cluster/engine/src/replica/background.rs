@@ -30,7 +30,7 @@ pub fn log_purge(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
 }
 
 pub fn migrations(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
-    run(Migrations, replica)
+    run(Migrations::default(), replica)
 }
 
 pub fn owner_cleanup(replica: Weak<Replica>) -> BoxFuture<'static, ()> {

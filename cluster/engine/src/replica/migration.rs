@@ -4,7 +4,7 @@
 //! stopped. Each record is rewritten only if it has not changed since it was read, and keeps its version, so that
 //! no write and no transaction is affected.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableKind};
@@ -24,39 +24,65 @@ const BATCH_BYTES: usize = 128 * 1024;
 const SLOW_BATCH_RECORDS: usize = 4;
 const SLOW_PAUSE_MS: u64 = 20;
 
-pub(crate) struct Migrations;
+#[derive(Default)]
+pub(crate) struct Migrations {
+    /// The last run has found no table to rewrite.
+    was_idle: bool,
+}
 
 impl Reconcile for Migrations {
     const PAUSE_MS: u64 = 200;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
-        let view = replica.store.view();
-        // The leader does not see the local content of other nodes, so such a table keeps its former shapes.
-        let transformed = view
-            .schema()
-            .tables()
-            .filter(|table| !table.former.is_empty() && !table.def.options.local_content);
-        let ids: Vec<TableId> = transformed.map(|table| table.id).collect();
-        drop(view);
-        let next = if ids.is_empty() { Next::OnChange } else { Next::Soon };
+        let ids = transformed_tables(replica);
+        self.was_idle = ids.is_empty();
         for id in ids {
-            if let Err(why) = rewrite(replica, id).await {
+            // The pass after a rewrite usually finds nothing, and so ends the transformation.
+            let outcome = match rewrite(replica, id).await {
+                Ok(Pass::Rewrote) => rewrite(replica, id).await,
+                outcome => outcome,
+            };
+            if let Err(why) = outcome {
                 logging::warn!(table = id.0, %why, "records of former versions are not rewritten yet");
             }
         }
-        next
+        if self.was_idle { Next::OnChange } else { Next::Soon }
     }
+
+    /// A new transformation begins at once.
+    async fn pause(&mut self, replica: &Weak<Replica>) {
+        let has_tables = |replica: Arc<Replica>| !transformed_tables(&replica).is_empty();
+        if !(self.was_idle && replica.upgrade().is_some_and(has_tables)) {
+            runtime::sleep(runtime::ms(Self::PAUSE_MS)).await;
+        }
+    }
+}
+
+/// The leader does not see the local content of other nodes, so such a table keeps its former shapes.
+fn transformed_tables(replica: &Replica) -> Vec<TableId> {
+    let view = replica.store.view();
+    let tables = view.schema().tables();
+    let transformed = tables.filter(|table| !table.former.is_empty() && !table.def.options.local_content);
+    transformed.map(|table| table.id).collect()
+}
+
+/// How a pass over a table has ended.
+enum Pass {
+    Rewrote,
+    FoundNothing,
+    /// The table has no loaded copy, or was transformed again.
+    GivenUp,
 }
 
 /// One pass over the records. Once nothing is found, the former shapes are removed from the schema.
 async fn rewrite(
     replica: &Arc<Replica>,
     id: TableId,
-) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+) -> Result<Pass, Box<dyn std::error::Error + Send + Sync>> {
     let ready_copy = || replica.store.view().table(id).filter(|copy| copy.is_ready()).cloned();
     let begun = ready_copy()
         .map(|copy| (copy.def().name.clone(), copy.def().shape.version, SlicedScan::begin(&copy)));
-    let Some((name, record_version, mut scan)) = begun else { return Ok(()) };
+    let Some((name, record_version, mut scan)) = begun else { return Ok(Pass::GivenUp) };
 
     let mut writer = BulkWriter::new(replica);
     let mut rests = BulkRests::new(replica.store.read().last_version());
@@ -64,7 +90,8 @@ async fn rewrite(
     while !scan.is_complete() {
         // After another transformation, the earlier slices have records of a former version again.
         let Some(copy) = ready_copy().filter(|copy| copy.def().shape.version == record_version) else {
-            return Ok(writer.flush().await?);
+            writer.flush().await?;
+            return Ok(Pass::GivenUp);
         };
         let read = move || next_batches(&mut scan, &copy).map(|batches| (scan, batches));
         let batches;
@@ -82,13 +109,14 @@ async fn rewrite(
         }
     }
     if has_found {
-        return Ok(writer.flush().await?);
+        writer.flush().await?;
+        return Ok(Pass::Rewrote);
     }
 
     replica.rewriting.forget(id);
     let forget = Op::Schema(SchemaChange::ForgetFormerShapes { table: name });
     replica.write_for_task(Request::one(forget).with_record_version(id, record_version)).await?;
-    Ok(())
+    Ok(Pass::FoundNothing)
 }
 
 /// The records of former versions in the next slice, in the present shape.
