@@ -67,6 +67,7 @@ impl<'r> FieldValue<'r> {
         match required {
             FieldType::String => reader.string().map(Self::Text),
             FieldType::Bytes => reader.bytes().map(Self::Bytes),
+            FieldType::U64 => reader.u64().map(|number| Self::Owned(Value::U64(number))),
             _ => value_codec::decode(reader, required).map(Self::Owned),
         }
     }
@@ -76,6 +77,9 @@ impl<'r> FieldValue<'r> {
     #[must_use]
     pub fn compare(&self, other: &Value) -> Ordering {
         match (self, other) {
+            // Most filters compare whole numbers, which need no call.
+            (Self::Owned(Value::U64(number)), Value::U64(other)) => number.cmp(other),
+            (Self::Owned(Value::I64(number)), Value::I64(other)) => number.cmp(other),
             (Self::Owned(value), _) => value.cmp(other),
             (Self::Text(text), Value::String(other)) => (*text).cmp(other.as_str()),
             (Self::Bytes(bytes), Value::Bytes(other)) => (*bytes).cmp(other.as_slice()),

@@ -59,10 +59,15 @@ impl QueriedField {
         Ok(key.into_bytes())
     }
 
-    /// Its value, given that of the field with which its path begins.
+    /// Whether its value is that of a whole field, unconverted.
     #[inline]
+    pub(super) fn is_as_stored(&self) -> bool {
+        self.path.is_whole_field() && self.read_as.is_none()
+    }
+
+    /// Its value, given that of the field with which its path begins.
     pub(super) fn value<'r>(&self, first: FieldValue<'r>) -> Result<FieldValue<'r>, RecordError> {
-        if self.path.is_whole_field() && self.read_as.is_none() {
+        if self.is_as_stored() {
             return Ok(first);
         }
 

@@ -117,8 +117,12 @@ impl Candidate<'_> {
                 let Some(field) = self.fields.iter().find(|field| field.name == *name) else {
                     return Some(false);
                 };
-                let first = FieldValue::read(self.shape, self.record, field.path.first_field()).ok()?;
-                Some(field.value(first).is_ok_and(|value| holds(condition, &value)))
+                // The value is tested where it lies: moving the value takes as long as reading it.
+                match FieldValue::read(self.shape, self.record, field.path.first_field()) {
+                    Ok(ref value) if field.is_as_stored() => Some(holds(condition, value)),
+                    Ok(first) => Some(field.value(first).is_ok_and(|value| holds(condition, &value))),
+                    Err(_) => None,
+                }
             }
             Filter::Test(Subject::Index(name), condition) => Some(self.index_holds(name, condition)),
         }
