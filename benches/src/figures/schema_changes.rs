@@ -3,8 +3,8 @@
 //!
 //! Each change takes place while four writers overwrite records of the table through all nodes. Figures for each
 //! change: `NAME_took`, its duration; `NAME_p99` and `NAME_longest`, the latencies of the writes meanwhile, to
-//! compare with `before_p99`, which is without a change. `NAME_share` is the writers' rate as a multiple of their rate
-//! without a change. `failed_writes` counts all writes that failed.
+//! compare with `before_p99` and `before_on_disc_p99`, which are without a change. `NAME_share` is the writers' rate as a
+//! multiple of their rate without a change, in the same copy mode. `failed_writes` counts all writes that failed.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -73,17 +73,18 @@ pub(super) async fn take(records: u64) -> Result<(), Failure> {
     load(first, records).await?;
 
     let writers = Writers::start(&nodes, records);
-    let calm_rate = writers
-        .watch("before", async || {
-            tokio::time::sleep(BEFORE).await;
-            Ok(())
-        })
-        .await?;
+    let no_change = async || {
+        tokio::time::sleep(BEFORE).await;
+        Ok(())
+    };
+    let calm_in_ram = writers.watch("before", no_change).await?;
     let indexing = writers
         .watch("index_added", async || first.add_index(&table, IndexDef::on_field("group")).await)
         .await?;
-    let saving =
-        writers.watch("mode_changed", async || first.set_copy_mode(&table, CopyMode::Disc).await).await?;
+    writers.watch("mode_changed", async || first.set_copy_mode(&table, CopyMode::Disc).await).await?;
+
+    // From here on each write waits for a sync, so the rate without a change is measured again.
+    let calm_on_disc = writers.watch("before_on_disc", no_change).await?;
     let transforming = writers
         .watch("transformed", async || {
             first.transform::<Labelled>().await?;
@@ -91,9 +92,8 @@ pub(super) async fn take(records: u64) -> Result<(), Failure> {
         })
         .await?;
 
-    for (name, rate) in [("index_added", indexing), ("mode_changed", saving), ("transformed", transforming)] {
-        report::figure(format!("{name}_share"), rate / calm_rate, "times");
-    }
+    report::figure("index_added_share", indexing / calm_in_ram, "times");
+    report::figure("transformed_share", transforming / calm_on_disc, "times");
 
     let failed = writers.stop().await;
     report::figure("failed_writes", failed as f64, "writes");
