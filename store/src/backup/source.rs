@@ -10,7 +10,7 @@ use super::item::{BackupHeader, BackupSummary, BackupTable};
 use super::writer::BackupWriter;
 use crate::error::StoreError;
 use crate::table::row::RowRef;
-use crate::table::visits::try_visit;
+use crate::table::visitor::try_visit;
 use crate::view::View;
 
 /// The prefix of tables that a restore is filling. Backups of all tables leave them out.

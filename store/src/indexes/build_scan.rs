@@ -11,7 +11,7 @@ use crate::table::bounds::ALL_KEYS;
 use crate::table::row::RowRef;
 use crate::table::state::TableState;
 use crate::table::view::Records;
-use crate::table::visits::{Visitor, try_visit};
+use crate::table::visitor::{Visitor, try_visit};
 
 /// The records of a table at one moment, with what is needed to read them.
 pub(super) struct ScanSource {

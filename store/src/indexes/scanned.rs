@@ -11,7 +11,7 @@ use crate::error::StoreError;
 use crate::table::bounds::ALL_KEYS;
 use crate::table::row::RowRef;
 use crate::table::view::TableView;
-use crate::table::visits::try_visit;
+use crate::table::visitor::try_visit;
 
 impl IndexView {
     /// The entries within the bounds that an index with these values would have. Reads every record.

@@ -33,5 +33,6 @@ pub(crate) use heap::allocation_bytes;
 pub(crate) use ordered::leading_number;
 pub use ordered::{NotAscending, OrderedBuilder, OrderedMap, OrderedRange, excludes_all};
 pub(crate) use page_builder::PageBuilder;
-pub(crate) use sorted::{in_key_order, sort_by_keys, sort_keys};
+pub(crate) use sorted::{sort_by_keys, sort_keys};
+pub(crate) use table::in_key_order;
 pub use table::{MemoryTable, TableIter};

@@ -3,7 +3,6 @@
 use super::hashed::{HashedMap, STAGED_KEYS};
 use super::ordered::leading_number;
 use super::record::{read_record, split_key, touch_front};
-use super::table::MemoryTable;
 use crate::table::row::RowRef;
 
 /// A key behind eight of its bytes, which decide most comparisons without a read of the key itself.
@@ -55,17 +54,4 @@ pub(super) fn read_sorted<'a, T>(
         staged
     });
     read(&mut staged.map(|(_, record)| read_record(record)))
-}
-
-/// The keys, each with its row if the table has one.
-pub(crate) fn in_key_order<'a>(
-    keys: &[SortedKey<'a>],
-    table: &'a MemoryTable,
-) -> impl Iterator<Item = (&'a [u8], Option<RowRef<'a>>)> {
-    keys.chunks(STAGED_KEYS).flat_map(move |staged| {
-        let keys = staged.iter().map(|(_, key)| *key);
-        std::hint::black_box(keys.clone().filter_map(<[u8]>::first).fold(0, |all, byte| all ^ byte));
-        table.prefetch(keys.clone(), false);
-        keys.map(move |key| (key, table.get(key)))
-    })
 }

@@ -1,6 +1,7 @@
 use std::ops::Bound;
 
-use super::sorted::read_sorted;
+use super::hashed::STAGED_KEYS;
+use super::sorted::{SortedKey, read_sorted};
 use super::{HashedIter, HashedMap, OrderedMap, OrderedRange};
 use crate::table::row::{Row, RowRef};
 
@@ -154,4 +155,17 @@ impl<'a> Iterator for TableIter<'a> {
             Self::Ordered(iter) => iter.next(),
         }
     }
+}
+
+/// The keys, each with its row if the table has one.
+pub(crate) fn in_key_order<'a>(
+    keys: &[SortedKey<'a>],
+    table: &'a MemoryTable,
+) -> impl Iterator<Item = (&'a [u8], Option<RowRef<'a>>)> {
+    keys.chunks(STAGED_KEYS).flat_map(move |staged| {
+        let keys = staged.iter().map(|(_, key)| *key);
+        std::hint::black_box(keys.clone().filter_map(<[u8]>::first).fold(0, |all, byte| all ^ byte));
+        table.prefetch(keys.clone(), false);
+        keys.map(move |key| (key, table.get(key)))
+    })
 }

@@ -16,7 +16,7 @@ use crate::table::range::TableRange;
 use crate::table::record_change::RecordChange;
 use crate::table::row::{Row, RowRef};
 use crate::table::saved_rows::SavedRows;
-use crate::table::visits::Visitor;
+use crate::table::visitor::Visitor;
 
 /// The records of a disc-only copy: those on disk, and an overlay of changes that are not there yet.
 #[derive(Clone)]

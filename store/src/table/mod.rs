@@ -40,4 +40,5 @@ pub(crate) mod state;
 pub(crate) mod stored_record;
 pub(crate) mod unsaved_changes;
 pub(crate) mod view;
-pub(crate) mod visits;
+pub(crate) mod visitor;
+mod visits;

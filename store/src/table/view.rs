@@ -23,7 +23,7 @@ use crate::table::range::TableRange;
 use crate::table::row::RowRef;
 use crate::table::sorted_scan;
 use crate::table::stored_record::StoredRecord;
-use crate::table::visits::try_visit;
+use crate::table::visitor::try_visit;
 
 /// An immutable state of one table. Reading it never waits for the writer to apply or to save changes.
 pub struct TableView {

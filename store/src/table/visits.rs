@@ -8,11 +8,9 @@ use std::ops::{Bound, ControlFlow};
 use super::bounds::{ALL_KEYS, KeyBounds, contains};
 use super::row::RowRef;
 use super::view::{Records, TableView};
+use super::visitor::Visitor;
 use crate::error::StoreError;
 use crate::maps::MemoryTable;
-
-/// Gets a storage key and its row, and says whether the scan goes on.
-pub(crate) type Visitor<'v> = dyn FnMut(&[u8], RowRef<'_>) -> ControlFlow<()> + 'v;
 
 impl TableView {
     /// Lends the records of [`range`](Self::range), forwards and without a limit, until `each` returns `Break`. `each` may
@@ -68,20 +66,4 @@ impl Records {
         }
         self.visit((key.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded), each)
     }
-}
-
-/// Runs a scan with a visitor that may fail, which ends the scan. Returns `Break` if the visitor has.
-pub(crate) fn try_visit<E: From<StoreError>>(
-    scan: impl FnOnce(&mut Visitor<'_>) -> Result<(), StoreError>,
-    mut each: impl FnMut(&[u8], RowRef<'_>) -> Result<ControlFlow<()>, E>,
-) -> Result<ControlFlow<()>, E> {
-    let mut outcome = Ok(ControlFlow::Continue(()));
-    scan(&mut |key, row| match each(key, row) {
-        Ok(ControlFlow::Continue(())) => ControlFlow::Continue(()),
-        end => {
-            outcome = end;
-            ControlFlow::Break(())
-        }
-    })?;
-    outcome
 }

@@ -5,7 +5,8 @@ use std::ops::ControlFlow;
 use tabularaft_engine::error::ReadError;
 use tabularaft_store::{RowRef, StoreError, TableView};
 
-use super::reading::Next;
+/// What the visitor of a scan returns after each record.
+pub(crate) type Next = Result<ControlFlow<()>, ReadError>;
 
 /// What a walk of the store calls with each storage key and row.
 type EachRow<'e> = &'e mut dyn FnMut(&[u8], RowRef<'_>) -> ControlFlow<()>;

@@ -41,10 +41,11 @@ mod writes;
 mod writing;
 
 pub use error::{TransactionError, TxError};
+pub(crate) use lent_records::Next;
 pub(crate) use lent_records::visit_records;
 pub use options::{Transacted, TransactionOptions};
 pub use read_table::ReadTable;
-pub(crate) use reading::{Next, Passes, Reading, Span};
+pub(crate) use reading::{Passes, Reading, Span};
 pub use scan::Scan;
 pub(crate) use state::{check_size, read_after};
 pub use tx::Tx;

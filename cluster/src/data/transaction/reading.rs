@@ -15,7 +15,7 @@ use tabularaft_store::{
     IndexBounds, RowRef, StoredRecord, TableRange, TableView, bag_storage_key, key_of_storage_key,
 };
 
-use super::lent_records::visit_records;
+use super::lent_records::{Next, visit_records};
 use super::reads::Range;
 use super::state::TxState;
 use super::writes::Own;
@@ -47,9 +47,6 @@ pub(super) type Reached = Result<Option<Vec<u8>>, ReadError>;
 
 /// Whether the record under a storage key is wanted.
 pub(crate) type Passes<'p> = &'p dyn Fn(&[u8], &[u8]) -> Result<bool, ReadError>;
-
-/// What the visitor of a scan returns after each record.
-pub(crate) type Next = Result<ControlFlow<()>, ReadError>;
 
 impl<'t> Reading<'t> {
     /// A reading outside of transactions.

@@ -9,7 +9,8 @@ use tabularaft_engine::write::Space;
 use tabularaft_schema::IndexValues;
 use tabularaft_store::{IndexEntry, IndexView, TableView, key_of_storage_key};
 
-use super::reading::{Next, Reached, Reading, Span, written_key};
+use super::lent_records::Next;
+use super::reading::{Reached, Reading, Span, written_key};
 
 /// A record that a transaction has written, and its entry in the index.
 struct OwnEntry {

@@ -3,12 +3,20 @@ use std::ops::{ControlFlow, Range};
 
 use super::cells::Cells;
 use super::leaf::Leaf;
-use super::places::Place;
 use super::stamps::Stamps;
 use super::trie::{Branch, Slot};
 use crate::maps::page::{Edit, Parts};
 use crate::maps::record::{read_record, small, split_key};
 use crate::table::row::RowRef;
+
+/// Where a record lies in one version of a map.
+#[derive(Clone, Copy)]
+pub(super) struct Place {
+    /// Leads to the leaf.
+    pub(super) hash: u32,
+    /// A position in the page. The cells are numbered on from its end.
+    pub(super) number: u32,
+}
 
 /// The records of a [`HashedMap`](super::HashedMap), in the order of their keys' hashes.
 #[derive(Clone)]

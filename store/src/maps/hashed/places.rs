@@ -3,6 +3,7 @@
 use std::ops::{Bound, ControlFlow};
 use std::sync::Weak;
 
+use super::iter::Place;
 use super::map::{HashedMap, STAGED_KEYS};
 use super::stamps::Stamps;
 use super::trie::{Branch, Slot};
@@ -18,15 +19,6 @@ pub(crate) struct SortedPlaces {
     /// new cell has a new stamp.
     root: Weak<[Slot]>,
     stamps: Stamps,
-}
-
-/// Where a record lies in one version of a map.
-#[derive(Clone, Copy)]
-pub(super) struct Place {
-    /// Leads to the leaf.
-    pub(super) hash: u32,
-    /// A position in the page. The cells are numbered on from its end.
-    pub(super) number: u32,
 }
 
 impl SortedPlaces {
