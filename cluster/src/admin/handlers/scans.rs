@@ -222,8 +222,10 @@ impl HeldScan {
         let resume = after.map(|after| Resume::in_held_view(after, scan.reverse));
         let mut pager = Pager::new(Reading::of(copy), limits, scan.reverse, resume).in_held_view();
 
-        // Most scans have no second page.
-        let sorted = if after.is_some() && path.is_scan() { self.sorted_keys(node, copy) } else { None };
+        // Most scans have no second page, and a page that ends before the lowest key only releases the view.
+        let needs_order =
+            after.is_some() && path.is_scan() && scan.to.as_ref().is_none_or(|to| !to.is_empty());
+        let sorted = if needs_order { self.sorted_keys(node, copy) } else { None };
         let passes = |_: &[u8], record: &[u8]| Ok(filter.passes(copy.def(), record));
         let filled = match &sorted {
             Some(sorted) => pager.read_in_order(&sorted.order, keys, &passes),

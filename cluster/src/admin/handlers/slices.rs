@@ -3,7 +3,7 @@
 //! A held view would keep each deleted record, in memory or in the checkpoint, until the scan ends.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::ops::ControlFlow;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_engine::error::ReadError;
 use tabularaft_schema::TableKind;
-use tabularaft_store::{IndexBounds, TableView};
+use tabularaft_store::{IndexBounds, TableView, key_of_storage_key};
 
 use super::records::{copy, wait};
 use super::response::replica;
@@ -26,17 +26,25 @@ use crate::data::query::Prepared;
 use crate::data::transaction::Reading;
 use crate::node::shared::NodeShared;
 
+#[derive(Serialize, Deserialize)]
+struct SliceCursor {
+    place: Place,
+    /// The last key of an ordered copy at the first slice. The scan takes no higher key, since the scan would otherwise
+    /// follow a writer that appends.
+    last_key: Option<Vec<u8>>,
+}
+
 /// Where a slice has ended. The first slice chooses the order, and the scan keeps that order whatever the planner would
 /// choose later.
 #[derive(Serialize, Deserialize)]
-enum SliceCursor {
+enum Place {
     /// After a storage key, in the order that has this mark.
     OwnOrder { order_mark: u64, key: Vec<u8> },
     /// After a place of the pager, which follows keys and indexes, and the moving records of a bag.
     KeyOrder { place: Vec<u8> },
 }
 
-type Found = Result<(Vec<Bytes>, Option<SliceCursor>), ReadError>;
+type Found = Result<(Vec<Bytes>, Option<Place>), ReadError>;
 
 pub(super) async fn slice(
     node: &Arc<NodeShared>,
@@ -58,20 +66,28 @@ pub(super) async fn slice(
 
 fn read(copy: &TableView, scan: &ScanRequest, comparisons: &[Comparison]) -> Result<Slice, AdminError> {
     let after = scan.after.as_ref().map(|cursor| postcard::from_bytes(&cursor.0)).transpose();
-    let after = after.map_err(|_| AdminError::invalid("the cursor was not issued for a slice"))?;
+    let (after, last_key) =
+        match after.map_err(|_| AdminError::invalid("the cursor was not issued for a slice"))? {
+            Some(SliceCursor { place, last_key }) => (Some(place), last_key),
+            None => (None, last_key_of(copy).map_err(AdminError::internal)?),
+        };
     let reader = SliceReader {
         copy,
         filter: RecordFilter::new(copy.def(), copy.layout(), &scan.filters, comparisons)?,
         keys: bounds(scan),
+        present_keys: IndexBounds {
+            high: last_key.clone().map_or(Bound::Unbounded, Bound::Included),
+            ..IndexBounds::ALL
+        },
         records_max: scan.limit.min(PAGE_RECORDS_MAX) as usize,
     };
 
     let found = match after {
-        Some(SliceCursor::OwnOrder { order_mark, .. }) if order_mark != order_mark_of(copy) => {
+        Some(Place::OwnOrder { order_mark, .. }) if order_mark != order_mark_of(copy) => {
             return Ok(Slice { records: Vec::new(), next: None, is_interrupted: true });
         }
-        Some(SliceCursor::OwnOrder { key, .. }) => reader.in_own_order(Some(&key)),
-        Some(SliceCursor::KeyOrder { place }) => reader.in_key_order(&reader.path(), Some(&place)),
+        Some(Place::OwnOrder { key, .. }) => reader.in_own_order(Some(&key)),
+        Some(Place::KeyOrder { place }) => reader.in_key_order(&reader.path(), Some(&place)),
         None => match reader.path() {
             path if path.is_scan() && copy.def().kind != TableKind::Bag => reader.in_own_order(None),
             path => reader.in_key_order(&path, None),
@@ -82,8 +98,18 @@ fn read(copy: &TableView, scan: &ScanRequest, comparisons: &[Comparison]) -> Res
         other => AdminError::internal(other),
     })?;
 
-    let next = next.map(|next| postcard::to_stdvec(&next)).transpose().map_err(AdminError::internal)?;
+    let next = next.map(|place| postcard::to_stdvec(&SliceCursor { place, last_key }));
+    let next = next.transpose().map_err(AdminError::internal)?;
     Ok(Slice { records, next: next.map(|bytes| Cursor(bytes.into())), is_interrupted: false })
+}
+
+/// `None` for a set in memory, whose order no writer follows.
+fn last_key_of(copy: &TableView) -> Result<Option<Vec<u8>>, ReadError> {
+    if !copy.is_ordered() {
+        return Ok(None);
+    }
+    let last = copy.range(IndexBounds::ALL.as_bytes(), true, Some(1)).next().transpose()?;
+    Ok(last.map(|record| key_of_storage_key(copy.def(), record.key()).to_vec()))
 }
 
 /// Tells the orders of copies apart. The seed itself stays in the node, since it would let a client choose colliding keys.
@@ -97,6 +123,8 @@ struct SliceReader<'c> {
     copy: &'c TableView,
     filter: RecordFilter,
     keys: IndexBounds,
+    /// Up to the last key at the first slice. The planner does not see these bounds, which would make a range look narrow.
+    present_keys: IndexBounds,
     records_max: usize,
 }
 
@@ -107,7 +135,8 @@ impl SliceReader<'_> {
 
     fn in_own_order(&self, after: Option<&[u8]>) -> Found {
         let (mut records, mut bytes) = (Vec::new(), 0);
-        let last_key = read_in_own_order(self.copy, &self.keys, after, &mut |record| {
+        let keys = self.keys.clone().and(self.present_keys.clone());
+        let last_key = read_in_own_order(self.copy, &keys, after, &mut |record| {
             if !self.filter.passes(self.copy.def(), record) {
                 return ControlFlow::Continue(());
             }
@@ -117,17 +146,20 @@ impl SliceReader<'_> {
             let is_full = records.len() >= self.records_max || bytes >= PAGE_BYTES_MAX;
             if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        Ok((records, last_key.map(|key| SliceCursor::OwnOrder { order_mark: order_mark_of(self.copy), key })))
+        Ok((records, last_key.map(|key| Place::OwnOrder { order_mark: order_mark_of(self.copy), key })))
     }
 
     fn in_key_order(&self, path: &Prepared, after: Option<&[u8]>) -> Found {
         let resume = after.map(|after| Resume::parse(self.copy, None, after, false)).transpose()?;
         let limits = PageLimits::of_request(self.records_max, PAGE_BYTES_MAX);
         let mut pager = Pager::new(Reading::of(self.copy), limits, false, resume);
-        path.fill(&mut pager, &|_, record| Ok(self.filter.passes(self.copy.def(), record)))?;
+        let def = self.copy.def();
+        path.fill(&mut pager, &|key, record| {
+            Ok(self.present_keys.contain(key_of_storage_key(def, key)) && self.filter.passes(def, record))
+        })?;
 
         let page = pager.finish();
         let records = page.records.into_iter().map(|(_, found)| found.record.into()).collect();
-        Ok((records, page.next.map(|place| SliceCursor::KeyOrder { place })))
+        Ok((records, page.next.map(|place| Place::KeyOrder { place })))
     }
 }

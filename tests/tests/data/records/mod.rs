@@ -3,6 +3,7 @@
 mod bulk;
 mod commands;
 mod declarations;
+mod deletions;
 mod deployed_indexes;
 mod in_doubt;
 mod index_build_space;

@@ -148,7 +148,7 @@ pub(crate) enum Command {
     /// as in a script or a pipe, the command deletes a range without asking, and refuses --where without --yes.
     ///
     /// The records are deleted in batches, not atomically: after a failure, the error says how many records
-    /// were deleted. A record that stops meeting the conditions meanwhile stays.
+    /// were deleted, and how many more perhaps. A record that stops meeting the conditions meanwhile stays.
     #[command(override_usage = "store-admin delete [OPTIONS] <TABLE> <KEY>\n       \
         store-admin delete [OPTIONS] <TABLE> <--from <KEY>|--to <KEY>|--prefix <PREFIX>>\n       \
         store-admin delete [OPTIONS] <TABLE> --where <FIELD=VALUE>...")]

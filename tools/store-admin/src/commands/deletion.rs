@@ -6,7 +6,8 @@ use bytes::Bytes;
 use tabularaft::Progress;
 use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::remote::raw::{BulkWindow, Selection, Writes};
+use tabularaft::remote::raw::{BulkWindow, Classified as _, Selection, Writes};
+use tabularaft::schema::TableKind;
 
 use super::pages::Pages;
 use crate::args::GlobalArgs;
@@ -27,6 +28,8 @@ pub(super) struct Deletion {
     requests: BulkWindow<'static, Answered>,
     /// Whether this pass may have left a matching record.
     has_missed: bool,
+    /// The records of the failed requests that may have been carried out.
+    perhaps_deleted: u64,
     bar: Bar,
     done: Progress,
 }
@@ -38,6 +41,7 @@ impl Deletion {
             selection,
             requests: BulkWindow::for_operator(),
             has_missed: false,
+            perhaps_deleted: 0,
             bar: Bar::new(&format!("delete from {}", table.reference.name), global.progress),
             done: Progress::default(),
         }
@@ -51,8 +55,15 @@ impl Deletion {
         self.bar.finish();
 
         let deleted = output::records(self.done.records);
+        let perhaps = match self.perhaps_deleted {
+            0 => String::new(),
+            _ if !has_conditions && self.table.info.def.kind == TableKind::Bag => {
+                "; perhaps deleted: more".to_owned()
+            }
+            records => format!("; perhaps deleted: up to {} more", output::records(records)),
+        };
         ended.map_err(|failure| {
-            Failure::new(format_args!("{}; deleted before: {deleted}", failure.message()))
+            Failure::new(format_args!("{}; deleted before: {deleted}{perhaps}", failure.message()))
         })?;
         Ok(self.done.records)
     }
@@ -141,6 +152,10 @@ impl Deletion {
     }
 
     fn note(&mut self, (named, deleted): Answered) -> Outcome {
+        if deleted.as_ref().is_err_and(|error| error.fate().may_have_happened()) {
+            self.perhaps_deleted += named;
+        }
+
         let deleted = deleted?;
         self.has_missed |= deleted < named;
         self.done.records += deleted;
