@@ -122,10 +122,14 @@ async fn rewrite(
 /// The records of former versions in the next slice, in the present shape.
 fn next_batches(scan: &mut SlicedScan, copy: &TableView) -> Result<Vec<Vec<Rewritten>>, StoreError> {
     let mut records = Vec::new();
-    scan.read_slice(copy, &mut |key, row| {
-        if row.record_version() != copy.def().shape.version {
-            records.push(rewritten(copy, key, row));
+    scan.read_converted_slice(copy, &mut |key, row| {
+        if row.record_version() == copy.def().shape.version {
+            return 0;
         }
+        let record = rewritten(copy, key, row);
+        let bytes = record.as_ref().map_or(0, Rewritten::bytes);
+        records.push(record);
+        bytes
     })?;
 
     let records_max = if simulation::has_slow_rewrites() { SLOW_BATCH_RECORDS } else { BATCH_RECORDS };

@@ -62,6 +62,18 @@ impl SlicedScan {
         copy: &TableView,
         visit: &mut dyn FnMut(&[u8], RowRef<'_>),
     ) -> Result<(), StoreError> {
+        self.read_converted_slice(copy, &mut |key, row| {
+            visit(key, row);
+            0
+        })
+    }
+
+    /// As [`read_slice`](Self::read_slice), for a visitor that returns how many bytes it has made of the row.
+    pub(super) fn read_converted_slice(
+        &mut self,
+        copy: &TableView,
+        convert: &mut dyn FnMut(&[u8], RowRef<'_>) -> usize,
+    ) -> Result<(), StoreError> {
         if !self.has_order_of(copy) {
             *self = Self::begin(copy);
         }
@@ -71,9 +83,8 @@ impl SlicedScan {
 
         let (mut records, mut bytes, mut last_key) = (0, 0, None);
         copy.visit_rows_after(self.after.as_deref(), &mut |key, row| {
-            visit(key, row);
             records += 1;
-            bytes += key.len() + row.value().len();
+            bytes += convert(key, row).max(key.len() + row.value().len());
             if records < records_max && bytes < SLICE_BYTES {
                 return ControlFlow::Continue(());
             }
@@ -161,6 +172,18 @@ mod tests {
             }
             assert_eq!(visited.len() as u64, RECORDS, "{kind:?}");
         }
+    }
+
+    #[test]
+    fn a_slice_counts_the_bytes_that_its_records_grow_to() {
+        let copy = copy(&filled(TableKind::OrderedSet));
+        let mut records = 0;
+        let mut grow = |_: &[u8], _: RowRef<'_>| {
+            records += 1;
+            SLICE_BYTES / 4
+        };
+        SlicedScan::begin(&copy).read_converted_slice(&copy, &mut grow).unwrap();
+        assert_eq!(records, 4);
     }
 
     #[test]
