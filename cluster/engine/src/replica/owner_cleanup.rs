@@ -1,6 +1,7 @@
 //! Deletes owned records whose owners have ended: each incarnation announces itself, and the leader deletes the
 //! records of earlier ones.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -26,7 +27,7 @@ use crate::write::{Op, Request, conditional_deletions};
 const RESTART_MS: u64 = 60_000;
 /// An entry with a `Purged` holds up all other writes for a round trip and for its own work. So the entry takes one
 /// operation, and a further operation for each such part of a round trip.
-const TRIP_PER_OPERATION: Duration = Duration::from_millis(4);
+const TRIP_PER_OPERATION: Duration = Duration::from_millis(2);
 const OPERATIONS_PER_PURGE_MAX: usize = 10;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -245,12 +246,18 @@ async fn delete(
     Ok(())
 }
 
-/// A commit waits for a majority, so the median of the probes' round trips counts.
+/// By the round trip within which a majority of the voters answers the probes. If the leader does not probe enough voters, they
+/// may be distant.
 fn operations_per_purge(replica: &Replica) -> usize {
-    let mut trips: Vec<Duration> = replica.round_trips.lock().values().copied().collect();
-    trips.sort_unstable();
-    let trip = trips.get(trips.len() / 2).copied().unwrap_or_default();
-    OPERATIONS_PER_PURGE_MAX.min(1 + trip.div_duration_f64(TRIP_PER_OPERATION) as usize)
+    let (voters, trips) = (replica.voters(), replica.round_trips.lock().clone());
+    let trip_to =
+        |voter| if voter == replica.node() { Some(Duration::ZERO) } else { trips.get(&voter).copied() };
+    match voters.reached_by_majority(|voter| trip_to(voter).map(Reverse)) {
+        Some(Reverse(trip)) => {
+            OPERATIONS_PER_PURGE_MAX.min(1 + trip.div_duration_f64(TRIP_PER_OPERATION) as usize)
+        }
+        None => OPERATIONS_PER_PURGE_MAX,
+    }
 }
 
 /// An incarnation has ended when its node was removed, or has started a newer one.
