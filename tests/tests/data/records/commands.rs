@@ -97,6 +97,20 @@ async fn a_transformation_warns_with_the_members_whose_programs_it_breaks() {
     says(String::from_utf8_lossy(&transformed.stderr), &["warning", "n1@localhost"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transformation_warns_of_a_field_that_keeps_its_type() {
+    let node = node().await;
+    let admin = Admin::of(&node);
+    admin.line("table create item --field id:u64 --field price:f32 --field stock:u8 --key id");
+
+    let line = "table transform item --field id:u64 --field price:f64 --field stock:u16";
+    let transformed = admin.run(&line.split(' ').collect::<Vec<_>>());
+    let warnings = String::from_utf8_lossy(&transformed.stderr);
+    assert!(transformed.status.success() && warnings.lines().count() == 1, "{warnings}");
+    says(warnings, &["price keeps the type f32"]);
+    says(admin.line("table info item"), &["f32", "u16"]);
+}
+
 /// Runs a command on a terminal, on which the answer is typed. Returns whether it has succeeded.
 fn on_terminal(admin: &Admin, line: &str, answer: &str) -> bool {
     use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};

@@ -281,8 +281,11 @@ impl WhereArg {
         };
         let is_quoted = |quote| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
         let joins = |word| value.to_lowercase().contains(word);
+        let is_less = matches!(self, Self::Compared(comparison) if comparison.relation == Relation::Less);
 
-        let advice = if value.starts_with('=') {
+        let advice = if is_less && value.starts_with('>') {
+            "write != instead of <>"
+        } else if value.starts_with('=') {
             "write a single = between the field and the value"
         } else if joins(" and ") || joins("&&") {
             "give each condition a --where of its own"

@@ -147,7 +147,8 @@ pub(crate) struct TransformArgs {
 pub(crate) struct NewShape {
     /// A field of the new record; repeat for every field, in order.
     ///
-    /// A present field that you do not list is dropped. `table create --help` lists the types.
+    /// A present field that you do not list is dropped. `table create --help` lists the types. A field that you
+    /// list with its stored type keeps its type: for example, `n:u64` leaves a `u32` field a `u32`.
     #[arg(long = "field", value_name = "NAME:TYPE", conflicts_with_all = ["add", "drop"])]
     pub(crate) fields: Vec<FieldArg>,
     /// Add this field after the present fields; repeat for several.

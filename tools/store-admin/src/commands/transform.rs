@@ -23,6 +23,10 @@ pub(super) async fn run(global: &GlobalArgs, args: &TransformArgs) -> Outcome {
     let parts = definitions(&table.parts).await?;
     let (shape, due) = due_parts(&parts, args, table.is_sharded())?;
     let version = shape.version;
+    if let Some(first) = due.first() {
+        warn_of_kept_types(&first.layout.reshaped(&shape), args);
+    }
+
     let mut plans = Vec::new();
     for defined in due {
         plans.push(
@@ -115,6 +119,20 @@ fn is_outcome_of(args: &TransformArgs, part: &DefinedPart<'_>) -> bool {
 fn typed_fields(args: &TransformArgs) -> impl Iterator<Item = &FieldArg> {
     let given = args.shape.fields.iter().chain(&args.shape.add);
     given.filter(|field| field.field_type != LogicalType::plain(&field.field_type.stored()))
+}
+
+/// Scripts of releases without logical types give each field by its stored type, so such a field cannot take the given type.
+fn warn_of_kept_types(reshaped: &Layout, args: &TransformArgs) {
+    for FieldArg { name, field_type: given, .. } in &args.shape.fields {
+        let Some((_, kept)) = reshaped.field(name) else { continue };
+        if kept.of != *given && !typed_fields(args).any(|typed| typed.name == *name) {
+            output::warn(&format!(
+                "field {name} keeps the type {kept}, because {given} is how {kept} is stored; to change the type to \
+                 {given}, declare that type in the record of a program",
+                kept = kept.of
+            ));
+        }
+    }
 }
 
 async fn plan_transformation<'a>(

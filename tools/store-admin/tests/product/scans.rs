@@ -155,7 +155,7 @@ fn a_deletion_refuses_a_slip_that_would_match_every_record() {
         node.done(&["put", "user", &json!({ "role": role, "id": 1 }).to_string()]);
     }
 
-    for slip in ["role!=\"admin\"", "role!==admin", "role>'guest'", "role!=admin and id=1"] {
+    for slip in ["role!=\"admin\"", "role!==admin", "role>'guest'", "role<>admin", "role!=admin and id=1"] {
         assert!(node.refused(&["delete", "user", "--yes", "--where", slip]).contains("nothing was deleted"));
     }
     assert_eq!(node.done("scan user --count --prefix []"), "3\n");
