@@ -213,11 +213,9 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
 #[test]
 fn a_copy_that_is_ordered_while_its_table_waits_counts_as_no_disk() {
     let mut world = cluster_with_outdated_holder();
-    in_time(&mut world, 0, |node| async move {
-        let (table, target) = (table(), name(1));
-        let copying = node.copy_table(&table, &target, CopyMode::DiscOnly);
-        tokio::time::timeout(std::time::Duration::from_secs(3), copying).await.expect_err("the table waits");
-    });
+    let copying = |node: Node| async move { node.copy_table(&table(), &name(1), CopyMode::DiscOnly).await };
+    let failure = in_time(&mut world, 0, copying).unwrap_err().to_string();
+    assert!(failure.contains("waits for n3@localhost"), "{failure}");
 
     let view = node(&world, 1).unwrap().store_view().unwrap();
     assert_eq!(view.schema().table(DiscWord::TABLE).unwrap().mode_on(&name(1)), Some(CopyMode::DiscOnly));

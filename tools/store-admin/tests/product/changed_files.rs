@@ -1,6 +1,7 @@
 //! Files that another program changes under a running node.
 
 use std::fs;
+use std::io::Write as _;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
@@ -65,7 +66,9 @@ fn a_log_that_is_emptied_or_overwritten_in_place_is_noticed_after_further_writes
         write(&node, 2);
 
         node.process().pause();
-        fs::write(&path, if keeps_length { &older[..] } else { &[] }).unwrap();
+        // The log may have grown since it was read, so the overwriting must not cut the file.
+        let mut log = fs::OpenOptions::new().write(true).truncate(!keeps_length).open(&path).unwrap();
+        log.write_all(if keeps_length { &older[..] } else { &[] }).unwrap();
         node.process().signal(Signal::CONT);
         node.done("cluster status");
         write(&node, 3);

@@ -15,6 +15,7 @@ fn a_flag_overrides_a_variable_and_a_variable_that_is_not_empty_overrides_the_fi
         let [zones, role_list] = variables;
         node.variables = vec![("STORE_NODE_ZONE", zones.into()), ("STORE_NODE_ROLES", role_list.into())];
         node.start_with(flags, file);
+        node.await_line("ready name=");
 
         let has_settings = |all: &Membership| {
             let own = all.members.first();

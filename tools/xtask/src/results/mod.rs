@@ -156,7 +156,7 @@ mod tests {
     fn an_unknown_section_is_refused_with_the_known_sections() {
         let measurements = measurement::read_all().unwrap();
         assert_eq!(select(&measurements, &["shards", "failover"]).unwrap(), ["failover", "shards"]);
-        assert!(select(&measurements, &["failovers"]).unwrap_err().contains("are: compare network"));
+        assert!(select(&measurements, &["failovers"]).unwrap_err().contains("are: compare whole-tables"));
     }
 
     #[test]
