@@ -27,7 +27,7 @@ use crate::write::{Op, Request, conditional_deletions};
 const RESTART_MS: u64 = 60_000;
 /// An entry with a `Purged` holds up all other writes for a round trip and for its own work. So the entry takes one
 /// operation, and a further operation for each such part of a round trip.
-const TRIP_PER_OPERATION: Duration = Duration::from_millis(2);
+const TRIP_PER_OPERATION: Duration = Duration::from_millis(4);
 const OPERATIONS_PER_PURGE_MAX: usize = 10;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
@@ -237,11 +237,16 @@ async fn delete(
     };
 
     let purged = [Op::Member(MemberChange::Purged { node, start })];
-    for some in deletions.chunks(operations_per_purge(replica)) {
+    let operations = operations_per_purge(replica);
+    for some in deletions.chunks(operations) {
         let request = Request::transaction(Vec::new(), [&purged, some].concat(), None);
         writer.send(replica.in_this_term(request)?).await?;
-        // The leader commits such entries one by one, so a second entry in flight would only stand before callers' writes.
-        writer.flush().await?;
+
+        // A second entry in flight would stand before callers' writes. But the wait for the answer takes a further round trip,
+        // so distant voters keep their window.
+        if operations < OPERATIONS_PER_PURGE_MAX {
+            writer.flush().await?;
+        }
     }
     Ok(())
 }
