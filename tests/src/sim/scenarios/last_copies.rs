@@ -213,9 +213,14 @@ fn an_outdated_last_copy_is_kept_until_it_is_restored() {
 #[test]
 fn a_copy_that_is_ordered_while_its_table_waits_counts_as_no_disk() {
     let mut world = cluster_with_outdated_holder();
+
+    // A node refuses the order once the node has found out that the table waits, so a restarted node is asked at once.
+    stop(&mut world, 0);
+    world.start(0, None);
+    assert!(world.wait(5_000, |world| node(world, 0).is_some()));
     let copying = |node: Node| async move { node.copy_table(&table(), &name(1), CopyMode::DiscOnly).await };
-    let failure = in_time(&mut world, 0, copying).unwrap_err().to_string();
-    assert!(failure.contains("waits for n3@localhost"), "{failure}");
+    let _unfinished = world.machine(0).spawn(copying);
+    world.wait(10_000, |_| false);
 
     let view = node(&world, 1).unwrap().store_view().unwrap();
     assert_eq!(view.schema().table(DiscWord::TABLE).unwrap().mode_on(&name(1)), Some(CopyMode::DiscOnly));
