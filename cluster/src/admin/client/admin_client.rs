@@ -201,7 +201,7 @@ impl AdminClient {
         }
     }
 
-    /// The node leaves its cluster and serves alone.
+    /// The node leaves its cluster and serves alone. The node deletes its copies of the tables, which stay in the cluster.
     ///
     #[doc = admin_example!(
         r#"# let n2 = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0").start().await?;"#
