@@ -218,6 +218,12 @@ mod tests {
         }
     }
 
+    /// The backup has record version 1, and the build's migration begins at version 4.
+    #[test]
+    fn a_new_cluster_at_level_2_takes_a_backup_from_before_the_migration() {
+        run(112_000_158).unwrap_or_else(|why| panic!("{why}"));
+    }
+
     #[test]
     #[ignore = "`cargo xtask trials` runs it"]
     fn the_trial_of_restores_finds_its_bugs() {
