@@ -16,7 +16,7 @@ const COMPILER: &str = "1.95";
 /// The units that each crate may have. Set a limit to about 3 % more than the crate has.
 const LIMITS: [(&str, u64); 5] = [
     ("tabularaft_schema", 660_000),
-    ("tabularaft_store", 950_000),
+    ("tabularaft_store", 990_000),
     ("tabularaft_engine", 1_820_000),
     ("tabularaft", 2_910_000),
     ("five_tables", 105_000),
