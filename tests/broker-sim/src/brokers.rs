@@ -98,17 +98,33 @@ impl Brokers {
 
 async fn follow_retained(node: Node, seen: RetainedChanges) {
     loop {
-        let _ = note_changes(&node, &seen).await;
+        let ended = note_changes(&node, &seen).await;
+        tracing::debug!(?ended, "the retained messages are followed again");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
+/// One commit can exceed the history of changes, and end the subscriptions on all nodes. The next subscription finds
+/// the result of that commit only among its first records.
 async fn note_changes(node: &Node, seen: &RetainedChanges) -> Result<(), SubscribeError> {
-    let (_, mut changes) = node.table::<Retained>()?.subscribe()?;
+    let note = |version: u64, row: &Retained| {
+        if let Some(message) = Message::id_in(&row.message) {
+            tracing::debug!("m{message} is stored with version {version}");
+            seen.lock().push((version, message));
+        }
+    };
+
+    let table = node.table::<Retained>()?;
+    let (first_records, mut changes) = table.subscribe()?;
+    for row in first_records {
+        if let Some(stored) = table.get_versioned(&row?.topic)? {
+            note(stored.version, &stored.record);
+        }
+    }
+
     while let Some(change) = changes.next().await? {
-        if let Some(message) = change.new.and_then(|row| Message::id_in(&row.message)) {
-            tracing::debug!("m{message} is stored at index {}", change.index);
-            seen.lock().push((change.version, message));
+        if let Some(row) = &change.new {
+            note(change.version, row);
         }
     }
     Ok(())

@@ -21,6 +21,11 @@ fn brokers_keep_their_five_promises() {
 }
 
 #[test]
+fn the_oracle_learns_the_result_of_a_commit_that_exceeds_the_history_of_changes() {
+    trial::run(115_000_186, None).unwrap_or_else(|why| panic!("{why}"));
+}
+
+#[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn each_former_bug_of_the_broker_is_found() {
     for &bug in Bug::value_variants() {
