@@ -58,16 +58,17 @@ def a_majority_of_the_voters_is_lost(cluster: Cluster) -> None:
             node.machine.power_off()
             node.machine.replace_disk()
 
-    survivor.run(section.command("store-admin backup survivor.backup"))
+    placeholders = {"NAME": "survivor", "ADDRESS": survivor.address}
+    survivor.run(adapted(section.command("store-admin backup NAME.backup"), placeholders))
     survivor.run("systemctl stop tabularaft")
 
-    dry_run = section.command("store-admin recover --data-dir DIR --keep NAME")
-    report = survivor.refusal(adapted(dry_run, {"DIR": DATA_DIR, "NAME": survivor.name}))
+    dry_run = section.command("store-admin recover --data-dir DIR --keep NAME@HOST")
+    report = survivor.refusal(adapted(dry_run, {"DIR": DATA_DIR, "NAME@HOST": survivor.name}))
     require("nothing was changed: give --yes" in report, f"the dry run says: {report}")
     survivor.run(f"store-admin backup directory.backup --data-dir {DATA_DIR}")
 
     recover_with(survivor, section)
-    survivor.run(section.command("store-admin restore survivor.backup"))
+    survivor.run(adapted(section.command("store-admin restore NAME.backup"), placeholders))
     require(survivor.ids(RAM_TABLE) == {1}, "the ram table was not restored")
 
     for node in lost:
