@@ -43,8 +43,9 @@ fn a_random_operator_breaks_no_promise() {
     // In seed 62000853, the diskless voter stops while another voter keeps an outdated last copy.
     // In seed 88100441, a learner also has that table, and has applied an entry that no voter has applied.
     // In seed 90000477, a leader whose apply hangs sweeps its checkpoint just before it has to give way.
-    let reports: Vec<Report> =
-        (0..9).chain([28_010_059, 60_000_373, 62_000_853, 88_100_441, 90_000_477]).map(run).collect();
+    // In seed 115000609, a learner has the last copy of a table, and so has a voter that has missed its promotion.
+    let kept = [28_010_059, 60_000_373, 62_000_853, 88_100_441, 90_000_477, 115_000_609];
+    let reports: Vec<Report> = (0..9).chain(kept).map(run).collect();
     let checked: u64 =
         reports.iter().map(|report| report.tally.of("checked: record that had to be there")).sum();
     assert!(checked > 500, "the model has excused nearly everything: {checked}");

@@ -88,7 +88,7 @@ impl CopyLoader {
         let mut floors = LiteMap::new_vec();
         for wanted in wanted {
             let needed = if self.withheld.remove(&wanted.table.id)
-                && !is_on_a_voter(replica, &wanted.table, sources)
+                && !is_on_a_following_voter(replica, &wanted.table, sources)
             {
                 LogIndex(u64::MAX)
             } else {
@@ -328,9 +328,15 @@ fn unannounced_list<'a>(replica: &'a Replica, view: &View) -> Option<&'a BTreeSe
     (will_be_stored && !replica.electorate().has(replica.node())).then_some(list)
 }
 
-fn is_on_a_voter(replica: &Replica, table: &Table, sources: &[Source]) -> bool {
+/// A voter that the log has outrun does not count. That voter may have missed its promotion, and then withholds its copy
+/// as a learner does.
+fn is_on_a_following_voter(replica: &Replica, table: &Table, sources: &[Source]) -> bool {
     let voters = voters_of(&replica.store.view());
-    sources.iter().any(|source| voters.contains_key(&source.member.id) && source.has_loaded(table.id))
+    let purged = replica.log.bounds().purged.map(|purged| LogIndex(purged.index));
+
+    sources.iter().any(|source| {
+        voters.contains_key(&source.member.id) && source.has_loaded(table.id) && source.applied() >= purged
+    })
 }
 
 /// Whether this member answers the leader's heartbeats. It is alive then, however long its description takes.

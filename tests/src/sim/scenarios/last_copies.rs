@@ -20,7 +20,7 @@ use crate::sim::world::World;
 use crate::tables::{DiscWord, RamWord};
 
 /// The only machine that keeps the table on disk.
-const HOLDER: Host = 2;
+pub(super) const HOLDER: Host = 2;
 
 pub(super) fn table() -> TableName {
     DiscWord::TABLE.parse().unwrap()
@@ -122,7 +122,7 @@ pub(super) fn assert_warns(world: &mut World, text: &str) {
 }
 
 /// Only [`HOLDER`] has the table on disk. It goes away, and then the others restart.
-fn waiting_cluster(go_away: impl FnOnce(&mut World)) -> World {
+pub(super) fn waiting_cluster(go_away: impl FnOnce(&mut World)) -> World {
     let mut world = cluster(3, short_log());
     copy(&mut world, 0, CopyMode::Ram);
     assert!(status(&mut world, 0).warnings.is_empty());
@@ -179,7 +179,7 @@ fn cluster_with_outdated_holder() -> World {
     world
 }
 
-fn restore_holders_copy(world: &mut World) {
+pub(super) fn restore_holders_copy(world: &mut World) {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("backup");
     let options = BackupOptions { tables: vec![table()], read: ReadMode::Local };
@@ -279,24 +279,6 @@ fn recover_from_lost_voter_that_rejoins_through(peer: Host) {
     world.start(HOLDER, None);
     assert!(world.wait(30_000, |world| is_ready(world, HOLDER) && records(world, HOLDER) == Some(1)));
     write(&mut world, HOLDER, "later");
-}
-
-#[test]
-fn the_status_names_a_learner_that_cannot_give_its_copy() {
-    let mut world = waiting_cluster(|world| {
-        // Otherwise the log would give the records back.
-        outrun_holder(world);
-        world.wait(2_000, |_| false);
-        in_time(world, 0, |node| async move { node.demote(&name(HOLDER)).await }).unwrap();
-        // Killed nodes write no checkpoint, so the learner's copy is newer than what they start with.
-        for host in 0..3 {
-            world.machine(host).kill();
-        }
-    });
-    outrun_holder(&mut world);
-    world.start(HOLDER, None);
-    assert!(!world.wait(5_000, |world| records(world, 0).is_some()));
-    assert_warns(&mut world, "waits for n3@localhost, whose copy");
 }
 
 #[test]

@@ -38,3 +38,4 @@ mod stalled_leaders;
 mod tight_volumes;
 mod time_to_live;
 pub(crate) mod voters_lose_power;
+mod withheld_copies;
