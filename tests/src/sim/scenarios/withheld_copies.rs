@@ -6,7 +6,6 @@ use super::last_copies::{
     waiting_cluster,
 };
 use super::rescue_advice::while_clients_stop;
-use crate::sim::pace::Pace;
 use crate::sim::world::World;
 
 #[test]
