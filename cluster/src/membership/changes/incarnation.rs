@@ -37,6 +37,8 @@ pub(crate) fn open_replica(node: &Arc<NodeShared>, opened: Opened) -> Arc<Replic
     let identity = node.storage.identity();
     let cluster_id = identity.as_ref().map(|identity| identity.cluster_id);
     let introduction = node.introduction(opened.incarnation, cluster_id);
+    node.transport.sightings.note_own_listener(&introduction.identity.advertise, node.listen_address);
+
     // A removed node does not use its former id, under which another node may run.
     let is_member = identity.is_none_or(|identity| identity.removed.is_none());
     let introduction = if is_member { introduction } else { introduction.anonymous() };

@@ -1,7 +1,7 @@
 //! Where the members that advertise host names were last seen. After a member has moved, caches of the name servers give its
 //! former IP address for a while.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use litemap::LiteMap;
 use tokio::sync::watch;
@@ -33,6 +33,19 @@ impl Sightings {
             let place = SocketAddr::new(ip.to_canonical(), port).to_string();
             self.note_in(advertised, &place, |places| &mut places.connected_from);
         }
+    }
+
+    /// This node advertises this address, and listens at `listening`. A leader dials itself, and its own name can be outdated too.
+    pub fn note_own_listener(&self, advertised: &str, mut listening: SocketAddr) {
+        if listening.ip().is_unspecified() {
+            listening.set_ip(match listening {
+                SocketAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
+                SocketAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),
+            });
+        }
+
+        // The place is free, since a node does not note its own connections.
+        self.note_in(advertised, &listening.to_string(), |places| &mut places.connected_from);
     }
 
     fn note_in(&self, advertised: &str, place: &str, slot: fn(&mut Places) -> &mut Option<String>) {
@@ -87,5 +100,18 @@ mod tests {
 
         (0..2 * SIGHTINGS_MAX).for_each(|number| sightings.note(&format!("n{number}:1"), "10.0.0.1:1"));
         assert_eq!(sightings.0.borrow().len(), SIGHTINGS_MAX);
+    }
+
+    #[test]
+    fn a_node_finds_its_own_listener_at_an_address_that_can_be_dialed() {
+        for (listening, place) in [
+            ("10.0.0.1:7200", "10.0.0.1:7200"),
+            ("0.0.0.0:7200", "127.0.0.1:7200"),
+            ("[::]:7200", "[::1]:7200"),
+        ] {
+            let sightings = Sightings::default();
+            sightings.note_own_listener("a.test:7100", listening.parse().unwrap());
+            assert_eq!(sightings.of("a.test:7100").unwrap().connected_from.unwrap(), place);
+        }
     }
 }

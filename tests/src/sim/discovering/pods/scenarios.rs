@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tabularaft::discovery::Form;
 use tabularaft::store::feature_level::FORMER_STARTS;
-use tabularaft::{MembershipError, Node};
+use tabularaft::{MembershipError, Node, RemoveOptions};
 
 use super::checks::is_ready;
 use super::platform::{CACHED_MS, EDGES, Platform, host_name};
@@ -44,6 +44,29 @@ fn pods_come_and_go_and_both_bugs_of_addresses_are_found() {
     }
     for bug in BUGS {
         assert!((0..20).any(|seed| run_with(seed, Some(bug)).is_err()), "{bug:?} is not found");
+    }
+}
+
+#[test]
+fn a_leader_whose_own_name_is_outdated_removes_a_member() {
+    for is_address_reused in [false, true] {
+        let mut platform = formed(0);
+        let former_address = platform.delete(0);
+        platform.start_edge(EDGES.start, former_address);
+        platform.start_edge(EDGES.start + 1, None);
+        platform.start_voter(0, 10 * CACHED_MS);
+        platform.await_members().unwrap();
+        if !is_address_reused {
+            platform.stop(EDGES.start).unwrap();
+        }
+        platform.fleet.run(0, async |node| node.transfer_leader(Some(node.name())).await).unwrap();
+
+        let name = platform.fleet.world.machine(EDGES.start + 1).name.clone();
+        let options = RemoveOptions { live: true, force: false };
+        platform.fleet.run(0, async move |node| node.remove(&name, options).await).unwrap();
+
+        platform.stop(EDGES.start + 1).unwrap();
+        platform.check_commands(0).unwrap();
     }
 }
 
