@@ -26,6 +26,11 @@ fn the_oracle_learns_the_result_of_a_commit_that_exceeds_the_history_of_changes(
 }
 
 #[test]
+fn a_stalled_broker_queues_no_live_message_behind_the_will_of_its_publisher() {
+    trial::run(118_000_115, None).unwrap_or_else(|why| panic!("{why}"));
+}
+
+#[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn each_former_bug_of_the_broker_is_found() {
     for &bug in Bug::value_variants() {

@@ -35,6 +35,8 @@ pub enum Bug {
     LeftJobsKept,
     /// A broker serves although another broker's messages do not reach it.
     BrokenLinkIgnored,
+    /// A stored message whose publisher has lost its client id is queued without the retain flag.
+    LateCopyQueuedAsNew,
 }
 
 #[cfg(feature = "test-hooks")]

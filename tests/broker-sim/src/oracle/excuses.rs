@@ -37,18 +37,9 @@ impl<'h> Excuses<'h> {
         Self { history, mix, round, faults }
     }
 
-    /// "Two exceptions", the first.
+    /// "One exception".
     pub(super) fn for_stale_subscriber(&self, stored: &Message) -> Excuse {
         self.is_killed_with(stored).then_some("excused: a kill between the commit and the fan-out")
-    }
-
-    /// "Two exceptions", the second.
-    pub(super) fn for_swap(&self, subscriber: &Connection, late: &Message) -> Excuse {
-        let has_resumed = subscriber.client.is_durable
-            && subscriber.connack.is_some_and(|connack| connack.at_ms > late.sent_ms);
-        let is_from_queue = subscriber.client.gets_queued(late);
-        (has_resumed && is_from_queue && late.retain && self.may_time_out(self.history.publisher(late)))
-            .then_some("excused: a resumed session after a take-over that timed out")
     }
 
     /// "Limits of the promises", and "Wills".

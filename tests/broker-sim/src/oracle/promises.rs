@@ -111,8 +111,7 @@ impl<'h> Oracle<'h> {
                     .iter()
                     .find(|early| (early.topic == late.topic || late.is_will) && self.precedes(late, early))
             {
-                let excuse = self.excuses_for(late).for_swap(subscriber, late);
-                self.report("Order, swapped", excuse, format!("{subscriber} gets {late} after {early}"));
+                self.report("Order, swapped", None, format!("{subscriber} gets {late} after {early}"));
             }
             got.push(late);
         }

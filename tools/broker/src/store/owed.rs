@@ -1,5 +1,8 @@
 //! Which messages are still to be sent after their commit: all while the publisher has its claim, and in any case a message that is
 //! still the stored one. Any other message could follow a newer message of its client.
+//!
+//! The stored message could follow a newer message too. A mailbox drops such a message, but a queue outlives the connection that knows
+//! of the newer message. So a copy without a claim is queued as a replay.
 
 use tabularaft::{Node, ReadError, ReadTable, ReadView, TransactionError};
 
@@ -47,8 +50,10 @@ impl OwedMessages<'_> {
             let has_claim = self.has_claim(&*tx.table()?)?;
             let mut left_out = 0;
             for write in writes {
-                if has_claim || self.is_owed_without_claim(&*tx.table()?, write)? {
+                if has_claim {
                     apply(tx, write)?;
+                } else if let Some(replay) = self.replay_without_claim(&*tx.table()?, write)? {
+                    apply(tx, &replay)?;
                 } else if matches!(write, Write::Enqueue { .. }) {
                     left_out += 1;
                 }
@@ -68,15 +73,23 @@ impl OwedMessages<'_> {
         })
     }
 
-    /// A durable publisher repeats a message of QoS 2, and only a connection with the claim can store the message's packet id.
-    fn is_owed_without_claim(
+    /// The copy with the retain flag of a replay, if the copy is still owed.
+    fn replay_without_claim(
         &self,
         table: &ReadTable<'_, Retained>,
         write: &Write,
-    ) -> Result<bool, ReadError> {
-        let Write::Enqueue { delivery, .. } = write else { return Ok(false) };
+    ) -> Result<Option<Write>, ReadError> {
+        let &Write::Enqueue { session, serial, ref delivery, stamp } = write else { return Ok(None) };
+        // A durable publisher repeats a message of QoS 2, and only a connection with the claim can store the message's packet id.
         let is_repeated = self.session_tables.is_some() && delivery.message.qos == 2;
-        Ok(!is_repeated && self.is_stored(table, &delivery.message)?)
+        if is_repeated || !self.is_stored(table, &delivery.message)? {
+            return Ok(None);
+        }
+
+        // Jobs have no order, and a shared subscription has no replays.
+        let mut delivery = delivery.clone();
+        delivery.terms.retain |= delivery.share.is_none() && !Bug::LateCopyQueuedAsNew.is_back();
+        Ok(Some(Write::Enqueue { session, serial, delivery, stamp }))
     }
 
     fn is_stored(&self, table: &ReadTable<'_, Retained>, message: &Message) -> Result<bool, ReadError> {
