@@ -6,18 +6,24 @@
 //! safe:   the numbers skip with the time that has passed, so the write has another number
 //! ```
 //!
-//! A random skip would not do, because the snapshot has the state of the generator too.
+//! A random skip would not do, because the snapshot has the state of the generator too. The clock may return with the snapshot, and a
+//! timer then makes a write at the very moment of a forgotten write. So after a pause, the skip depends on the request too.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tabularaft_store::{Incarnation, View};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::proof::are_checks_on;
+use crate::write::Request;
 
 /// One number is skipped for this many microseconds. Larger skips would cost memory, because the exactly-once window keeps
 /// the outcomes of neighbouring numbers together.
 const SKIP_MICROS: u128 = 16;
+
+/// A shorter pause skips too few numbers to tell requests apart, and a busy writer pays for no digest.
+const DIGEST_AFTER: Duration = Duration::from_millis(10);
 
 /// Only the proposer takes numbers, and any task may look at them.
 #[derive(Default)]
@@ -26,12 +32,16 @@ pub(crate) struct RequestNumbers {
 }
 
 impl RequestNumbers {
-    /// Skips the numbers for the time between two arrivals of requests.
-    pub(crate) fn skip(&self, since: Instant, until: Instant) {
-        let skipped = until.saturating_duration_since(since).as_micros() / SKIP_MICROS;
+    /// Skips the numbers for the time between two arrivals of requests. After a pause, `next` decides how many of the later half.
+    pub(crate) fn skip(&self, since: Instant, until: Instant, next: &Request) {
+        let pause = until.saturating_duration_since(since);
+        let mut skipped = (pause.as_micros() / SKIP_MICROS) as u64;
+        if pause >= DIGEST_AFTER {
+            skipped -= xxh3_64(&postcard::to_io(next, Vec::new()).unwrap_or_default()) % (skipped / 2);
+        }
 
         if are_checks_on() {
-            self.advance(skipped as u64);
+            self.advance(skipped);
         }
     }
 

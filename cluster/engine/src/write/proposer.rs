@@ -110,7 +110,7 @@ struct SentBatch {
 
 impl Task {
     async fn run(mut self) {
-        let mut gathered = Vec::new();
+        let mut gathered: Vec<(Request, Caller)> = Vec::new();
         loop {
             let next_send = self.send_batches();
             let held = self.hold_until.filter(|_| !self.queue.is_empty());
@@ -130,9 +130,9 @@ impl Task {
                 () = runtime::sleep_until(held), if held.is_some() => self.hold_until = None,
                 () = runtime::sleep_until(next_send.instant()), if next_send.instant().is_some() => {}
                 () = &mut self.idle_timer, if keeps_outcomes => self.announce_if_idle(),
-                received = self.submissions.incoming.recv_many(&mut gathered, BATCH_REQUESTS_MAX), if may_send => {
-                    if received == 0 { return; }
-                    self.note_arrival();
+                _ = self.submissions.incoming.recv_many(&mut gathered, BATCH_REQUESTS_MAX), if may_send => {
+                    let Some((first, _)) = gathered.first() else { return };
+                    self.note_arrival(first);
                     gathered.drain(..).for_each(|(request, caller)| self.enqueue(request, caller));
                 }
             }
@@ -142,19 +142,20 @@ impl Task {
     /// Submits a request that changes nothing: its batch says that everything before it has been answered.
     fn announce_if_idle(&mut self) {
         if runtime::now() >= self.active_at + IDLE_AFTER {
-            self.note_arrival();
+            let request = Request::one(Op::Nothing);
+            self.note_arrival(&request);
             let deadline = self.active_at + IDLE_AFTER;
             let nobody =
                 Caller { outcome: OutcomeSender::default(), is_withdrawn: false, deadline, room_bytes: 0 };
-            self.enqueue(Request::one(Op::Nothing), nobody);
+            self.enqueue(request, nobody);
         }
         self.idle_timer.as_mut().reset((self.active_at + IDLE_AFTER).into());
     }
 
     /// To be called before new requests are enqueued.
-    fn note_arrival(&mut self) {
+    fn note_arrival(&mut self, first: &Request) {
         self.active_at = runtime::now();
-        self.parts.findings.request_numbers.skip(self.numbered_at, self.active_at);
+        self.parts.findings.request_numbers.skip(self.numbered_at, self.active_at, first);
         self.numbered_at = self.active_at;
     }
 

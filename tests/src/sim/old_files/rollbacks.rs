@@ -219,4 +219,24 @@ mod tests {
             run_with(seed, None).unwrap();
         }
     }
+
+    #[test]
+    fn a_write_at_the_very_moment_of_a_forgotten_write_is_not_taken_for_its_repetition() {
+        let layout = Layout { seed: 107, voters: 1, learners: 1, host: 1 };
+        let (mut site, snapshot) = layout.with_snapshot().unwrap();
+        let forgotten = site.write(layout.host).unwrap();
+        site.world.machine(layout.host).kill();
+        // The restarted leader cannot prove the rollback.
+        site.start(FOUNDER, None).unwrap();
+
+        let stale = site.world.return_to(snapshot);
+        let write = site.begin_write(layout.host).unwrap();
+        site.pass(500);
+        stale.reset();
+
+        let acknowledged = site.end_write(write);
+        site.acknowledged.extend(acknowledged.into_iter().chain([forgotten]));
+        site.pass(MEETING_MS);
+        site.audit().unwrap();
+    }
 }
