@@ -180,6 +180,7 @@ impl Peers {
             if logged.is_some_and(|member| member.start < reported.start) {
                 self.pool.end_backoff(&reported.address);
             }
+            self.pool.repeat_dials(&reported.address);
         }
     }
 

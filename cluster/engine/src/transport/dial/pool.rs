@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use litemap::LiteMap;
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tracing::Instrument;
 
 use crate::base::concurrent::join_all;
@@ -41,6 +41,9 @@ struct Shared {
 /// A connection for calls, copies or probes that nobody has asked for is closed after once to twice this time.
 const IDLE: Duration = Duration::from_secs(60);
 
+/// A dial that has no answer after this time may have gone to a machine that was absent.
+const UNANSWERED_AFTER: Duration = Duration::from_millis(250);
+
 type Key = (String, Lane, Wanted);
 type Outcome = Result<Connection, ConnectError>;
 
@@ -62,7 +65,7 @@ struct Slot {
 }
 
 enum State {
-    Dialing { attempt: u64, outcome: watch::Receiver<Option<Outcome>>, _task: OwnedTask },
+    Dialing { attempt: u64, outcome: watch::Receiver<Option<Outcome>>, repeat: Arc<Notify>, _task: OwnedTask },
     Connected(Connection),
     Failed { until: Instant, last: ConnectError },
 }
@@ -150,6 +153,16 @@ impl Pool {
         slots.by_key.retain(|(of, ..), slot| of != addr || !matches!(slot.state, State::Failed { .. }));
     }
 
+    /// A node has started at this address. A dial from the time of its absence would hang for seconds, so each is repeated once.
+    pub(crate) fn repeat_dials(&self, addr: &str) {
+        let slots = self.shared.slots.lock();
+        for (_, slot) in slots.by_key.iter().filter(|((of, ..), _)| of == addr) {
+            if let State::Dialing { repeat, .. } = &slot.state {
+                repeat.notify_one();
+            }
+        }
+    }
+
     /// Makes the next caller dial this address again. A connection stays open for the callers that hold it.
     pub fn forget_connections(&self, addr: &str) {
         let mut slots = self.shared.slots.lock();
@@ -208,14 +221,15 @@ impl Pool {
         slots.last_attempt += 1;
         let attempt = slots.last_attempt;
         let (sender, outcome) = watch::channel(None);
-        let dialing = dial(Arc::clone(&self.shared), key.clone(), attempt, sender);
+        let repeat = Arc::new(Notify::new());
+        let dialing = dial(Arc::clone(&self.shared), key.clone(), attempt, Arc::clone(&repeat), sender);
         let task = self
             .shared
             .config
             .runtimes
             .own
             .spawn_owned(dialing.instrument(logging::debug_span!("dial", addr, %lane)));
-        let state = State::Dialing { attempt, outcome: outcome.clone(), _task: task };
+        let state = State::Dialing { attempt, outcome: outcome.clone(), repeat, _task: task };
         slots.by_key.insert(key, Slot { state, failures, is_used: true });
         Step::Wait(outcome)
     }
@@ -311,10 +325,28 @@ impl Shared {
 }
 
 /// One attempt. `finish_dial` drops the slot's handle of this task, which aborts it at its next await: none may follow.
-async fn dial(shared: Arc<Shared>, key: Key, attempt: u64, sender: watch::Sender<Option<Outcome>>) {
+async fn dial(
+    shared: Arc<Shared>,
+    key: Key,
+    attempt: u64,
+    repeat: Arc<Notify>,
+    sender: watch::Sender<Option<Outcome>>,
+) {
     let (addr, lane, wanted) = &key;
-    let hello = (shared.greeting)(*lane, wanted.id());
-    let outcome = Connection::open(addr, hello, &shared.config).await.and_then(|made| wanted.check(made));
+    let open = || Connection::open(addr, (shared.greeting)(*lane, wanted.id()), &shared.config);
+    let repeated = async {
+        runtime::sleep(UNANSWERED_AFTER).await;
+        repeat.notified().await;
+        open().await
+    };
+    let opened = tokio::select! {
+        // A dropped dial only closes its socket.
+        biased;
+        opened = open() => opened,
+        Ok(connection) = repeated => Ok(connection),
+    };
+
+    let outcome = opened.and_then(|made| wanted.check(made));
     (shared.observer)(addr, wanted, outcome.as_ref().map(|_| ()));
     shared.finish_dial(&key, attempt, &outcome);
     sender.send_replace(Some(outcome));

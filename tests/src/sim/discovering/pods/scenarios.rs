@@ -71,6 +71,19 @@ fn a_leader_whose_own_name_is_outdated_removes_a_member() {
 }
 
 #[test]
+fn a_voter_that_returns_to_its_address_does_not_wait_for_a_dial_from_its_absence() {
+    let mut platform = formed(0);
+    let address = platform.delete(1);
+    platform.fleet.pass(1_000);
+
+    platform.place(1, address);
+    platform.fleet.start_with(1, |builder| builder.advertise(host_name(1)));
+    platform.fleet.until("the pod is ready", |fleet| is_ready(fleet, 1));
+
+    platform.check_calm(5_000).unwrap();
+}
+
+#[test]
 fn a_clone_is_refused_although_the_name_of_its_running_original_is_outdated() {
     for seed in 0..2 {
         let mut platform = formed(seed);
