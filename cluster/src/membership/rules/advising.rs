@@ -30,8 +30,9 @@ pub(crate) fn advice(facts: &ClusterFacts) -> Option<Advice> {
     let needs_operator = |it: &&MemberFacts| it.attendance != Attendance::WithoutData && !it.is_disposable;
     let missing = facts.members.iter().filter(|it| it.is_missing()).filter(needs_operator);
     // A silent leader comes first, because only its report tells whether the other members are missing.
-    let missing = missing.min_by_key(|member| {
-        (facts.is_stuck(member.node), facts.leader != Some(member.node), !facts.votes(member.node))
+    // A voter that may answer the leader comes before other voters, because their removal would count on that voter.
+    let missing = missing.min_by_key(|&&MemberFacts { node, may_answer_leader, .. }| {
+        (facts.is_stuck(node), facts.leader != Some(node), !facts.votes(node), !may_answer_leader)
     });
     // A missing voter comes before a learner that is stuck or lacks room.
     let lacks_voter = missing.is_some_and(|member| facts.votes(member.node));

@@ -102,6 +102,19 @@ fn a_node_that_the_majority_refuses_changes_its_own_settings_first() {
 }
 
 #[test]
+fn a_voter_that_may_answer_only_the_leader_comes_before_a_removal_that_needs_this_voter() {
+    let mut facts = ClusterFacts { leader: Some(3), voters: Voters::new([0, 1, 2, 3]), ..sound_cluster() };
+    for member in &mut facts.members[1..3] {
+        member.attendance = Attendance::Unreachable;
+        member.is_in_raft = false;
+    }
+    facts.members[2].may_answer_leader = true;
+
+    let advised = advice(&facts).unwrap();
+    assert_eq!((advised.steps, advised.last_resort), (vec![Step::Start(2), Step::AskAt(3)], vec![]));
+}
+
+#[test]
 fn a_leader_that_sends_no_report_comes_before_other_missing_members() {
     let mut facts = ClusterFacts { leader: Some(2), ..sound_cluster() };
     for member in &mut facts.members[1..3] {

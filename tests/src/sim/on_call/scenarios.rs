@@ -42,6 +42,24 @@ fn the_advice_names_a_new_leader_whose_link_drops_large_packets() {
 }
 
 #[test]
+fn no_removal_is_advised_that_needs_a_follower_whose_link_drops_large_packets() {
+    let mut site = Site::with_machines(1, 5, Random::new(1, "on call"));
+    site.form().unwrap();
+    site.begin_fault(3, LastingFault::LostLargePackets).unwrap();
+    for host in [1, 4] {
+        site.begin_fault(host, LastingFault::Lost).unwrap();
+    }
+    site.pass(5_000).unwrap();
+
+    let step = site.status(2).unwrap().next_step.unwrap();
+    assert!(step.last_resort.iter().all(|action| action.code != "remove"), "{step:?}");
+
+    site.follow_status().unwrap();
+    assert_eq!(site.members, [0, 2, 3].into());
+    site.audit().unwrap();
+}
+
+#[test]
 fn the_advised_restore_leaves_a_ram_table_that_has_survived() {
     let mut site = three_voters();
     for host in [0, 1] {
