@@ -1,5 +1,5 @@
 use std::ops::Bound;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use tabularaft_schema::{CopyMode, TableId, TableKind};
 use tabularaft_store::View;
@@ -25,26 +25,30 @@ fn a_view_shows_all_tables_at_one_index_while_the_writer_continues() {
     }
     log.feed_up_to(&store, 4);
     let done = AtomicBool::new(false);
+    let seen_index = AtomicU64::new(0);
     std::thread::scope(|scope| {
         let reader = scope.spawn(|| {
-            let mut views = 0;
             while !done.load(Ordering::Acquire) {
                 let view = store.view();
                 let expected = view.applied_index().0 - 3;
                 assert_eq!([ram, disk, disc_only].map(|table| number(&view, table)), [expected; 3]);
-                views += 1;
+                seen_index.store(view.applied_index().0, Ordering::Release);
             }
-            views
         });
         for end in (4..=log.entries.len()).step_by(7) {
             log.feed_up_to(&store, end);
             if end % 3 == 0 {
                 store.checkpoint_now(false).unwrap();
             }
+
+            // On a loaded machine, the writer could finish before the reader has run.
+            let applied = store.view().applied_index().0;
+            while seen_index.load(Ordering::Acquire) < applied && !reader.is_finished() {
+                std::thread::yield_now();
+            }
         }
         log.feed(&store);
         done.store(true, Ordering::Release);
-        assert!(reader.join().unwrap() > 0);
     });
     assert_eq!(number(&store.view(), disc_only), 1499);
 }
