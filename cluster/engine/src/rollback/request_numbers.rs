@@ -22,7 +22,7 @@ use crate::write::Request;
 /// the outcomes of neighbouring numbers together.
 const SKIP_MICROS: u128 = 16;
 
-/// A shorter pause skips too few numbers to tell requests apart, and a busy writer pays for no digest.
+/// A shorter pause skips too few numbers to tell requests apart, and requests in quick succession pay for no digest.
 const DIGEST_AFTER: Duration = Duration::from_millis(10);
 
 /// Only the proposer takes numbers, and any task may look at them.
@@ -32,7 +32,7 @@ pub(crate) struct RequestNumbers {
 }
 
 impl RequestNumbers {
-    /// Skips the numbers for the time between two arrivals of requests. After a pause, `next` decides how many of the later half.
+    /// Skips the numbers for the time between two arrivals of requests. After a pause, a digest of `next` shortens the skip.
     pub(crate) fn skip(&self, since: Instant, until: Instant, next: &Request) {
         let pause = until.saturating_duration_since(since);
         let mut skipped = (pause.as_micros() / SKIP_MICROS) as u64;
