@@ -37,7 +37,7 @@ impl<'h> Excuses<'h> {
         Self { history, mix, round, faults }
     }
 
-    /// "One exception".
+    /// "Exceptions".
     pub(super) fn for_stale_subscriber(&self, stored: &Message) -> Excuse {
         self.is_killed_with(stored).then_some("excused: a kill between the commit and the fan-out")
     }
