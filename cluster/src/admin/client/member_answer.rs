@@ -5,9 +5,8 @@ use std::time::Duration;
 use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::base::text::duration_text;
 use tabularaft_engine::transport::{
-    ConnectError, Connection, Refusal, Secret, SharedSecret, TransportConfig,
+    ConnectError, Connection, PeerIdentity, Refusal, Secret, SharedSecret, TransportConfig,
 };
-use tabularaft_schema::NodeName;
 
 use super::link::hello;
 use crate::admin::{AdminClient, ClusterStatus};
@@ -24,7 +23,7 @@ pub enum MemberAnswer {
     OtherSecret,
     /// A node runs there, and refuses the connection or gives no status for this other reason.
     Refusal(String),
-    /// No process, another program, or a node of another cluster.
+    /// No process, another program, or a node of another cluster or of no cluster.
     Silence(String),
 }
 
@@ -32,17 +31,20 @@ impl FormerMember {
     pub fn ask<'a>(&'a self, secret: Option<&'a Secret>, timeout: Duration) -> Boxed<'a, MemberAnswer> {
         runtime::boxed(async move {
             let silence = || format!("no answer within {}", duration_text(timeout));
-            let name = match runtime::within(timeout, self.answering_name(secret)).await {
-                Some(Ok(name)) => name,
+            let peer = match runtime::within(timeout, self.answering_peer(secret)).await {
+                Some(Ok(peer)) => peer,
                 Some(Err(error)) => return MemberAnswer::of_failed_handshake(&error),
                 None => return MemberAnswer::Silence(silence()),
             };
+
+            // A node that waits to join has no id, and closes its port after each attempt.
+            let may_be_member = peer.node_id != 0 && peer.name.as_ref() == Some(&self.name);
 
             let status = runtime::within(timeout, self.status(secret, timeout)).await;
             match status.unwrap_or_else(|| Err(silence())) {
                 Ok(answer) => answer,
                 // An overloaded member may be a part of a working majority.
-                Err(why) if name.as_ref() == Some(&self.name) => {
+                Err(why) if may_be_member => {
                     MemberAnswer::Refusal(format!("it runs, but gives no status: {why}"))
                 }
                 Err(why) => MemberAnswer::Silence(why),
@@ -50,7 +52,7 @@ impl FormerMember {
         })
     }
 
-    async fn answering_name(&self, secret: Option<&Secret>) -> Result<Option<NodeName>, ConnectError> {
+    async fn answering_peer(&self, secret: Option<&Secret>) -> Result<PeerIdentity, ConnectError> {
         match self.shake_hands(secret.cloned()).await {
             // Outside of loopback nothing is dialed without a secret. Any secret shows whether a node runs there.
             Err(ConnectError::SecretRequired { .. }) => self.shake_hands(Secret::generate().ok()).await,
@@ -70,10 +72,10 @@ impl FormerMember {
         })
     }
 
-    async fn shake_hands(&self, secret: Option<Secret>) -> Result<Option<NodeName>, ConnectError> {
+    async fn shake_hands(&self, secret: Option<Secret>) -> Result<PeerIdentity, ConnectError> {
         let config = TransportConfig { secret: SharedSecret::new(secret), ..TransportConfig::default() };
         let connection = Connection::open(&self.address, hello(config.feature_level), &config).await?;
-        Ok(connection.peer().name.clone())
+        Ok(connection.peer().clone())
     }
 }
 

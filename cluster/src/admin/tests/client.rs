@@ -11,8 +11,10 @@ use tabularaft_engine::transport::{
 use tabularaft_schema::TableId;
 use tabularaft_store::Incarnation;
 
+use crate::admin::client::member_answer::MemberAnswer;
 use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, OperationStatus, Outcome, TableRef};
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
+use crate::membership::recover::FormerMember;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -22,14 +24,16 @@ type Script = dyn Fn(AdminRequest) -> Reaction + Send + Sync;
 type Reaction = Option<Result<AdminReply, AdminError>>;
 
 /// Admits all clients.
-struct Anybody;
+struct Anybody {
+    node_id: u64,
+}
 
 impl Admission for Anybody {
     fn identity(&self) -> PeerIdentity {
         PeerIdentity {
             name: Some("n1@h".parse().unwrap()),
-            node_id: 1,
-            incarnation: Incarnation { node: 1, start: 1 },
+            node_id: self.node_id,
+            incarnation: Incarnation { node: self.node_id, start: 1 },
             advertise: "h:1".into(),
         }
     }
@@ -71,8 +75,15 @@ impl Session for Desk {
 }
 
 async fn node(script: impl Fn(AdminRequest) -> Reaction + Send + Sync + 'static) -> Listener {
+    node_with_id(1, script).await
+}
+
+async fn node_with_id(
+    node_id: u64,
+    script: impl Fn(AdminRequest) -> Reaction + Send + Sync + 'static,
+) -> Listener {
     let desk = Desk { script: Arc::new(script), silent: Arc::default() };
-    Listener::bind("127.0.0.1:0", TransportConfig::default(), Arc::new(Anybody), Arc::new(desk))
+    Listener::bind("127.0.0.1:0", TransportConfig::default(), Arc::new(Anybody { node_id }), Arc::new(desk))
         .await
         .unwrap()
 }
@@ -223,4 +234,26 @@ async fn a_node_that_is_not_there_is_named() {
     let error = AdminClient::connect(&address, None, TIMEOUT).await.unwrap_err();
     assert_eq!(error.kind, AdminErrorKind::Unreachable);
     assert!(error.message.contains(&address) && error.message.contains("--node"), "{error}");
+}
+
+/// What `recover` learns at the address of the member `name`, where a node `n1@h` runs that gives no status.
+async fn answer_without_status(name: &str, node_id: u64) -> MemberAnswer {
+    let node = node_with_id(node_id, |_| Some(Err(AdminError::unreachable("the node is stopping")))).await;
+    let address = node.local_addr().to_string();
+
+    FormerMember { name: name.parse().unwrap(), address, cluster_id: Some(7) }.ask(None, TIMEOUT).await
+}
+
+#[tokio::test]
+async fn a_member_that_gives_no_status_may_be_in_a_working_majority() {
+    let answer = answer_without_status("n1@h", 1).await;
+    assert!(matches!(answer, MemberAnswer::Refusal(_)), "{answer:?}");
+}
+
+#[tokio::test]
+async fn a_node_that_waits_to_join_or_has_another_name_does_not_hold_up_a_recovery() {
+    for (name, node_id) in [("n1@h", 0), ("n2@h", 1)] {
+        let answer = answer_without_status(name, node_id).await;
+        assert!(matches!(answer, MemberAnswer::Silence(_)), "{name} with id {node_id}: {answer:?}");
+    }
 }
