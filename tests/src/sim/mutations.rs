@@ -32,7 +32,7 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 18] = [
     (Mutation::PagesTrusted, None),
     (Mutation::LateClientWritesDecided, Some(23)),
     (Mutation::UnsettledAtMembers, Some(0)),
-    (Mutation::UnsettledAtClients, Some(13)),
+    (Mutation::UnsettledAtClients, Some(67)),
 ];
 
 /// The bugs that only runs with an operator find.
