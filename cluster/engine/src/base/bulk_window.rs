@@ -3,6 +3,9 @@
 //! While answers take hardly longer than the quickest answer, the time goes to distance, and the window doubles with each
 //! round trip. When they take longer, requests are queueing, and the application's writes wait in the same queue. Then the
 //! window halves with each round trip.
+//!
+//! An operator's command ends if a request times out, and a slow node that answers several requests together looks like a
+//! distant node. So an operator's window begins with one request, and never holds more than the node answers in two seconds.
 
 use std::collections::VecDeque;
 use std::task::Poll;
@@ -23,6 +26,8 @@ const BYTES_MAX: usize = 4 << 20;
 const QUEUED_AFTER: Duration = Duration::from_millis(5);
 /// After about this many slow answers in the smallest window, their time counts as distance.
 const RELEARNING_ANSWERS: u32 = 64;
+/// A fifth of a write's deadline, so that a node which slows down still answers in time.
+const TIMELY_ANSWER: Duration = Duration::from_secs(2);
 
 /// Requests with the outcome `T`. They advance only while a method is awaited.
 pub struct BulkWindow<'a, T> {
@@ -31,6 +36,8 @@ pub struct BulkWindow<'a, T> {
     bytes: usize,
     bytes_allowed: usize,
     bytes_allowed_min: usize,
+    /// What the node answers within [`TIMELY_ANSWER`], by the last answer. `None` for work that outlives a timeout.
+    bytes_timely: Option<usize>,
     quickest: Duration,
     /// How long a request may always queue.
     tolerated_wait: Duration,
@@ -41,6 +48,8 @@ impl_debug!(BulkWindow<'a, T>);
 struct Answered<T> {
     outcome: T,
     bytes: usize,
+    /// When the request left, and with the request itself.
+    bytes_in_flight: usize,
     sent_at: Instant,
     /// Whether the window was as small as it gets, so that no long queue was of its own making.
     was_smallest: bool,
@@ -49,7 +58,7 @@ struct Answered<T> {
 impl<'a, T: Send + 'a> BulkWindow<'a, T> {
     /// For work that nobody waits for. It yields until one request is left.
     pub(crate) fn for_background() -> Self {
-        Self { bytes_allowed_min: REQUEST_BYTES_MIN, ..Self::for_operator() }
+        Self { bytes_allowed_min: REQUEST_BYTES_MIN, bytes_timely: None, ..Self::for_operator() }
     }
 
     /// For work that an operator waits for. It always keeps the leader busy.
@@ -60,6 +69,7 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
             bytes: 0,
             bytes_allowed: BYTES_AT_FIRST,
             bytes_allowed_min: BYTES_AT_FIRST,
+            bytes_timely: Some(REQUEST_BYTES_MIN),
             quickest: Duration::MAX,
             tolerated_wait: QUEUED_AFTER,
         }
@@ -67,7 +77,9 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
 
     /// Whether [`next_outcome`](Self::next_outcome) has to come before the next request.
     pub fn is_full(&self) -> bool {
-        self.bytes >= self.bytes_allowed || !self.outcomes.is_empty()
+        self.bytes >= self.bytes_allowed
+            || self.bytes_timely.is_some_and(|timely| self.bytes >= timely)
+            || !self.outcomes.is_empty()
     }
 
     /// Whether the window has shrunk below its first size. Then the time of an answer goes to work, and not to distance.
@@ -89,8 +101,9 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
         let sent_at = runtime::now();
         let was_smallest = self.bytes_allowed == self.bytes_allowed_min;
         self.bytes += bytes;
-        self.in_flight
-            .push(request.map(move |outcome| Answered { outcome, bytes, sent_at, was_smallest }).boxed());
+        let bytes_in_flight = self.bytes;
+        let answered = move |outcome| Answered { outcome, bytes, bytes_in_flight, sent_at, was_smallest };
+        self.in_flight.push(request.map(answered).boxed());
 
         // The first poll sends the request, so it travels while the caller prepares the next request.
         while let Poll::Ready(Some(answered)) = futures::poll!(self.in_flight.next()) {
@@ -110,7 +123,7 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
         self.outcomes.pop_front()
     }
 
-    fn note(&mut self, Answered { outcome, bytes, sent_at, was_smallest }: Answered<T>) {
+    fn note(&mut self, Answered { outcome, bytes, bytes_in_flight, sent_at, was_smallest }: Answered<T>) {
         let took = runtime::now() - sent_at;
         self.quickest = self.quickest.min(took);
         if was_smallest {
@@ -124,6 +137,12 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
             self.bytes_allowed = (self.bytes_allowed + bytes).min(BYTES_MAX);
         }
 
+        if let Some(timely) = &mut self.bytes_timely {
+            // The cast saturates after an answer that took no time.
+            let at_this_pace = (bytes_in_flight as f64 * TIMELY_ANSWER.div_duration_f64(took)) as usize;
+            *timely = at_this_pace.max(REQUEST_BYTES_MIN);
+        }
+
         self.bytes -= bytes;
         self.outcomes.push_back(outcome);
     }
@@ -134,9 +153,8 @@ mod tests {
     use super::*;
 
     /// A leader that works on one request at a time. Returns the time of 400 requests, and the wait of the last one.
-    async fn run(trip_ms: u64, work_ms: u64) -> (u128, u128) {
+    async fn run(mut window: BulkWindow<'_, i32>, trip_ms: u64, work_ms: u64) -> (u128, u128) {
         let began = runtime::now();
-        let mut window = BulkWindow::for_background();
         let mut free_at = began;
         let mut wait = Duration::ZERO;
         let mut done = Vec::new();
@@ -160,10 +178,59 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_window_fills_a_long_link_and_leaves_a_short_queue_at_a_slow_leader() {
-        let (took_ms, _) = run(100, 0).await;
-        assert!((1_200..2_000).contains(&took_ms), "{took_ms}");
+        for window in [BulkWindow::for_background(), BulkWindow::for_operator()] {
+            let (took_ms, _) = run(window, 100, 0).await;
+            assert!((1_200..2_000).contains(&took_ms), "{took_ms}");
+        }
 
-        let (_, wait_ms) = run(1, 500).await;
+        let (_, wait_ms) = run(BulkWindow::for_background(), 1, 500).await;
         assert!(wait_ms <= 1_500, "{wait_ms}");
+    }
+
+    /// A leader that takes all waiting requests, and answers them together. Returns the longest wait for an answer.
+    async fn longest_wait_of_an_operator(work_ms: impl Fn(u64) -> u64) -> Duration {
+        let mut window = BulkWindow::for_operator();
+        let (requests, mut waiting) = tokio::sync::mpsc::unbounded_channel();
+        let operator = async move {
+            let mut waits = Vec::new();
+            for number in 0..200 {
+                while window.is_full() {
+                    waits.extend(window.next_outcome().await);
+                }
+                let (answer, answered) = tokio::sync::oneshot::channel::<()>();
+                requests.send((number, answer)).unwrap();
+                let sent_at = runtime::now();
+                window.start(1, answered.map(move |_| runtime::now() - sent_at).boxed()).await;
+            }
+            while let Some(wait) = window.next_outcome().await {
+                waits.push(wait);
+            }
+            waits
+        };
+        let leader = async {
+            let mut group = Vec::new();
+            while waiting.recv_many(&mut group, usize::MAX).await > 0 {
+                runtime::sleep(runtime::ms(group.iter().map(|(number, _)| work_ms(*number)).sum())).await;
+                group.clear();
+            }
+        };
+
+        let (waits, ()) = tokio::join!(operator, leader);
+        assert_eq!(waits.len(), 200);
+        waits.into_iter().max().unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn no_request_of_an_operator_queues_until_its_deadline_at_a_slow_leader() {
+        let deadline = Duration::from_secs(10);
+        for work_ms in [10, 100, 400, 700, 1_500, 4_000, 9_000] {
+            let steady = longest_wait_of_an_operator(|_| work_ms).await;
+            assert!(steady < deadline, "{work_ms} ms for each request: {steady:?}");
+        }
+
+        for work_ms in [100, 400, 700, 1_500] {
+            let slowed = longest_wait_of_an_operator(|number| work_ms * (1 + 2 * (number / 100))).await;
+            assert!(slowed < deadline, "{work_ms} ms, and later three times as long: {slowed:?}");
+        }
     }
 }
