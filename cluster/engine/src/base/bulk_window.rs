@@ -4,8 +4,8 @@
 //! round trip. When they take longer, requests are queueing, and the application's writes wait in the same queue. Then the
 //! window halves with each round trip.
 //!
-//! An operator's command ends if a request times out, and a slow node that answers several requests together looks like a
-//! distant node. So an operator's window begins with one request, and never holds more than the node answers in two seconds.
+//! A timeout ends a load or a deletion, and a slow node that answers several requests together looks like a distant node.
+//! So an operator's window begins with one request, and holds about as much as the node has answered in two seconds.
 
 use std::collections::VecDeque;
 use std::task::Poll;
@@ -36,7 +36,7 @@ pub struct BulkWindow<'a, T> {
     bytes: usize,
     bytes_allowed: usize,
     bytes_allowed_min: usize,
-    /// What the node answers within [`TIMELY_ANSWER`], by the last answer. `None` for work that outlives a timeout.
+    /// What the node answers within [`TIMELY_ANSWER`], by the last answer. `None` for background work.
     bytes_timely: Option<usize>,
     quickest: Duration,
     /// How long a request may always queue.
@@ -61,7 +61,7 @@ impl<'a, T: Send + 'a> BulkWindow<'a, T> {
         Self { bytes_allowed_min: REQUEST_BYTES_MIN, bytes_timely: None, ..Self::for_operator() }
     }
 
-    /// For work that an operator waits for. It always keeps the leader busy.
+    /// For work that an operator waits for. It yields only to a node that answers too slowly.
     pub fn for_operator() -> Self {
         Self {
             in_flight: FuturesUnordered::new(),
