@@ -63,15 +63,16 @@ impl Sent {
             [line] => format!("{unit} {line}"),
             _ => lines(unit, [(first.first_line, first.last_line)]),
         };
+        let unknown = self.failed.values().filter(|(_, error)| error.fate().may_have_happened());
+        let unknown: Vec<_> = unknown.map(|(batch, _)| (batch.first_line, batch.last_line)).collect();
         let written = match self.written {
-            0 => format!("no {unit} was written"),
+            0 if unknown.is_empty() => format!("no {unit} was written"),
+            0 => format!("no {unit} is confirmed"),
             records => {
                 let ranges = lines(unit, self.lines.iter().map(|(first, last)| (*first, *last)));
                 format!("written: {} of {ranges}", output::records(records))
             }
         };
-        let unknown = self.failed.values().filter(|(_, error)| error.fate().may_have_happened());
-        let unknown: Vec<_> = unknown.map(|(batch, _)| (batch.first_line, batch.last_line)).collect();
         let perhaps = if unknown.is_empty() {
             String::new()
         } else {
@@ -178,5 +179,25 @@ impl InFlight {
             }
         }
         self.sent.note((batch, Err(error)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failure_denies_all_writes_only_if_no_batch_is_in_doubt() {
+        for (kind, expected) in [
+            (AdminErrorKind::Refused, "no line was written"),
+            (AdminErrorKind::Unknown, "no line is confirmed; perhaps written: lines 1 to 9"),
+        ] {
+            let mut sent = Sent::default();
+            let batch = Batch { first_line: 1, last_line: 9, ..Batch::default() };
+            sent.note((batch, Err(AdminError::new(kind, "failed"))));
+
+            let failure = sent.failure(Path::new("t.csv"), "line").unwrap();
+            assert_eq!(failure.message(), format!("t.csv lines 1 to 9: failed; {expected}"));
+        }
     }
 }
