@@ -190,7 +190,7 @@ mod tests {
     /// A leader that takes all waiting requests, and answers them together. Returns the longest wait for an answer.
     async fn longest_wait_of_an_operator(work_ms: impl Fn(u64) -> u64) -> Duration {
         let mut window = BulkWindow::for_operator();
-        let (requests, mut waiting) = tokio::sync::mpsc::unbounded_channel();
+        let (requests, mut waiting) = tokio::sync::mpsc::channel(200);
         let operator = async move {
             let mut waits = Vec::new();
             for number in 0..200 {
@@ -198,7 +198,7 @@ mod tests {
                     waits.extend(window.next_outcome().await);
                 }
                 let (answer, answered) = tokio::sync::oneshot::channel::<()>();
-                requests.send((number, answer)).unwrap();
+                requests.try_send((number, answer)).unwrap();
                 let sent_at = runtime::now();
                 window.start(1, answered.map(move |_| runtime::now() - sent_at).boxed()).await;
             }
