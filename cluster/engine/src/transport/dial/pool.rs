@@ -153,7 +153,8 @@ impl Pool {
         slots.by_key.retain(|(of, ..), slot| of != addr || !matches!(slot.state, State::Failed { .. }));
     }
 
-    /// A node has started at this address. A dial from the time of its absence would hang for seconds, so each is repeated once.
+    /// There is news of a node at this address, such as its start. A dial from the node's absence would hang for seconds, so
+    /// each dial is repeated.
     pub(crate) fn repeat_dials(&self, addr: &str) {
         let slots = self.shared.slots.lock();
         for (_, slot) in slots.by_key.iter().filter(|((of, ..), _)| of == addr) {
@@ -334,16 +335,28 @@ async fn dial(
 ) {
     let (addr, lane, wanted) = &key;
     let open = || Connection::open(addr, (shared.greeting)(*lane, wanted.id()), &shared.config);
-    let repeated = async {
+    let repeat_is_due = || async {
         runtime::sleep(UNANSWERED_AFTER).await;
         repeat.notified().await;
-        open().await
+    };
+
+    // A node that restarts twice may be absent for a repeated dial too.
+    let repeated = async {
+        repeat_is_due().await;
+        loop {
+            tokio::select! {
+                // A dropped dial only closes its socket.
+                biased;
+                Ok(connection) = open() => return connection,
+                () = repeat_is_due() => {}
+            }
+        }
     };
     let opened = tokio::select! {
-        // A dropped dial only closes its socket.
+        // As above.
         biased;
         opened = open() => opened,
-        Ok(connection) = repeated => Ok(connection),
+        connection = repeated => Ok(connection),
     };
 
     let outcome = opened.and_then(|made| wanted.check(made));

@@ -53,6 +53,25 @@ async fn a_peer_that_was_restarted_again_and_again_is_found_each_time() {
 }
 
 #[tokio::test]
+async fn a_hanging_dial_is_repeated_after_each_start_of_its_peer() {
+    let config =
+        TransportConfig { handshake_timeout: Duration::from_secs(600), ..TransportConfig::default() };
+    let hole = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let addr = hole.local_addr().unwrap().to_string();
+    let pool = pool(&config);
+    let attempt = pool.get(&addr, Lane::Calls, None);
+    tokio::pin!(attempt);
+    assert!(futures::poll!(&mut attempt).is_pending());
+
+    let mut unanswered = Vec::new();
+    for _ in 0..4 {
+        unanswered.push(soon("a further dial", hole.accept()).await.unwrap());
+        pool.repeat_dials(&addr);
+    }
+    assert!(futures::poll!(&mut attempt).is_pending());
+}
+
+#[tokio::test]
 async fn a_failed_address_is_left_alone_for_a_growing_while() {
     let config = TransportConfig { backoff_initial: Duration::from_secs(3), ..TransportConfig::default() };
     let config = TransportConfig { backoff_max: Duration::from_secs(10), ..config };

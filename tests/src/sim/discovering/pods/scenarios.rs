@@ -84,6 +84,11 @@ fn a_voter_that_returns_to_its_address_does_not_wait_for_a_dial_from_its_absence
 }
 
 #[test]
+fn a_voter_that_moves_and_returns_at_once_does_not_hold_up_a_change_of_the_schema() {
+    run_with(124_000_148, None).unwrap();
+}
+
+#[test]
 fn a_clone_is_refused_although_the_name_of_its_running_original_is_outdated() {
     for seed in 0..2 {
         let mut platform = formed(seed);
