@@ -13,6 +13,7 @@ pub(crate) mod discarded_data;
 pub(crate) mod example;
 pub(crate) mod handle;
 pub(crate) mod health;
+mod identity_cell;
 pub(crate) mod journal;
 pub(crate) mod lifecycle;
 pub(crate) mod missing_files;

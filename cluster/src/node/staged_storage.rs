@@ -37,7 +37,7 @@ impl NodeStorage {
         }
 
         self.retain(staged.take_retained());
-        *self.identity.lock() = staged.identity();
+        self.identity.set(staged.identity());
         Ok(())
     }
 }

@@ -20,6 +20,7 @@ use tabularaft_store::{
 };
 use tokio::sync::{oneshot, watch};
 
+use super::identity_cell::IdentityCell;
 use super::reason::Reason;
 
 /// The file that tests whether the disk is writable.
@@ -38,7 +39,7 @@ pub(crate) struct NodeStorage {
     pub(crate) keep_discarded_days: u32,
     /// As of the last sweep; see `discarded_data`.
     pub(crate) discarded_folders: watch::Sender<Vec<PathBuf>>,
-    pub(super) identity: Mutex<Option<Identity>>,
+    pub(super) identity: IdentityCell,
     /// What the last stopped replica held only in memory, for the next one on the same data.
     retained: Mutex<Option<RetainedTables>>,
     /// Set if the next incarnation is to compact the database; gets the outcome of its first attempt to begin.
@@ -99,7 +100,7 @@ impl NodeStorage {
         let boot_id = seams.boot_id.clone().unwrap_or_else(tabularaft_store::current_boot_id);
         let diskless = dir.is_none();
         let dir = ArcSwapOption::from(dir.map(Arc::new));
-        let (identity, retained) = (Mutex::new(identity), Mutex::default());
+        let (identity, retained) = (IdentityCell::new(identity), Mutex::default());
         Ok(Self {
             name,
             config,
@@ -116,7 +117,7 @@ impl NodeStorage {
     }
 
     pub(crate) fn identity(&self) -> Option<Identity> {
-        self.identity.lock().clone()
+        self.identity.get()
     }
 
     /// The folder for exports. `None` on a diskless node: records must not go to a directory that others share.
@@ -170,7 +171,7 @@ impl NodeStorage {
         if let Some(dir) = self.dir() {
             identity.save(&dir)?;
         }
-        *self.identity.lock() = Some(identity);
+        self.identity.set(Some(identity));
         Ok(())
     }
 
@@ -193,7 +194,7 @@ impl NodeStorage {
 
     /// The feature level that the identity records.
     pub(crate) fn feature_level(&self) -> u8 {
-        self.identity.lock().as_ref().map_or(feature_level::FIRST, |identity| identity.feature_level)
+        self.identity().map_or(feature_level::FIRST, |identity| identity.feature_level)
     }
 
     /// Notes the level of the cluster of this incarnation, unless the node has begun another one.
@@ -220,7 +221,9 @@ impl NodeStorage {
         let compaction = self.compaction.lock().take();
         // Before, for the space to start with; and after, since a compaction may have made room for the ballast.
         self.adjust_ballast();
-        let opened = self.open_data(compaction.is_some());
+        let opened = self.identity.change(|identity| {
+            self.open_data(identity.as_mut().ok_or_else(no_identity)?, compaction.is_some())
+        });
         self.adjust_ballast();
         if let Some(compaction) = compaction {
             let _ = compaction.send(match &opened {
@@ -236,9 +239,7 @@ impl NodeStorage {
         self.dir().iter().for_each(|dir| super::ballast::adjust(dir, &self.config));
     }
 
-    fn open_data(&self, compacts: bool) -> Result<Opened, StartError> {
-        let mut identity = self.identity.lock();
-        let identity = identity.as_mut().ok_or_else(no_identity)?;
+    fn open_data(&self, identity: &mut Identity, compacts: bool) -> Result<Opened, StartError> {
         let dir = self.dir();
         // First, since opening the log and the store creates what is missing.
         if let Some(dir) = dir.as_ref().filter(|_| !simulation::has(Mutation::MissingFilesCreated)) {
@@ -298,9 +299,11 @@ impl NodeStorage {
 
     /// Begins an incarnation on the store and the log of a paused replica without a disk.
     pub(crate) fn continue_in_memory(&self, former: &Replica) -> Result<Opened, StartError> {
-        let mut identity = self.identity.lock();
-        let identity = identity.as_mut().ok_or_else(no_identity)?;
-        count_start(identity);
+        let counted = self.identity.change(|identity| {
+            identity.iter_mut().for_each(count_start);
+            identity.clone()
+        });
+        let identity = counted.ok_or_else(no_identity)?;
         Ok(Opened {
             store: Arc::clone(&former.store),
             log: former.log.clone(),
@@ -396,14 +399,15 @@ impl NodeStorage {
 
     /// Changes the identity on disk, if there is one, and only after that in memory.
     fn try_change(&self, change: impl FnOnce(&mut Identity)) -> Result<(), IdentityError> {
-        match (self.dir(), self.identity.lock().as_mut()) {
+        let dir = self.dir();
+        self.identity.change(|identity| match (dir, identity) {
             (Some(dir), Some(identity)) => identity.change(&dir, change),
             (None, Some(identity)) if self.diskless => {
                 change(identity);
                 Ok(())
             }
             _ => Ok(()),
-        }
+        })
     }
 
     /// Moves the data away (see `Retired`); `None` without a disk. A rejoining node keeps tables with local data,
@@ -416,7 +420,7 @@ impl NodeStorage {
             _ => dir.retire("join"),
         };
         let retired = self.dir().map(retire).transpose()?;
-        *self.identity.lock() = None;
+        self.identity.set(None);
         Ok(retired)
     }
 
@@ -425,7 +429,7 @@ impl NodeStorage {
         if let Some(dir) = self.dir() {
             dir.undo_retirement()?;
         }
-        *self.identity.lock() = identity;
+        self.identity.set(identity);
         Ok(())
     }
 

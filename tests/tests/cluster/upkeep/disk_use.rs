@@ -159,3 +159,30 @@ async fn reads_continue_while_a_compaction_restarts_the_store() {
         compacted.await.unwrap().unwrap();
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_answers_its_liveness_probe_however_long_its_compaction_takes() {
+    let cluster = TestCluster::start(1).await;
+    cluster.create::<DiscWord>().await;
+    let (node, disk) = (cluster[0].node(), cluster[0].disk());
+    disk.delay_syncs(std::time::Duration::from_millis(20));
+
+    let mut has_asked_without_store = false;
+    while !has_asked_without_store {
+        let compacted = cluster[0].begin(|node| async move { node.compact().await });
+        eventually("the compaction ends", PATIENCE, || {
+            // The compaction cannot end before the probe has its answer.
+            let _held = disk.hold_syncs();
+            has_asked_without_store |= node.store_view().is_none();
+
+            let (node, (answer, answered)) = (node.clone(), std::sync::mpsc::channel());
+            std::thread::spawn(move || answer.send((node.health(), node.metrics())));
+            let (health, _) = answered.recv_timeout(PATIENCE).expect("the probe waits for the disk");
+            assert!(health.is_live(), "{health:?}");
+
+            compacted.is_finished()
+        })
+        .await;
+        compacted.await.unwrap().unwrap();
+    }
+}
