@@ -23,7 +23,7 @@ pub enum MemberAnswer {
     OtherSecret,
     /// A node runs there, and refuses the connection or gives no status for this other reason.
     Refusal(String),
-    /// No process, another program, or a node of another cluster or of no cluster.
+    /// No process, another program, a node that is still starting, or a node of another cluster or of no cluster.
     Silence(String),
 }
 
@@ -37,7 +37,8 @@ impl FormerMember {
                 None => return MemberAnswer::Silence(silence()),
             };
 
-            // A node that waits to join has no id, and closes its port after each attempt.
+            // A node that waits to join has no id, and closes its port after each attempt. A member that is still starting
+            // gives no id either, and is no part of a majority yet.
             let may_be_member = peer.node_id != 0 && peer.name.as_ref() == Some(&self.name);
 
             let status = runtime::within(timeout, self.status(secret, timeout)).await;

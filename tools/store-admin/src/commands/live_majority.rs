@@ -4,7 +4,7 @@
 //! |---|---|
 //! | a node of this cluster that has a leader and a majority | is refused |
 //! | a node that refuses the connection, for example over the secret | is refused, because the node may be in such a majority |
-//! | nothing, a node of another cluster, or a node that waits to join | continues, because a recovery must work when the others are lost |
+//! | nothing, a node of another cluster, or a node that waits to join or is still starting | continues, because a recovery must work when the others are lost |
 
 use std::fmt;
 use std::time::{Duration, Instant};
