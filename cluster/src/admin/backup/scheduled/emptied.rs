@@ -114,7 +114,7 @@ impl<'h> EmptiedTable<'h> {
         Some(format!(
             "{self} after the scheduled backup of {time}, which has {records} of its records; `store-admin {restore} \
              {location} --cluster {cluster_id} --at {time} --table {table} --only-absent` brings back the records that \
-             the table lacks"
+             the table lacks; if you have a newer backup of the table, restore that backup first"
         ))
     }
 }
