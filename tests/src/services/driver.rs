@@ -51,6 +51,10 @@ pub(crate) trait Testbed {
     fn heal(&mut self) -> Result<(), String>;
     /// Lets time pass, and returns the new lines of the history.
     fn pass(&mut self, ms: u64) -> Result<Vec<Line>, String>;
+    /// The most elections in a row that nobody has won. Only the simulation sees the terms.
+    fn split_votes(&self) -> u64 {
+        0
+    }
 }
 
 /// Three nodes for one trial.
@@ -106,7 +110,13 @@ impl Driver {
 
     /// The lease plus one election, which begins after at most 4/3 of `election_ms`.
     pub(super) fn lease_and_election(&self) -> u64 {
-        (self.lease_ms() + self.config.election_ms * 4 / 3) * MS
+        // Limit: each split vote adds up to 2/3 of `election_ms` (failures.md, "Failover: a node crashes or hangs").
+        let thirds = 4 + 2 * self.split_votes();
+        (self.lease_ms() + self.config.election_ms * thirds / 3) * MS
+    }
+
+    pub(crate) fn split_votes(&self) -> u64 {
+        self.testbed.split_votes()
     }
 
     pub(super) fn now(&self) -> u64 {

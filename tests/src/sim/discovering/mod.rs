@@ -5,6 +5,7 @@ mod observer;
 pub(super) mod pods;
 mod registry;
 pub(crate) mod service_trials;
+mod split_votes;
 pub(crate) mod trials;
 mod upkeep_trial;
 mod views_trial;

@@ -11,6 +11,7 @@ use tabularaft::simulation::{self, Mutation};
 use tokio::sync::mpsc;
 
 use super::harness::Fleet;
+use super::split_votes::SplitVotes;
 use crate::history::HISTORY_DIR;
 use crate::services::application::{self, COMMANDS_MAX, Command};
 use crate::services::driver::{NODES, Testbed};
@@ -18,6 +19,7 @@ use crate::services::history::{Line, MS, Recorder};
 use crate::services::{Driver, Fault, Report, trials};
 
 const LEASE_MS: u64 = 5_000;
+const SPLIT_VOTES: &str = "split votes in a row";
 
 /// Runs a trial. With every third seed a long fault also downs its node, which returns as a new incarnation.
 pub(super) fn run(
@@ -38,7 +40,9 @@ pub(super) fn run(
     }
     let report = outcome?;
     report.check_limits()?;
-    Ok(report.worst_ms().chain(report.counts.clone()).collect())
+
+    let split_votes = Some((SPLIT_VOTES, driver.split_votes())).filter(|(_, count)| *count > 0);
+    Ok(report.worst_ms().chain(report.counts.clone()).chain(split_votes).collect())
 }
 
 /// Returns what the checker of this bug says.
@@ -59,6 +63,7 @@ struct Simulated {
     commands: BTreeMap<usize, mpsc::Sender<(u64, Command)>>,
     /// What the application gets once its node has started.
     starting: BTreeMap<usize, (Recorder, mpsc::Receiver<(u64, Command)>)>,
+    split_votes: SplitVotes,
 }
 
 impl Simulated {
@@ -70,7 +75,8 @@ impl Simulated {
             clock: Arc::new(move || clock.now_ms() * MS),
             append: Arc::new(move |line| into.lock().push(line)),
         };
-        Self { fleet, recorder, lines, commands: BTreeMap::new(), starting: BTreeMap::new() }
+        let split_votes = SplitVotes::default();
+        Self { fleet, recorder, lines, commands: BTreeMap::new(), starting: BTreeMap::new(), split_votes }
     }
 }
 
@@ -129,7 +135,16 @@ impl Testbed for Simulated {
                 machine.spawn(|node| application::run(node, recorder, commands));
             }
         }
+
+        let standings = self.fleet.world.nodes().filter_map(|(_, node)| node.standing());
+        let terms: Vec<_> = standings.map(|standing| (standing.term, standing.leads)).collect();
+        self.split_votes.observe(&terms);
+
         Ok(std::mem::take(&mut self.lines.lock()))
+    }
+
+    fn split_votes(&self) -> u64 {
+        self.split_votes.most_in_a_row()
     }
 }
 
@@ -187,6 +202,13 @@ mod tests {
     #[ignore = "`cargo xtask trials` runs it"]
     fn the_gaps_of_a_singleton_are_bounded_and_no_two_instances_have_a_valid_token() {
         passes(|driver| trials::singleton(driver, 1));
+    }
+
+    /// The leader hangs with the singleton, and the other two voters stand at the same moment, twice.
+    #[test]
+    #[ignore = "`cargo xtask trials` runs it"]
+    fn split_votes_lengthen_the_gap_of_a_singleton_only_by_their_timeouts() {
+        without_panic(|| run(126_000_085, |driver| trials::singleton(driver, 2))).unwrap();
     }
 
     /// BE-6
