@@ -175,8 +175,8 @@ async fn a_node_answers_its_liveness_probe_however_long_its_compaction_takes() {
             let _held = disk.hold_syncs();
             has_asked_without_store |= node.store_view().is_none();
 
-            let (node, (answer, answered)) = (node.clone(), std::sync::mpsc::channel());
-            std::thread::spawn(move || answer.send((node.health(), node.metrics())));
+            let (node, (answer, answered)) = (node.clone(), std::sync::mpsc::sync_channel(1));
+            std::thread::spawn(move || answer.send((node.health(), node.metrics())).is_ok());
             let (health, _) = answered.recv_timeout(PATIENCE).expect("the probe waits for the disk");
             assert!(health.is_live(), "{health:?}");
 
