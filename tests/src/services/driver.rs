@@ -1,6 +1,7 @@
 //! The steps of a trial on three nodes, simulated or real.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use tabularaft::NodeConfig;
 use tabularaft::discovery::Form;
@@ -12,6 +13,9 @@ use super::report::Report;
 
 pub(crate) const NODES: usize = 3;
 const STEP_MS: u64 = 10;
+pub(crate) const SPLIT_VOTES: &str = "split votes whose timeouts are deducted from a gap";
+/// More split votes in one gap are no chance, but a fault of the random timeouts.
+const SPLIT_VOTES_MAX: u64 = 4;
 
 /// What can happen to one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,8 +55,8 @@ pub(crate) trait Testbed {
     fn heal(&mut self) -> Result<(), String>;
     /// Lets time pass, and returns the new lines of the history.
     fn pass(&mut self, ms: u64) -> Result<Vec<Line>, String>;
-    /// The most elections in a row that nobody has won. Only the simulation sees the terms.
-    fn split_votes(&self) -> u64 {
+    /// The elections that have begun in the period, and that nobody has won. Only the simulation sees the terms.
+    fn split_votes(&self, _period: &Range<u64>) -> u64 {
         0
     }
 }
@@ -110,13 +114,17 @@ impl Driver {
 
     /// The lease plus one election, which begins after at most 4/3 of `election_ms`.
     pub(super) fn lease_and_election(&self) -> u64 {
-        // Limit: each split vote adds up to 2/3 of `election_ms` (failures.md, "Failover: a node crashes or hangs").
-        let thirds = 4 + 2 * self.split_votes();
-        (self.lease_ms() + self.config.election_ms * thirds / 3) * MS
+        (self.lease_ms() + self.config.election_ms * 4 / 3) * MS
     }
 
-    pub(crate) fn split_votes(&self) -> u64 {
-        self.testbed.split_votes()
+    /// Reports the length of a gap that may contain an election, without the timeouts of the split votes in that gap.
+    pub(super) fn add_failover_gap(&mut self, what: &'static str, gap: Range<u64>) {
+        let split_votes = self.testbed.split_votes(&gap).min(SPLIT_VOTES_MAX);
+        (0..split_votes).for_each(|_| self.report.count(SPLIT_VOTES));
+
+        // Limit: each split vote adds up to 2/3 of `election_ms` (failures.md, "Failover: a node crashes or hangs").
+        let timeouts = split_votes * self.config.election_ms * 2 / 3 * MS;
+        self.report.add_times(what, [gap.end.saturating_sub(gap.start + timeouts)]);
     }
 
     pub(super) fn now(&self) -> u64 {

@@ -79,7 +79,7 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    pub(super) fn now(&self) -> u64 {
+    pub(crate) fn now(&self) -> u64 {
         (self.clock)()
     }
 

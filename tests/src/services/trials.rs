@@ -36,7 +36,9 @@ pub fn faults(driver: &mut Driver, seed: u64, more: &[Fault], seconds: u64) -> R
     begin(driver, seed)?;
     let end = driver.now() + seconds * 1_000 * MS;
     for &fault in [Pause].iter().chain(more) {
-        hit_holder(driver, random.below(NODES as u64) as usize, fault)?;
+        if let Some(wait) = hit_holder(driver, random.below(NODES as u64) as usize, fault)? {
+            driver.add_failover_gap(WAIT, wait);
+        }
     }
     while driver.now() < end {
         random_fault(driver, &mut random)?;
@@ -52,7 +54,7 @@ pub fn faults(driver: &mut Driver, seed: u64, more: &[Fault], seconds: u64) -> R
 pub(crate) fn catch(driver: &mut Driver, seed: u64, bug: Mutation) -> Result<String, String> {
     let (_, fault, expected) = WEAKENED.into_iter().find(|(known, ..)| *known == bug).ok_or("no such bug")?;
     match begin(driver, seed)
-        .and_then(|()| (0..20).try_for_each(|run| hit_holder(driver, run % NODES, fault)))
+        .and_then(|()| (0..20).try_for_each(|run| hit_holder(driver, run % NODES, fault).map(drop)))
     {
         Err(why) if why.starts_with(expected) => Ok(why),
         other => Err(format!("{bug:?} is not caught by its checker: {other:?}")),
@@ -67,7 +69,8 @@ pub fn leaders(driver: &mut Driver, seed: u64, seconds: u64) -> Result<Report, S
     driver.transfer_at = Some(began);
     while driver.now() < began + seconds * 1_000 * MS {
         let fault = if random.once_in(2) { Kill } else { Pause };
-        hit_holder(driver, random.below(NODES as u64) as usize, fault)?;
+        let wait = hit_holder(driver, random.below(NODES as u64) as usize, fault)?;
+        driver.report.add_times(WAIT, wait.as_ref().map(length));
     }
     let mut report = driver.finish()?;
     let is_change =
@@ -106,19 +109,21 @@ fn await_recovery(driver: &mut Driver) -> Result<(), String> {
 }
 
 /// The node gets the lock, and has the fault until the next holder has written. If it still lives, it writes then.
-fn hit_holder(driver: &mut Driver, node: usize, fault: Fault) -> Result<(), String> {
+/// Returns the wait for the lock, if the testbed has this fault.
+fn hit_holder(driver: &mut Driver, node: usize, fault: Fault) -> Result<Option<Range<u64>>, String> {
     if !driver.testbed.supports(fault) {
-        return Ok(());
+        return Ok(None);
     }
     let old = driver.ask(node, Command::Hold)?;
     let began = driver.inject(node, fault)?;
     let passed = driver.await_line("the lock passes on", driver.history.len(), |line| {
         matches!(line.event, Event::FileWrite { token } if token > old).then_some(line.time)
     })?;
-    note_wait(driver, began..passed);
+    let wait = longest_wait(&driver.history, began..passed);
     driver.heal()?;
     driver.ask(node, Command::Finish)?;
-    await_recovery(driver)
+    await_recovery(driver)?;
+    Ok(Some(wait))
 }
 
 /// Every fourth fault overlaps with one of another node, so that there may be no quorum.
@@ -141,23 +146,30 @@ fn random_fault(driver: &mut Driver, random: &mut Random) -> Result<(), String> 
     let healed = driver.now();
     driver.heal()?;
     await_recovery(driver)?;
-    match fault {
-        Kill | PowerLoss if !overlaps => note_wait(driver, began..driver.now()),
+
+    let period = match fault {
+        Kill | PowerLoss if !overlaps => began..driver.now(),
         // Afterwards the holder lives, and may keep its lock.
-        Pause | Partition if !overlaps => note_wait(driver, began..healed),
-        _ => {}
-    }
+        Pause | Partition if !overlaps => began..healed,
+        _ => return Ok(()),
+    };
+    driver.add_failover_gap(WAIT, longest_wait(&driver.history, period));
     Ok(())
 }
 
 /// There are always waiters, so the longest time without a grant is the longest wait for a dead holder.
-fn note_wait(driver: &mut Driver, period: Range<u64>) {
-    let grants = driver.history.iter().filter(|line| period.contains(&line.time) && line.is_grant(LOCK));
+fn longest_wait(history: &[Line], period: Range<u64>) -> Range<u64> {
+    let grants = history.iter().filter(|line| period.contains(&line.time) && line.is_grant(LOCK));
     let mut times: Vec<u64> = grants.map(|line| line.time).chain([period.start, period.end]).collect();
     times.sort_unstable();
-    driver
-        .report
-        .add_times(WAIT, times.iter().zip(times.iter().skip(1)).map(|(time, next)| next - time).max());
+
+    let waits = times.iter().zip(times.iter().skip(1)).map(|(time, next)| *time..*next);
+    waits.max_by_key(length).unwrap_or(period)
+}
+
+/// The gap between two instances that overlap has the length 0.
+fn length(gap: &Range<u64>) -> u64 {
+    gap.end.saturating_sub(gap.start)
 }
 
 /// The gaps of the singleton, `runs` times for each cause. In every second run its node is also the leader.
@@ -191,7 +203,7 @@ pub fn singleton(driver: &mut Driver, runs: u64) -> Result<Report, String> {
             settled_singleton(driver)?;
         }
     }
-    driver.report.add_times(UPGRADE, singleton_gaps(&driver.history, first));
+    driver.report.add_times(UPGRADE, singleton_gaps(&driver.history, first).iter().map(length));
     driver.report.limit(UPGRADE, 100, GAP_MAX);
     driver.finish()
 }
@@ -204,7 +216,14 @@ fn hit_singleton(driver: &mut Driver, fault: Fault, what: &'static str, leads: b
     driver.await_line("the singleton moves", driver.history.len(), |line| {
         matches!(line.event, Event::Write { token, .. } if token > old).then_some(())
     })?;
-    driver.report.add_times(what, singleton_gaps(&driver.history, old));
+
+    for gap in singleton_gaps(&driver.history, old) {
+        if fault == Drain {
+            driver.report.add_times(what, [length(&gap)]);
+        } else {
+            driver.add_failover_gap(what, gap);
+        }
+    }
     driver.heal()
 }
 
@@ -219,7 +238,7 @@ fn settled_singleton(driver: &mut Driver) -> Result<(usize, u64), String> {
 }
 
 /// From the last accepted write of each instance to the first one of the next, from the token `first` on.
-fn singleton_gaps(history: &[Line], first: u64) -> Vec<u64> {
+fn singleton_gaps(history: &[Line], first: u64) -> Vec<Range<u64>> {
     let mut writes = BTreeMap::new();
     for line in history {
         if let Event::Write { token, .. } = line.event
@@ -228,5 +247,5 @@ fn singleton_gaps(history: &[Line], first: u64) -> Vec<u64> {
             writes.entry(token).or_insert(line.time..line.time).end = line.time;
         }
     }
-    writes.values().zip(writes.values().skip(1)).map(|(old, new)| new.start.saturating_sub(old.end)).collect()
+    writes.values().zip(writes.values().skip(1)).map(|(old, new)| old.end..new.start).collect()
 }

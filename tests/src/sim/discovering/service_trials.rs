@@ -1,6 +1,7 @@
 //! The trials of [`crate::services`] on simulated machines. Their limits of time hold here on any real machine.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -19,7 +20,6 @@ use crate::services::history::{Line, MS, Recorder};
 use crate::services::{Driver, Fault, Report, trials};
 
 const LEASE_MS: u64 = 5_000;
-const SPLIT_VOTES: &str = "split votes in a row";
 
 /// Runs a trial. With every third seed a long fault also downs its node, which returns as a new incarnation.
 pub(super) fn run(
@@ -40,9 +40,7 @@ pub(super) fn run(
     }
     let report = outcome?;
     report.check_limits()?;
-
-    let split_votes = Some((SPLIT_VOTES, driver.split_votes())).filter(|(_, count)| *count > 0);
-    Ok(report.worst_ms().chain(report.counts.clone()).chain(split_votes).collect())
+    Ok(report.worst_ms().chain(report.counts.clone()).collect())
 }
 
 /// Returns what the checker of this bug says.
@@ -138,19 +136,20 @@ impl Testbed for Simulated {
 
         let standings = self.fleet.world.nodes().filter_map(|(_, node)| node.standing());
         let terms: Vec<_> = standings.map(|standing| (standing.term, standing.leads)).collect();
-        self.split_votes.observe(&terms);
+        self.split_votes.observe(self.recorder.now(), &terms);
 
         Ok(std::mem::take(&mut self.lines.lock()))
     }
 
-    fn split_votes(&self) -> u64 {
-        self.split_votes.most_in_a_row()
+    fn split_votes(&self, period: &Range<u64>) -> u64 {
+        self.split_votes.within(period)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::services::driver::SPLIT_VOTES;
     use crate::services::timings;
     use crate::sim::panics::without_panic;
 
@@ -208,7 +207,8 @@ mod tests {
     #[test]
     #[ignore = "`cargo xtask trials` runs it"]
     fn split_votes_lengthen_the_gap_of_a_singleton_only_by_their_timeouts() {
-        without_panic(|| run(126_000_085, |driver| trials::singleton(driver, 2))).unwrap();
+        let figures = without_panic(|| run(126_000_085, |driver| trials::singleton(driver, 2))).unwrap();
+        assert_eq!(figures.get(SPLIT_VOTES), Some(&2), "the votes no longer split; choose another seed");
     }
 
     /// BE-6
