@@ -108,6 +108,14 @@ impl Site {
         Ok(())
     }
 
+    pub(super) fn note_unnoticed_full_disks(&mut self) {
+        let full = self.faults.iter().filter(|(_, fault)| **fault == LastingFault::FullDisk);
+        self.unnoticed_full_disks = full
+            .map(|(host, _)| *host)
+            .filter(|host| self.world.machine(*host).disk.tally().of("write refused by a full disk") == 0)
+            .collect();
+    }
+
     /// Makes the network show the present faults, and no others.
     fn rewire(&mut self) {
         self.world.apply_untraced(&Fault::Heal);

@@ -21,6 +21,7 @@ impl Site {
         loop {
             self.pass(READ_EVERY_MS)?;
             let faults_before = self.faults.len();
+            self.note_unnoticed_full_disks();
             let step = self.next_step()?;
             match &step {
                 Some(step) => self.follow(step)?,
@@ -78,8 +79,8 @@ impl Site {
             ("back-up" | "back-up-if-running", _) => self.back_up(action)?,
             ("restore-if-empty", _) => self.restore_at_ready_voter(action)?,
             ("restore", _) => self.restore(self.host_after(action, "--node")?, action)?,
-            ("recover", _) => self.recover(host)?,
-            ("rebuild", _) => self.rebuild(host, action)?,
+            ("recover", _) => self.repeat_if_full(host, |site| site.recover(host))?,
+            ("rebuild", _) => self.repeat_if_full(host, |site| site.rebuild(host, action))?,
             ("remove", _) => self.remove(host, action)?,
             _ => return Err(format!("the action {code} does not fit the state")),
         }
@@ -87,6 +88,22 @@ impl Site {
         // The clients write while the operator types.
         let typing_ms = self.random.below(2_000);
         self.pass(typing_ms)
+    }
+
+    /// Limit: a full disk shows only at a write, which may be the write of an action (status.md, "The next step").
+    fn repeat_if_full(
+        &mut self,
+        host: Host,
+        action: impl Fn(&mut Self) -> Result<(), String>,
+    ) -> Result<(), String> {
+        match action(self) {
+            Err(why) if why.contains("no space") && self.unnoticed_full_disks.remove(&host) => {
+                self.count("actions that were repeated after a full disk");
+                self.end_fault(host)?;
+                action(self)
+            }
+            outcome => outcome,
+        }
     }
 
     fn back_up(&mut self, action: &AdvisedAction) -> Result<(), String> {

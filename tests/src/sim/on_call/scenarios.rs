@@ -115,3 +115,32 @@ fn the_advised_restore_has_a_way_around_a_disk_that_hung_while_it_was_idle() {
     site.follow(&step).unwrap();
     assert!(site.figures.contains_key("advised restores"));
 }
+
+/// Two of three voters are lost, and the idle disk of the third voter, or of the learner, becomes full.
+fn recover_beside_full_disk(host: usize) {
+    let mut site = Site::with_machines(1, 4, Random::new(1, "on call"));
+    site.form().unwrap();
+    site.clients.are_writing = false;
+    site.pass(2_000).unwrap();
+
+    for lost in [0, 1] {
+        site.faults.insert(lost, LastingFault::Lost);
+        site.world.machine(lost).lose_power();
+    }
+    site.begin_fault(host, LastingFault::FullDisk).unwrap();
+    site.clients.are_writing = true;
+
+    site.follow_status().unwrap();
+    assert_eq!(site.figures.get("actions that were repeated after a full disk"), Some(&1));
+    site.audit().unwrap();
+}
+
+#[test]
+fn a_recovery_that_finds_the_disk_full_can_be_repeated() {
+    recover_beside_full_disk(2);
+}
+
+#[test]
+fn a_rebuild_that_finds_the_disk_full_can_be_repeated() {
+    recover_beside_full_disk(3);
+}

@@ -22,6 +22,8 @@ pub(super) struct Site {
     /// The machines that the operator has not given up.
     pub(super) members: BTreeSet<Host>,
     pub(super) faults: BTreeMap<Host, LastingFault>,
+    /// The full disks that had refused no write when the operator last read the status.
+    pub(super) unnoticed_full_disks: BTreeSet<Host>,
     pub(super) figures: Figures,
     /// The operator's backups are here.
     pub(super) folder: tempfile::TempDir,
@@ -60,6 +62,7 @@ impl Site {
             clients: Clients::new(seed),
             members: (0..machines).collect(),
             faults: BTreeMap::new(),
+            unnoticed_full_disks: BTreeSet::new(),
             figures: Figures::new(),
             folder: tempfile::tempdir().expect("there is a folder for temporary files"),
         }
