@@ -13,6 +13,11 @@ fn run(seed: u64) -> Report {
     outcome.unwrap_or_else(|failure| panic!("{}\n{failure}", failure.trace.join("\n")))
 }
 
+fn run_with_operator(seed: u64) -> Report {
+    let outcome = Plan::new(seed).with_operator().run();
+    outcome.unwrap_or_else(|failure| panic!("{}\n{failure}", failure.trace.join("\n")))
+}
+
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn one_seed_gives_the_same_run_each_time() {
@@ -34,10 +39,6 @@ fn clusters_keep_their_promises_while_things_go_wrong() {
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn a_random_operator_breaks_no_promise() {
-    let run = |seed| {
-        let outcome = Plan::new(seed).with_operator().run();
-        outcome.unwrap_or_else(|failure| panic!("{}\n{failure}", failure.trace.join("\n")))
-    };
     // In seed 28010059, the advised restore meets a member whose snapshot waits for the replaced table.
     // In seed 60000373, the advised restore brings back a write with an unknown outcome, which the voters had lost.
     // In seed 62000853, the diskless voter stops while another voter keeps an outdated last copy.
@@ -45,13 +46,27 @@ fn a_random_operator_breaks_no_promise() {
     // In seed 90000477, a leader whose apply hangs sweeps its checkpoint just before it has to give way.
     // In seed 115000609, a learner has the last copy of a table, and so has a voter that has missed its promotion.
     let kept = [28_010_059, 60_000_373, 62_000_853, 88_100_441, 90_000_477, 115_000_609];
-    let reports: Vec<Report> = (0..9).chain(kept).map(run).collect();
+    let reports: Vec<Report> = (0..9).chain(kept).map(run_with_operator).collect();
     let checked: u64 =
         reports.iter().map(|report| report.tally.of("checked: record that had to be there")).sum();
     assert!(checked > 500, "the model has excused nearly everything: {checked}");
     let entries: u64 = reports.iter().map(|report| report.tally.of("checked: entry of a stored index")).sum();
     assert!(entries > 1_000, "hardly any index was stored: {entries}");
-    assert_eq!(run(0), reports[0], "a seed repeats its run");
+    assert_eq!(run_with_operator(0), reports[0], "a seed repeats its run");
+}
+
+/// A follower catches up with one batch of 3 MiB, and its segments have 1 MiB.
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn the_log_stays_bounded_after_a_batch_that_is_larger_than_a_segment() {
+    run_with_operator(126_001_179);
+}
+
+/// A voter's link drops large packets, the disks are slow, and the first large entry comes seven seconds after the fault.
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn the_metric_stops_counting_a_voter_that_misses_a_late_large_entry() {
+    run_with_operator(126_001_474);
 }
 
 /// The whole search, of 300 seeds for each bug, is `cargo xtask sim --mutations`.

@@ -2,17 +2,20 @@
 //! is ready, and it has no vote without every table.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use tabularaft::{Metrics, Node};
 
 use super::records::BULK_BYTES_PER_SECOND;
+use crate::sim::disk::SimDisk;
 use crate::sim::fleet_state::FleetState;
 use crate::sim::network::Host;
 
 /// For how long a node may be wrong about itself, or over a bound.
 const GRACE_MS: u64 = 3_000;
+const SEGMENT_BYTES: u64 = 1 << 20;
 /// What limits.md plans with the settings of these runs: two segments, and the writes of the time that a purge takes.
-const LOG_BYTES_MAX: u64 = (2 << 20) + 2 * BULK_BYTES_PER_SECOND;
+const LOG_BYTES_MAX: u64 = 2 * SEGMENT_BYTES + 2 * BULK_BYTES_PER_SECOND;
 const HISTORY_BYTES_MAX: u64 = 16 << 20;
 
 pub(super) struct Bounds {
@@ -45,7 +48,7 @@ impl Bounds {
                 check_always(node, &metrics)?;
                 // A purge needs a checkpoint, and so a disk that answers.
                 let can_purge = machine.disk_period_ms == 1 && !stage.hung_reads.contains(&machine.number);
-                let long_log = why_too_long(&metrics, record_bytes).filter(|_| can_purge);
+                let long_log = why_too_long(&metrics, record_bytes, &machine.disk).filter(|_| can_purge);
                 Ok(long_log.or_else(|| self.why_stale(node, now_ms).filter(|_| metrics.ready)))
             });
             let broken = broken.transpose().map_err(|why: String| format!("{}: {why}", machine.name))?;
@@ -73,8 +76,12 @@ fn applied(node: &Node) -> Option<(u64, u64)> {
 }
 
 /// A node that has no leader, or whose disk has failed, gets no more entries and purges none.
-fn why_too_long(metrics: &Metrics, record_bytes: u64) -> Option<String> {
-    let bound = LOG_BYTES_MAX + 2 * record_bytes;
+fn why_too_long(metrics: &Metrics, record_bytes: u64, disk: &SimDisk) -> Option<String> {
+    // Limit: a larger batch of entries gets a segment of its own size (copy-rules.md, "Small volumes").
+    let largest_file = disk.paths_in(Path::new("/data/log")).iter().map(|path| disk.length_of(path)).max();
+    let oversize = largest_file.unwrap_or(0).saturating_sub(SEGMENT_BYTES);
+
+    let bound = LOG_BYTES_MAX + oversize + 2 * record_bytes;
     (metrics.has_quorum && metrics.log_bytes > bound)
         .then(|| format!("its log has {} bytes, more than {bound}", metrics.log_bytes))
 }

@@ -37,7 +37,7 @@ impl Swarm {
         }
     }
 
-    pub(super) fn write_timeout_ms(&self) -> u64 {
+    pub(in crate::sim) fn write_timeout_ms(&self) -> u64 {
         if self.has_slow_disks() { 10_000 } else { 4_000 }
     }
 

@@ -19,9 +19,7 @@ use crate::sim::operator::{
 };
 use crate::sim::random::Random;
 
-/// For how long the status must say the same to be relied on. A disk counts as hung after 5 s.
-const ASSURANCE_MS: u64 = 8_000;
-/// How long the status may take to begin saying it.
+/// How long the status may take to begin giving an assurance.
 const ASSURANCE_BEGINS_MS: u64 = 3_000;
 const ASK_EVERY_MS: u64 = 500;
 /// How long a command may take, and how long writes may stop after the loss of a node.
@@ -140,7 +138,7 @@ impl Run {
             .expect("there are some");
         let asked = if assurance == Assurance::SafeToStop { victim } else { asked };
 
-        if !self.holds_for_long(asked, assurance)? || self.may_stop_as_a_whole() {
+        if !self.holds_for_long(swarm, asked, assurance)? || self.may_stop_as_a_whole() {
             return Ok(());
         }
         self.stage.tally.count("checked: node that was stopped because the status allowed it");
@@ -185,7 +183,12 @@ impl Run {
         members.len() == 1 || members.values().any(|member| member.status.is_shutting_down())
     }
 
-    fn holds_for_long(&mut self, host: Host, assurance: Assurance) -> Result<bool, String> {
+    /// Whether the status says the same for long enough to be relied on.
+    fn holds_for_long(&mut self, swarm: &Swarm, host: Host, assurance: Assurance) -> Result<bool, String> {
+        // Limit: a voter counts as behind `write_timeout_ms` after a commit that the voter lacks, and the commit may take as
+        // long. A disk counts as hung sooner, after 5 s (node-rules.md, "Why a check fails").
+        let steady_ms = 2 * swarm.write_timeout_ms();
+
         let began_ms = self.stage.world.now_ms();
         let mut since_ms = began_ms;
         while since_ms < began_ms + ASSURANCE_BEGINS_MS {
@@ -197,7 +200,7 @@ impl Run {
             if !holds || self.operator.as_ref().is_some_and(Operator::changes_members) {
                 since_ms = self.stage.world.now_ms();
             }
-            if self.stage.world.now_ms() >= since_ms + ASSURANCE_MS {
+            if self.stage.world.now_ms() >= since_ms + steady_ms {
                 return Ok(true);
             }
         }

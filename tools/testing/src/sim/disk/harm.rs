@@ -31,6 +31,14 @@ impl SimDisk {
         self.state().names.keys().filter(|name| name.parent() == Some(folder)).cloned().collect()
     }
 
+    /// The length of a file, and 0 for any other path.
+    pub fn length_of(&self, path: &Path) -> u64 {
+        match self.state().names.get(path) {
+            Some(Item::File(content)) => content.lock().len(),
+            Some(Item::Dir) | None => 0,
+        }
+    }
+
     /// Deletes a file or a whole folder durably.
     pub fn lose(&self, path: &Path) {
         let mut state = self.state();
