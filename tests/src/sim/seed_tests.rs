@@ -69,6 +69,13 @@ fn the_metric_stops_counting_a_voter_that_misses_a_late_large_entry() {
     run_with_operator(126_001_474);
 }
 
+/// All clocks are set back while a leader that is cut off waits for the other voters' clocks.
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn a_record_has_its_whole_lifetime_if_the_clocks_are_set_back_during_a_reading() {
+    run_with_operator(127_000_365);
+}
+
 /// The whole search, of 300 seeds for each bug, is `cargo xtask sim --mutations`.
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]

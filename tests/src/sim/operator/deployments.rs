@@ -16,6 +16,8 @@ pub(super) const TABLE: &str = "disc_pass";
 pub(super) const SKEW_MS: u64 = 3_600_000;
 /// The model sees the clock only now and then.
 const BLIND_MS: u64 = 100;
+/// How long the leader may need to read the voters' clocks.
+const CLOCK_READING_MS: u64 = 2_000;
 /// How long a sound cluster may keep a record that has ended, if its clocks have just been set.
 const LATE_MS: u64 = 7_000;
 
@@ -96,9 +98,14 @@ pub(super) struct Passes {
 
 impl Passes {
     pub(super) fn note_time(&mut self, unix_ms: u64, may_be_wrong: bool) {
+        // Limit: a clock that is set back during a reading counts with its former time
+        // (expiry-rules.md, "The clock and the index of `#[expires]`").
+        let is_set_back = unix_ms < self.unix_ms;
+        let counted_ms = if is_set_back { self.unix_ms + CLOCK_READING_MS } else { unix_ms };
+
         self.unix_ms = unix_ms;
         self.latest_unix_ms =
-            self.latest_unix_ms.max(unix_ms + BLIND_MS + if may_be_wrong { SKEW_MS } else { 0 });
+            self.latest_unix_ms.max(counted_ms + BLIND_MS + if may_be_wrong { SKEW_MS } else { 0 });
     }
 
     pub(super) fn expose(&mut self, now_ms: u64) {
