@@ -12,7 +12,7 @@ const REFUSAL_MS: u64 = 3_000;
 /// How long to wait for a moment in which all nodes have the same entries.
 const QUIET_MS: u64 = 300;
 const IDENTITY: &str = "/data/identity";
-const LOG: &str = "/data/log";
+pub(super) const LOG: &str = "/data/log";
 const CHECKPOINT: &str = "/data/tables.redb";
 const RETIREMENT: &str = "/data/retirement";
 pub(super) const REFUSED: &str = "second node on the same data that was refused";

@@ -7,6 +7,7 @@ use tabularaft::schema::{IndexDef, IndexOn, TableDef, TableKind, TableOption};
 use tabularaft::{BackupOptions, CopyMode, Node, NodeName, Record, RestoreOptions, TableName};
 
 use super::faults::LastingFault;
+use super::faults::has_refused_a_write;
 use super::site::Site;
 use crate::sim::driver::Simulation;
 use crate::sim::network::Host;
@@ -203,11 +204,7 @@ impl Site {
     }
 
     pub(super) fn check_no_volume_was_full(&self) -> Result<(), String> {
-        let full = self
-            .world
-            .machines()
-            .iter()
-            .find(|machine| machine.disk.tally().of("write refused by a full disk") > 0);
+        let full = self.world.machines().iter().find(|machine| has_refused_a_write(machine));
         full.map_or(Ok(()), |machine| Err(format!("a bulk write has filled the volume of {}", machine.name)))
     }
 

@@ -5,6 +5,7 @@ use tabularaft::CopyMode;
 use super::site::Site;
 use crate::sim::driver::Simulation;
 use crate::sim::fault::Fault;
+use crate::sim::machine::Machine;
 use crate::sim::network::Host;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,6 +34,11 @@ impl LastingFault {
             Self::Lost => false,
         }
     }
+}
+
+/// Whether the machine's disk has ever refused a write for lack of space.
+pub(super) fn has_refused_a_write(machine: &Machine) -> bool {
+    machine.disk.tally().of("write refused by a full disk") > 0
 }
 
 impl Site {
@@ -112,7 +118,7 @@ impl Site {
         let full = self.faults.iter().filter(|(_, fault)| **fault == LastingFault::FullDisk);
         self.unnoticed_full_disks = full
             .map(|(host, _)| *host)
-            .filter(|host| self.world.machine(*host).disk.tally().of("write refused by a full disk") == 0)
+            .filter(|host| !has_refused_a_write(self.world.machine(*host)))
             .collect();
     }
 

@@ -7,6 +7,7 @@ use std::path::Path;
 use tabularaft::{Metrics, Node};
 
 use super::records::BULK_BYTES_PER_SECOND;
+use crate::sim::data_dirs;
 use crate::sim::disk::SimDisk;
 use crate::sim::fleet_state::FleetState;
 use crate::sim::network::Host;
@@ -78,7 +79,7 @@ fn applied(node: &Node) -> Option<(u64, u64)> {
 /// A node that has no leader, or whose disk has failed, gets no more entries and purges none.
 fn why_too_long(metrics: &Metrics, record_bytes: u64, disk: &SimDisk) -> Option<String> {
     // Limit: a larger batch of entries gets a segment of its own size (copy-rules.md, "Small volumes").
-    let largest_file = disk.paths_in(Path::new("/data/log")).iter().map(|path| disk.length_of(path)).max();
+    let largest_file = disk.paths_in(Path::new(data_dirs::LOG)).iter().map(|path| disk.length_of(path)).max();
     let oversize = largest_file.unwrap_or(0).saturating_sub(SEGMENT_BYTES);
 
     let bound = LOG_BYTES_MAX + oversize + 2 * record_bytes;
