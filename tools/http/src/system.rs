@@ -57,3 +57,14 @@ pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     socket.bind(address)?;
     socket.listen(4_096)
 }
+
+/// Ends the listening of a socket, also for the copies of its descriptor in other processes.
+#[cfg(target_os = "linux")]
+pub(crate) fn stop_listening(socket: &TcpListener) -> io::Result<()> {
+    socket2::SockRef::from(socket).shutdown(std::net::Shutdown::Read)
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn stop_listening(_socket: &TcpListener) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}

@@ -168,6 +168,15 @@ impl Server {
     }
 }
 
+impl Drop for Server {
+    /// Releases the address.
+    fn drop(&mut self) {
+        // Closing alone may not do so: a child process that another thread is just starting has a copy of every
+        // descriptor until it calls `exec`.
+        let _ = system::stop_listening(&self.socket);
+    }
+}
+
 impl std::fmt::Debug for Server {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Server").field("settings", &self.settings).finish_non_exhaustive()
@@ -183,4 +192,25 @@ fn load_tls(settings: &Settings) -> Result<Tls, ServerError> {
         _ => Err("TLS needs both a certificate file and a key file".to_owned()),
     }
     .map_err(ServerError)
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn an_address_is_released_although_a_child_process_has_a_copy_of_the_descriptor() {
+        // No other test gets the port while this socket is bound.
+        let reservation = tokio::net::TcpSocket::new_v4().unwrap();
+        reservation.set_reuseaddr(true).unwrap();
+        reservation.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let settings = Settings { listen: reservation.local_addr().unwrap(), ..Settings::default() };
+
+        let server = Server::bind(settings.clone()).await.unwrap();
+        let _inherited = socket2::SockRef::from(&server.socket).try_clone().unwrap();
+        Server::bind(settings.clone()).await.unwrap_err();
+
+        drop(server);
+        Server::bind(settings).await.unwrap();
+    }
 }

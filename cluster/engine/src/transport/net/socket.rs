@@ -2,7 +2,7 @@
 
 use std::any::Any;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Shutdown, SocketAddr};
 use std::sync::Once;
 use std::time::Duration;
 
@@ -146,6 +146,16 @@ impl Acceptor {
     }
 }
 
+impl Drop for Acceptor {
+    /// Closing alone may not release the address: a child process that another thread is just starting has a copy of
+    /// every descriptor until it calls `exec`. On Linux, a shutdown ends the listening of all copies.
+    fn drop(&mut self) {
+        if let Self::Tcp(listener) = self {
+            let _ = SockRef::from(&*listener).shutdown(Shutdown::Read);
+        }
+    }
+}
+
 /// Registers a socket of the operating system with the current runtime, in place of the one that has accepted it.
 pub(crate) fn on_this_runtime(read: ReadHalf, write: WriteHalf) -> io::Result<Stream> {
     if !(&*read as &dyn Any).is::<OwnedReadHalf>() {
@@ -178,5 +188,23 @@ mod tests {
         assert!(SockRef::from(&socket).set_tcp_nodelay(true).is_err());
         tune(&SockRef::from(&socket));
         assert!(SockRef::from(&socket).keepalive().unwrap(), "the options after a missing one are set");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn an_address_is_released_although_a_child_process_has_a_copy_of_the_descriptor() {
+        // No other test gets the port while this socket is bound.
+        let reservation = tokio::net::TcpSocket::new_v4().unwrap();
+        reservation.set_reuseaddr(true).unwrap();
+        reservation.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        let (address, config) = (reservation.local_addr().unwrap().to_string(), TransportConfig::default());
+
+        let acceptor = listen(&address, &config).await.unwrap();
+        let Acceptor::Tcp(listener) = &acceptor else { panic!("no network is simulated") };
+        let _inherited = SockRef::from(listener).try_clone().unwrap();
+        assert!(matches!(listen(&address, &config).await, Err(TransportError::AddressInUse { .. })));
+
+        drop(acceptor);
+        listen(&address, &config).await.unwrap();
     }
 }
