@@ -2,7 +2,6 @@
 
 use std::fmt::Debug;
 use std::io::{BufRead as _, BufReader};
-use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -59,7 +58,12 @@ pub(crate) async fn wait_for_list(discovery: &Arc<dyn Discovery>, expected: &[&s
 /// A free port on a random loopback address, so that no other test takes it while its server is down.
 pub(crate) fn free_address() -> std::net::SocketAddr {
     let ip = std::net::Ipv4Addr::new(127, rand::random_range(1..255), rand::random(), 1);
-    TcpListener::bind((ip, 0)).or_else(|_| TcpListener::bind("127.0.0.1:0")).unwrap().local_addr().unwrap()
+
+    // The socket does not listen: a child process of another test may keep a copy of the socket until its `exec`.
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).unwrap();
+    socket.bind((ip, 0).into()).or_else(|_| socket.bind(([127, 0, 0, 1], 0).into())).unwrap();
+    socket.local_addr().unwrap()
 }
 
 /// A command from words without quotes.
