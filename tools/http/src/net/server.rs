@@ -29,13 +29,16 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves the [routes](crate::router) of a node.
 pub struct Server {
-    socket: TcpListener,
+    socket: ListeningSocket,
     settings: Settings,
     tls: ArcSwapOption<ServerConfig>,
     figures: Arc<Figures>,
     /// Each connection holds a receiver.
     closing: watch::Sender<bool>,
 }
+
+/// A socket that releases its address when the socket is dropped.
+struct ListeningSocket(TcpListener);
 
 /// Why a server cannot start, or cannot read its certificate again. The message names the way out.
 #[derive(Debug, thiserror::Error)]
@@ -67,7 +70,7 @@ impl Server {
         let socket = system::listen(address).map_err(failed)?;
         settings.listen = socket.local_addr().map_err(failed)?;
         let server = Self {
-            socket,
+            socket: ListeningSocket(socket),
             settings,
             tls: None.into(),
             figures: Arc::default(),
@@ -90,7 +93,7 @@ impl Server {
         load_tls(&self.settings).map(|tls| self.install(tls))
     }
 
-    /// Serves until the future is dropped.
+    /// Serves until the future is dropped, also after the node has stopped. The server keeps its port until the server is dropped.
     ///
     /// # Cancel safety
     /// Dropping the future closes all connections. A write that has begun may happen all the same.
@@ -127,7 +130,7 @@ impl Server {
             let accepted = tokio::select! {
                 biased;
                 Some(()) = connections.ended() => continue,
-                accepted = self.socket.accept() => accepted,
+                accepted = self.socket.0.accept() => accepted,
             };
             let closing = self.closing.subscribe();
             let is_closing = *closing.borrow();
@@ -168,12 +171,11 @@ impl Server {
     }
 }
 
-impl Drop for Server {
-    /// Releases the address.
+impl Drop for ListeningSocket {
+    /// Closing alone may not release the address: a child process that another thread is just starting has a copy of
+    /// every descriptor until it calls `exec`.
     fn drop(&mut self) {
-        // Closing alone may not do so: a child process that another thread is just starting has a copy of every
-        // descriptor until it calls `exec`.
-        let _ = system::stop_listening(&self.socket);
+        let _ = system::stop_listening(&self.0);
     }
 }
 
@@ -207,7 +209,7 @@ mod tests {
         let settings = Settings { listen: reservation.local_addr().unwrap(), ..Settings::default() };
 
         let server = Server::bind(settings.clone()).await.unwrap();
-        let _inherited = socket2::SockRef::from(&server.socket).try_clone().unwrap();
+        let _inherited = socket2::SockRef::from(&server.socket.0).try_clone().unwrap();
         Server::bind(settings.clone()).await.unwrap_err();
 
         drop(server);
