@@ -10,6 +10,7 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::{runtime, simulation};
 use tabularaft_engine::config::membership::MembershipConfig;
 use tabularaft_engine::error::MembershipError;
+use tabularaft_engine::raft::Leadership;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::__private::{LeanCollect, LeanSort};
@@ -24,6 +25,7 @@ use crate::membership::standing::removal_watch::other_members;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the choice of a successor waits for the voters' reports. A leader that stops has one second in all.
 const REPORT_MS: u64 = 250;
+const HEARING_PAUSE: Duration = Duration::from_millis(10);
 
 /// Whether a member may lead, is in `leader_zone`, and has `leader_role`.
 pub(super) type Rank = (bool, bool, bool);
@@ -38,13 +40,31 @@ pub(crate) fn request(replica: &Replica, to: Option<NodeId>) -> BoxFuture<'_, Re
             .catch_up()
             .await
             .ok_or_else(|| MembershipError::Refused("this node has no contact with a quorum".to_owned()))?;
-        let call = Call::TransferLeader { term: replica.term(), to };
+        let term = replica.term();
+        let call = Call::TransferLeader { term, to };
         replica
             .leader()
             .call(&call, &other_members(replica), replica.config.patience(TRANSFER_TIMEOUT))
             .await?;
+
+        // The successor's answer can overtake its first report of a majority. Until that report, the status and
+        // `Node::leader` name the former leader, or none. The transfer has happened also if no report arrives.
+        let deadline = runtime::after(runtime::ms(replica.config.election_ms));
+        while !hears_successor(replica, term, to) && runtime::now() < deadline {
+            runtime::sleep(HEARING_PAUSE).await;
+        }
         Ok(())
     })
+}
+
+/// Whether the leader that this node names is `to`, or was elected after `asked_term`.
+fn hears_successor(replica: &Replica, asked_term: u64, to: Option<NodeId>) -> bool {
+    let (leader, term) = match *replica.leadership.borrow() {
+        Leadership::Leading { term } => (replica.node(), term),
+        Leadership::Following { leader: Some((leader, _)), term } => (leader, term),
+        Leadership::Following { leader: None, .. } => return false,
+    };
+    (term > asked_term || to == Some(leader)) && replica.hearing().leader(replica.node()) == Some(leader)
 }
 
 /// The leader's side of [`request`]. The caller repeats it at the next leader, which confirms it. Only the

@@ -245,6 +245,27 @@ fn two_requests_do_not_pass_the_leadership_back_and_forth() {
 }
 
 #[test]
+fn after_a_transfer_the_asking_node_names_the_new_leader() {
+    // The asking node is the leader, the successor, another voter, or a learner.
+    for (host, slow_ms) in (0..4).flat_map(|host| [(host, 0), (host, 150)]) {
+        for to in [None, Some("n2@localhost")] {
+            let (mut fleet, _) = Fleet::formed(4, |_| {});
+            fleet.pass(3_000);
+            fleet.world.machine(host).slow_down(slow_ms);
+
+            let named = fleet.run(host, async move |node| {
+                node.transfer_leader(to.map(|name| name.parse().unwrap()).as_ref()).await.unwrap();
+                node.leader()
+            });
+
+            let leader = fleet.world.leader().unwrap();
+            assert_ne!(leader, 0);
+            assert_eq!(named.as_ref(), Some(fleet.node(leader).name()), "{host}, {slow_ms} ms, to {to:?}");
+        }
+    }
+}
+
+#[test]
 fn a_leader_leaves_although_all_its_successors_drain() {
     let (mut fleet, _) = Fleet::formed(2, |_| {});
     fleet.run(1, async |node| node.drain().await).unwrap();
