@@ -200,6 +200,8 @@ impl Node {
 
     /// Makes that voter the leader; without a name, the best other voter. Writes wait for one election.
     ///
+    /// After the transfer, the call waits for at most `election_ms` until [`Node::leader`] names the new leader.
+    ///
     /// # Errors
     ///
     /// [`MembershipError::Refused`] if the node has no vote, drains, or does not have the newest log.
