@@ -1,7 +1,8 @@
 //! The documents of the operator's command, for the program that embeds the node.
 
 use super::handlers::status;
-use super::protocol::document::{ClusterStatus, TableSummary};
+use super::protocol::cluster_status::ClusterStatus;
+use super::protocol::document::TableSummary;
 use super::protocol::error::AdminError;
 use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
@@ -19,7 +20,7 @@ impl Node {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn status(&self) -> Result<ClusterStatus, AdminError> {
-        yield_if_retryable(async { status::cluster(&self.inner).await.map(|(status, _)| status) }).await
+        yield_if_retryable(status::cluster(&self.inner)).await
     }
 
     /// All tables by name, with the size of this node's copies. It needs no network.

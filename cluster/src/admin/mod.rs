@@ -18,9 +18,11 @@ mod tests;
 pub(crate) use auth::serve::serve;
 pub use client::admin_client::{AdminClient, Written};
 pub(crate) use handlers::server::answer;
+pub use protocol::cluster_status::{
+    ClusterStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
+};
 pub use protocol::document::{
-    ClusterStatus, CopyDigest, CopyState, CopyStatus, IndexSummary, NodeRole, NodeState, NodeStatus,
-    NotReadyStatus, RecoveryStatus, TableInfo, TableSummary, TableVerdict, VerifyReport,
+    CopyDigest, CopyState, CopyStatus, IndexSummary, TableInfo, TableSummary, TableVerdict, VerifyReport,
 };
 pub use protocol::error::{AdminError, AdminErrorKind};
 pub(crate) use protocol::filter::RecordFilter;
@@ -30,7 +32,5 @@ pub(crate) use state::AdminState;
 pub use tabularaft_engine::replica::held_views::HeldView;
 
 pub use crate::membership::roster::status_advice::{AdvisedAction, NextStep, StatusWarning};
-pub use crate::membership::roster::status_details::{NodeDetails, StatusDetails};
-// Released programs may name the module by this path.
 #[doc(hidden)]
-pub use crate::remote;
+pub use ClusterStatus as StatusDetails;

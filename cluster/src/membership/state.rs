@@ -46,7 +46,7 @@ pub(crate) struct Rejoins {
     pub(crate) failures: u32,
     /// The error of the last such attempt.
     pub(crate) last_error: Option<String>,
-    /// See [`NodeDetails::emptied_by_rejoin`](crate::admin::NodeDetails::emptied_by_rejoin).
+    /// See [`NodeStatus::emptied_by_rejoin`](crate::admin::NodeStatus::emptied_by_rejoin).
     pub(crate) emptied: Vec<TableName>,
 }
 

@@ -5,6 +5,7 @@
 //! ```
 
 pub(super) mod member_report;
+pub(super) mod member_status;
 pub(super) mod roll_call;
 mod stuck_members;
 pub(super) mod warnings;

@@ -13,7 +13,7 @@ use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Description, Presence};
 use tabularaft_engine::voters::Voters;
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
+use tabularaft_schema::{NodeId, NodeName};
 use tabularaft_store::{Member, MemberStatus, Position, View};
 
 use super::member_report::{DESCRIBE_MS, Descriptions, MemberReport, describe_all};
@@ -21,7 +21,6 @@ use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::roster::advice_report::AdviceReport;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::placement;
-use crate::membership::roster::status_details::NodeDetails;
 use crate::membership::rules::cluster_facts::{
     Attendance, ClusterFacts, MemberFacts, MemberFault, TableFacts,
 };
@@ -44,7 +43,7 @@ pub(in crate::admin) struct RollCall<'a> {
 }
 
 enum FurtherAnswer {
-    /// From a release up to 0.1.3, whose report lacks its log position.
+    /// From a member that has described itself, and whose report has not arrived.
     Presence(Presence),
     /// The node of another cluster at the member's address has the member's name.
     Namesake,
@@ -185,7 +184,7 @@ impl<'a> RollCall<'a> {
         let reported_last =
             report.and_then(|it| Some(Position::new(it.details.last_log_term?, it.details.last_log_index?)));
         let last = reported_last.or_else(|| presence?.last);
-        // Releases up to 0.1.3 name only the applied index. With term 0, a backup never counts as newer than a survivor's log.
+        // A description names only the applied index. With term 0, a backup never counts as newer than a survivor's log.
         let described_applied = self.description(node).map(|description| {
             last.filter(|last| last.index == description.applied.0)
                 .unwrap_or(Position::new(0, description.applied.0))
@@ -203,7 +202,7 @@ impl<'a> RollCall<'a> {
             last,
             applied: self.standing(node).and_then(|standing| standing.applied).or(described_applied),
             fault: None,
-            // Both came with the release that reports a standing.
+            // Nothing is asked of a member whose report is missing.
             gives_advice: self.standing(node).is_some(),
             can_merge_restore: self.standing(node).is_some(),
             may_answer_leader: false,
@@ -314,45 +313,5 @@ impl<'a> RollCall<'a> {
             }
         };
         Some(note.to_owned())
-    }
-
-    /// What the member has reported, with what this node knows about the member.
-    pub(in crate::admin) fn details_of(&self, facts: &MemberFacts) -> Option<NodeDetails> {
-        let report = self.report(facts.node)?;
-        let mut details = report.details.clone();
-        let list = self.view.system().hold_only(facts.node).or(report.hold_only.as_ref());
-
-        details.last_log_term = facts.last.map(|last| last.term);
-        details.last_log_index = facts.last.map(|last| last.index);
-        details.can_vote = facts.runs().then_some(facts.is_in_raft);
-        details.has_disk = facts.has_disk;
-        details.disposable = facts.is_disposable;
-        details.last_error =
-            details.last_error.or_else(|| facts.fault.and_then(|_| self.last_error_with(facts.node)));
-        details.held_tables = list.map(|list| list.iter().cloned().collect());
-
-        match self.description(facts.node) {
-            Some(description) => {
-                let loaded: BTreeSet<_> =
-                    description.tables.iter().filter(|held| !held.loading).map(|held| held.id).lean_collect();
-                details.missing_tables = self.table_names(|table| !loaded.contains(&table.id));
-            }
-            None if facts.has_disk == Some(false) => {}
-            None => {
-                details.expected_on_disk = self.table_names(|table| {
-                    table.mode_on(&report.details.name).is_some_and(CopyMode::is_on_disk)
-                })
-            }
-        }
-        Some(details)
-    }
-
-    fn table_names(&self, is_wanted: impl Fn(&tabularaft_schema::Table) -> bool) -> Vec<TableName> {
-        let tables = self
-            .view
-            .schema()
-            .tables()
-            .filter(|table| table.def.name.check_not_reserved().is_ok() && is_wanted(table));
-        tables.map(|table| table.def.name.clone()).collect()
     }
 }

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeName, TableName};
@@ -59,7 +58,7 @@ impl WarningCode {
             Self::FewDisks => "few-disks",
             Self::OtherCluster => "other-cluster",
             Self::JoinIgnored => "join-ignored",
-            Self::LeftCluster => "left-cluster",
+            Self::LeftCluster => StatusWarning::LEFT_CLUSTER,
             Self::ServicesDown => "services-down",
             Self::ShutdownPrepared => "shutdown-prepared",
             Self::TaskFailed => "task-failed",
@@ -100,7 +99,7 @@ impl WarningList {
         if node.storage.identity().is_some_and(|identity| identity.left) {
             self.add(
                 WarningCode::LeftCluster,
-                [format!("this node {}, and serves alone without that cluster's data", Cause::LeftCluster)],
+                ["this node has left its cluster, and serves alone without that cluster's data"],
             );
         }
         if node.membership.has_ignored_join.load(Ordering::Relaxed) && call.view.system().members.len() <= 1 {
@@ -202,14 +201,10 @@ impl WarningList {
 
 /// Why tables wait. The leader holds every table, so a table that waits for a member waits at the leader too.
 ///
-/// Another member may still wait for a table that has been replaced. A member of a release up to 0.1.2 then advises a
-/// restore over the table's successor, so such a member is quoted only as the leader.
+/// Another member may still wait for a table that has been replaced, so the others are quoted only without a leader.
 fn waiting_tables<'a>(reports: &'a [Reported], leader: Option<&NodeName>) -> BTreeSet<&'a String> {
     let shown = reports.iter().flat_map(|member| {
-        let is_quoted = match leader {
-            Some(leader) => *leader == member.details.name,
-            None => member.cluster_level.is_some(),
-        };
+        let is_quoted = leader.is_none_or(|leader| *leader == member.details.name);
         member.waiting.iter().filter(move |table| is_quoted && !table.lacks_room)
     });
 
@@ -224,7 +219,8 @@ mod tests {
     fn each_code_has_a_section_in_the_guide() {
         let guide = include_str!("../../../guide/status.md");
         let arms = include_str!("warnings.rs").lines().filter(|line| line.trim().starts_with("Self::"));
-        let codes: BTreeSet<_> = arms.filter_map(|line| line.split('"').nth(1)).collect();
+        let codes: BTreeSet<_> =
+            arms.filter_map(|line| line.split('"').nth(1)).chain([StatusWarning::LEFT_CLUSTER]).collect();
 
         assert!(codes.contains(WarningCode::NoQuorum.as_str()));
         assert_eq!(
@@ -234,19 +230,19 @@ mod tests {
     }
 
     #[test]
-    fn a_member_of_an_older_release_is_quoted_only_as_the_leader() {
+    fn only_the_leader_is_quoted_if_there_is_one() {
         let reports: Vec<Reported> = serde_json::from_str(
-            r#"[{"name": "old@host", "waiting": [{"why": "older wait", "absent": []}]},
-                {"name": "new@host", "cluster_level": 3, "waiting": [
-                    {"why": "newer wait", "absent": [], "lacks_room": false},
+            r#"[{"name": "n1@host", "waiting": [{"why": "first wait", "absent": []}]},
+                {"name": "n2@host", "waiting": [
+                    {"why": "second wait", "absent": [], "lacks_room": false},
                     {"why": "no room", "absent": [], "lacks_room": true}]}]"#,
         )
         .unwrap();
 
         for (leader, expected) in [
-            (Some("old@host"), ["older wait", "no room"]),
-            (Some("new@host"), ["newer wait", "no room"]),
-            (None, ["newer wait", "no room"]),
+            (Some("n1@host"), &["first wait", "no room"][..]),
+            (Some("n2@host"), &["second wait", "no room"]),
+            (None, &["first wait", "second wait", "no room"]),
         ] {
             let leader: Option<NodeName> = leader.map(|name| name.parse().unwrap());
             let mut warnings = WarningList::default();

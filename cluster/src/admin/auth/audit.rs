@@ -29,7 +29,6 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
     use AdminRequest as Ask;
     Action::Changes(match request {
         Ask::Status
-        | Ask::DetailedStatus
         | Ask::Membership
         | Ask::Reachability
         | Ask::DiscoveryStatus

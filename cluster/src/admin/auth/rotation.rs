@@ -53,7 +53,6 @@ async fn check(node: &NodeShared, next: &[String]) -> Result<(), AdminError> {
         return Ok(());
     };
     let members = details::of_all(node, &replica, node.config.patience_ms(ASK_MS)).await;
-    // A member of release 0.1.0 names no secret, and cannot have two.
     let answered = members.iter().map(|member| &member.details).filter(|member| member.version.is_some());
     let lacking: Vec<_> =
         answered.filter(|member| !member.secrets.as_deref().is_some_and(shares)).map(|it| &it.name).collect();

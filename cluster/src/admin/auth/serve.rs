@@ -125,10 +125,9 @@ fn document_items(node: &NodeShared, request: &AdminRequest) -> usize {
     let Ok(view) = node.newest_view() else { return 0 };
     let members = view.system().members.len();
     match request {
-        AdminRequest::Status
-        | AdminRequest::DetailedStatus
-        | AdminRequest::TableList
-        | AdminRequest::TableInfo { .. } => members * view.schema().tables().count(),
+        AdminRequest::Status | AdminRequest::TableList | AdminRequest::TableInfo { .. } => {
+            members * view.schema().tables().count()
+        }
         AdminRequest::Events | AdminRequest::Reports => members * JOURNAL_EVENTS_MAX,
         AdminRequest::Coordination(Services(names) | Needs(names) | Locks(names) | Singletons(names)) => {
             names.limit.min(LISTING_ITEMS_MAX) as usize

@@ -98,6 +98,7 @@ impl AdminClient {
     #[doc = admin_example!(
         "let status = admin.status().await?;"
         "assert!(status.ready);"
+        "assert_eq!(status.feature_level, Some(node.feature_level()?));"
         "assert_eq!(status.leader, Some(status.node));"
     )]
     ///

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, TableDef, TableId, TableName};
-use tabularaft_store::feature_level::STORED_INDEXES;
 
 use super::admin_client::{AdminClient, Written};
 use super::example::admin_example;
@@ -80,28 +79,13 @@ impl AdminClient {
         if layout.is_only(&def.shape) {
             return self.create_table(def).await;
         }
-        if layout.stores_indexes() {
-            self.require_stored_indexes().await?;
-            // As without the option, the first program that declares such a table gives its fields their ranges.
-            if layout.with_stored_indexes(false).is_only(&def.shape) {
-                layout = Layout::of_shape(&def.shape).with_stored_indexes(true);
-            }
+        // As without the option, the first program that declares such a table gives its fields their ranges.
+        if layout.stores_indexes() && layout.with_stored_indexes(false).is_only(&def.shape) {
+            layout = Layout::of_shape(&def.shape).with_stored_indexes(true);
         }
 
         let request = LayoutRequest::Create { def: Box::new(def), layout: Arc::new(layout), restores: false };
         self.ask_for(&AdminRequest::Layouts(request)).await
-    }
-
-    /// A node of release 0.1.2 would accept the layout, and keep the indexes in memory.
-    async fn require_stored_indexes(&self) -> Result<(), AdminError> {
-        let (_, details) = self.detailed_status().await?;
-        match details.feature_level {
-            Some(level) if level < u32::from(STORED_INDEXES) => Err(AdminError::refused(format!(
-                "the option stored_indexes needs feature level {STORED_INDEXES}, and the cluster is at level {level}: \
-                 upgrade all members, then run `store-admin cluster upgrade`"
-            ))),
-            _ => Ok(()),
-        }
     }
 
     /// As [`AdminClient::transform_table`], to a layout.

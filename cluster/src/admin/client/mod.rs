@@ -11,6 +11,6 @@ pub(crate) mod link;
 mod local_link;
 pub(crate) mod member_answer;
 pub(crate) mod members;
-mod replies;
+pub(crate) mod replies;
 pub(crate) mod tables;
 pub(crate) mod watch;

@@ -1,4 +1,4 @@
-//! Lets `store-admin` judge a command before it sends the command, from the status of any release.
+//! Lets `store-admin` judge a command before it sends the command, from the status.
 
 use std::collections::BTreeSet;
 
@@ -6,20 +6,18 @@ use tabularaft_engine::copy_safety::{CopyCommand, CopyContent, CopyRisk, MemberC
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
 
-use crate::admin::{ClusterStatus, CopyState, CopyStatus, NodeRole, NodeStatus, StatusDetails};
+use crate::admin::{ClusterStatus, CopyState, CopyStatus, NodeRole, NodeStatus};
 use crate::data::ddl::copies::CopyOrder;
 
 /// The placement of all tables before a command. Each method returns the warnings to print once the command has succeeded.
 #[derive(Debug)]
 pub struct CopyReview {
     status: ClusterStatus,
-    details: StatusDetails,
 }
 
 impl CopyReview {
-    /// From [`AdminClient::detailed_status`](crate::admin::AdminClient::detailed_status).
-    pub fn new((status, details): (ClusterStatus, StatusDetails)) -> Self {
-        Self { status, details }
+    pub fn new(status: ClusterStatus) -> Self {
+        Self { status }
     }
 
     /// For `copy-table`, with the mode of `--copy`. An error is a refusal.
@@ -29,7 +27,7 @@ impl CopyReview {
         to: &NodeName,
         named: Option<CopyMode>,
     ) -> Result<Vec<String>, String> {
-        let Some(target) = self.node(to) else { return Ok(Vec::new()) };
+        let Some(target) = self.status.node(to) else { return Ok(Vec::new()) };
         let name = &table.name;
         let command = match named {
             Some(mode) => CopyCommand::SetNamedMode(target.id, Some(mode)),
@@ -54,20 +52,21 @@ impl CopyReview {
 
     /// For `move-copy`. The node refuses a move that would cost the last disk.
     pub fn movement(&self, table: &TableName, from: &NodeName, to: &NodeName) -> Vec<String> {
-        let moved = self.node(from).and_then(|source| copy_of(table, source));
-        let changed_mode =
-            moved.zip(self.node(to)).and_then(|(moved, target)| changed_mode(table, target, moved.mode));
+        let moved = self.status.node(from).and_then(|source| copy_of(table, source));
+        let changed_mode = moved
+            .zip(self.status.node(to))
+            .and_then(|(moved, target)| changed_mode(table, target, moved.mode));
         changed_mode.into_iter().chain(self.unlisted(table, to)).collect()
     }
 
     /// For `--dry-run`: what the table would no longer survive, and whether the copy would last.
     pub fn forecast(&self, order: &CopyOrder, definition: &TableDef) -> Vec<String> {
         let table = order.table();
-        let Some(target) = self.node(order.target()) else { return Vec::new() };
+        let Some(target) = self.status.node(order.target()) else { return Vec::new() };
         let command = match order {
             CopyOrder::Copy { mode, .. } => Some(CopyCommand::SetNamedMode(target.id, Some(*mode))),
             CopyOrder::Move { from, .. } => {
-                self.node(from).map(|from| CopyCommand::Move { from: from.id, to: target.id })
+                self.status.node(from).map(|from| CopyCommand::Move { from: from.id, to: target.id })
             }
         };
 
@@ -92,8 +91,10 @@ impl CopyReview {
 
     /// For `del-copy`.
     pub fn deletion(&self, table: &TableName, on: &NodeName) -> Vec<String> {
-        let risk =
-            self.node(on).map(|node| CopyCommand::SetNamedMode(node.id, None).risk(&self.placement(table)));
+        let risk = self
+            .status
+            .node(on)
+            .map(|node| CopyCommand::SetNamedMode(node.id, None).risk(&self.placement(table)));
         Vec::from_iter(risk.and_then(|risk| loss(table, risk)))
     }
 
@@ -114,7 +115,7 @@ impl CopyReview {
     }
 
     fn departure(&self, member: &NodeName) -> Vec<(&TableName, CopyRisk)> {
-        let Some(member) = self.node(member) else { return Vec::new() };
+        let Some(member) = self.status.node(member) else { return Vec::new() };
         let copies = self.status.nodes.iter().flat_map(|node| &node.tables);
         let tables: BTreeSet<_> =
             copies.map(|copy| &copy.table).filter(|it| it.check_not_reserved().is_ok()).lean_collect();
@@ -125,10 +126,6 @@ impl CopyReview {
             .collect()
     }
 
-    fn node(&self, name: &NodeName) -> Option<&NodeStatus> {
-        self.status.nodes.iter().find(|node| node.name == *name)
-    }
-
     /// No other node has the local content of the target.
     fn placement_for(&self, table: &TableDef, target: &NodeStatus) -> Vec<MemberCopy> {
         let mut placement = self.placement(&table.name);
@@ -137,18 +134,17 @@ impl CopyReview {
     }
 
     fn placement(&self, table: &TableName) -> Vec<MemberCopy> {
-        let at_leader = self.status.leader.as_ref().and_then(|leader| copy_of(table, self.node(leader)?));
+        let at_leader =
+            self.status.leader.as_ref().and_then(|leader| copy_of(table, self.status.node(leader)?));
         let waits = at_leader.is_some_and(|copy| copy.state == CopyState::Waiting);
 
         let copies = self.status.nodes.iter().map(|node| {
-            let details = self.details.node(&node.name);
             let copy = copy_of(table, node);
-            let expected = details.filter(|it| it.expected_on_disk.contains(table)).map(|_| CopyMode::Disc);
+            let expected = node.expected_on_disk.contains(table).then_some(CopyMode::Disc);
             MemberCopy {
                 node: node.id,
                 mode: copy.map(|copy| copy.mode).or(expected),
-                // Releases up to 0.1.3 report only the free space of a disk.
-                has_disk: details.and_then(|it| it.has_disk.or(it.disk_free_bytes.map(|_| true))),
+                has_disk: node.has_disk,
                 votes: node.role == NodeRole::Voter,
                 content: match copy.map(|copy| copy.state) {
                     _ if node.applied.is_none() => CopyContent::Unknown,
@@ -162,7 +158,7 @@ impl CopyReview {
     }
 
     fn unlisted(&self, table: &TableName, node: &NodeName) -> Option<String> {
-        let list = self.details.node(node)?.held_tables.as_ref()?;
+        let list = self.status.node(node)?.held_tables.as_ref()?;
         (!list.contains(table)).then(|| {
             format!("the hold-only list of {node} lacks table {table}, so a restart of that node may drop the copy; add the table to the list")
         })

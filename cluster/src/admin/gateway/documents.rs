@@ -2,23 +2,8 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::admin::protocol::document::ClusterStatus;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{WatchedChange, WatchedMember};
-use crate::membership::roster::status_details::StatusDetails;
-
-/// One document: the fields of the details follow those of the status, and so do those of each member.
-pub fn status_json(status: &ClusterStatus, details: &StatusDetails) -> Value {
-    let nodes = status.nodes.iter().map(|node| merged([json!(node), json!(details.node(&node.name))]));
-    merged([json!(status), json!(details), json!({ "nodes": nodes.collect::<Value>() })])
-}
-
-fn merged(parts: impl IntoIterator<Item = Value>) -> Value {
-    let fields = parts
-        .into_iter()
-        .filter_map(|part| if let Value::Object(fields) = part { Some(fields) } else { None });
-    Value::Object(fields.flatten().collect())
-}
 
 /// One change of a watch.
 pub fn change_json(change: &WatchedChange) -> Result<Map<String, Value>, AdminError> {

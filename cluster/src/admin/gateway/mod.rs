@@ -12,7 +12,7 @@ mod writes;
 
 pub use condition::{Condition, Versions};
 pub use copy_review::CopyReview;
-pub use documents::{change_json, status_json};
+pub use documents::change_json;
 pub use reads::{KeyRange, RecordPage, RecordQuery};
 pub use session::{Session, is_leaving};
 pub use tabularaft_engine::base::budget::{Part, Share};

@@ -1,6 +1,6 @@
 //! The status of the cluster and its tables, as one node reports it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,35 +9,32 @@ use tabularaft_engine::base::text::duration_text;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::voters::Voters;
 use tabularaft_schema::__private::{LeanCollect, LeanSort};
-use tabularaft_schema::{NodeId, NodeName, TableName};
-use tabularaft_store::{Incarnation, Member, Recovery, SystemState, View};
+use tabularaft_schema::{NodeName, TableName};
+use tabularaft_store::{Member, Recovery, SystemState, View};
 
 use super::listings::missing_needs;
 use super::response::{no_table, replica};
 use crate::admin::AdminError;
 use crate::admin::advice::member_report::{MemberReport, describe_all};
+use crate::admin::advice::member_status::copy_status;
 use crate::admin::advice::roll_call::RollCall;
 use crate::admin::advice::warnings::{WarningCode, WarningList};
-use crate::admin::protocol::document::{
-    ClusterStatus, CopyState, CopyStatus, NodeRole, NodeState, NodeStatus, NotReadyStatus, RecoveryStatus,
-    TableInfo, TableSummary,
+use crate::admin::protocol::cluster_status::{
+    ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus,
 };
-use crate::admin::protocol::{AdminReply, AdminResult};
+use crate::admin::protocol::document::{CopyState, CopyStatus, TableInfo, TableSummary};
 use crate::data::events::ClusterPosition;
 use crate::membership::roster::details::{self, Reported};
-use crate::membership::roster::status_details::StatusDetails;
 use crate::membership::roster::{clocks, needed_functions, placement, settings_drift};
 use crate::membership::rules::cluster_facts::ClusterFacts;
 use crate::node::health::{self, quorum};
 use crate::node::readiness::{self, VoterCount};
 use crate::node::shared::NodeShared;
 
-pub(crate) fn cluster(
-    node: &Arc<NodeShared>,
-) -> Boxed<'_, Result<(ClusterStatus, StatusDetails), AdminError>> {
+pub(crate) fn cluster(node: &Arc<NodeShared>) -> Boxed<'_, Result<ClusterStatus, AdminError>> {
     Box::pin(async move {
         if node.is_unformed() {
-            return Ok((without_cluster(node), StatusDetails::default()));
+            return Ok(without_cluster(node));
         }
         let replica = replica(node)?;
         let (call, presence, needs) = futures::join!(
@@ -47,8 +44,8 @@ pub(crate) fn cluster(
         );
         let reports = &call.reports;
         let facts = call.facts();
-        let mut status = of_member(node, &call, &facts, presence).await;
-        let programs = details::programs(&replica, reports).await;
+        let status = of_member(node, &call, &facts, presence).await;
+        let programs = details::programs(reports);
         let view = replica.store.view();
         let on_few_disks = placement::on_few_disks(&replica, reports);
 
@@ -61,18 +58,16 @@ pub(crate) fn cluster(
         warnings.add(WarningCode::ClocksDiffer, clocks::warnings(&view, reports));
         warnings.add(WarningCode::Backups, crate::admin::backup::scheduled::health::warnings(node, &view));
         warnings.add(WarningCode::NeedUnmet, needs);
-        status.warnings = warnings.0.iter().map(|warning| warning.text.clone()).collect();
 
         let backed_up = reports.iter().filter_map(|member| member.details.last_backup_unix_ms).max();
-        let details = StatusDetails {
-            feature_level: Some(view.system().feature_level().into()),
-            nodes: facts.members.iter().filter_map(|member| call.details_of(member)).collect(),
+        Ok(ClusterStatus {
+            warnings: warnings.0.iter().map(|warning| warning.text.clone()).collect(),
             coded_warnings: warnings.0,
             next_step: call.next_step(&facts),
             on_few_disks,
             last_backup_age_ms: backed_up.map(|at| runtime::unix_ms().saturating_sub(at)),
-        };
-        Ok((status, details))
+            ..status
+        })
     })
 }
 
@@ -96,6 +91,7 @@ fn both(first: String, second: String) -> String {
     format!("{first}; {second}")
 }
 
+/// Without the warnings and the advice.
 async fn of_member(
     node: &NodeShared,
     call: &RollCall<'_>,
@@ -128,16 +124,16 @@ async fn of_member(
     });
     let voters = voters(replica, &view);
     let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
-    let nodes = system.members.iter().map(|(id, member)| {
-        let report = descriptions.get(id).unwrap_or(&MemberReport::Unreachable);
-        let role = if voters.has(*id) { NodeRole::Voter } else { NodeRole::Learner };
-        let note = call.note_on(*id, facts);
-        let note = reported(member)
-            .and_then(|it| health_note(it, voters.has(*id) && !voters.is_only(*id)))
-            .into_iter()
-            .chain(note)
-            .reduce(both);
-        NodeStatus { note, ..node_status(*id, member, role, report, committed_for_lag) }
+    let nodes = facts.members.iter().filter_map(|member| {
+        let id = member.node;
+        let role = if voters.has(id) { NodeRole::Voter } else { NodeRole::Learner };
+        let health = system
+            .members
+            .get(&id)
+            .and_then(reported)
+            .and_then(|it| health_note(it, voters.has(id) && !voters.is_only(id)));
+        let note = health.into_iter().chain(call.note_on(id, facts)).reduce(both);
+        Some(NodeStatus { note, ..call.status_of(member, role, committed_for_lag)? })
     });
     let mut nodes: Vec<NodeStatus> = nodes.collect();
     let is_fit = |id| {
@@ -152,9 +148,6 @@ async fn of_member(
     let has_quorum = verdict.quorum.is_none() && voters.has_majority(answers);
     nodes.lean_sort_by(|a, b| a.name.cmp(&b.name));
     ClusterStatus {
-        cluster: node.config.cluster_name.clone(),
-        node: node.name.clone(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
         leader: leader.map(|member| member.name.clone()),
         term: status.map_or(0, |status| status.term),
         committed,
@@ -166,7 +159,8 @@ async fn of_member(
         removed: removed_names(system),
         may_fail: quorum::failures_tolerated(&replica.electorate(), &matrix, has_quorum, is_fit),
         recoveries: recoveries(system),
-        warnings: Vec::new(),
+        feature_level: Some(system.feature_level().into()),
+        ..blank(node)
     }
 }
 
@@ -177,20 +171,18 @@ fn voters(replica: &Replica, view: &View) -> Voters {
     }
 }
 
-pub(crate) async fn detailed(node: &Arc<NodeShared>) -> AdminResult {
-    let (status, details) = cluster(node).await?;
-    Ok(AdminReply::DetailedStatus {
-        status,
-        details: serde_json::to_string(&details).map_err(AdminError::internal)?,
-    })
-}
-
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
     let mut why = node.why_no_replica();
     let formation = &node.membership.formation;
     if !formation.has_met_cluster() && !formation.has_advice() && !node.membership.is_disposable {
         why += "; if you are sure that there is no cluster, `cluster form` makes one, with `--from` from a backup";
     }
+    let not_ready = NotReadyStatus { why, need: 0, have: 0, missing: Vec::new(), tables: Vec::new() };
+    ClusterStatus { not_ready: Some(not_ready), ..blank(node) }
+}
+
+/// A status that only says who answers.
+fn blank(node: &NodeShared) -> ClusterStatus {
     ClusterStatus {
         cluster: node.config.cluster_name.clone(),
         node: node.name.clone(),
@@ -201,12 +193,17 @@ fn without_cluster(node: &NodeShared) -> ClusterStatus {
         position: ClusterPosition::new(&SystemState::default(), None),
         schema_version: 0,
         ready: false,
-        not_ready: Some(NotReadyStatus { why, need: 0, have: 0, missing: Vec::new(), tables: Vec::new() }),
+        not_ready: None,
         nodes: Vec::new(),
         removed: Vec::new(),
         may_fail: None,
         recoveries: Vec::new(),
         warnings: Vec::new(),
+        feature_level: None,
+        on_few_disks: BTreeMap::new(),
+        last_backup_age_ms: None,
+        coded_warnings: Vec::new(),
+        next_step: None,
     }
 }
 
@@ -228,60 +225,6 @@ fn removed_names(system: &SystemState) -> Vec<NodeName> {
     let gone = system.removed.values().map(|removed| &removed.name);
     let gone: BTreeSet<&NodeName> = gone.filter(|name| system.member_named(name).is_none()).lean_collect();
     gone.into_iter().cloned().collect()
-}
-
-fn node_status(
-    id: NodeId,
-    member: &Member,
-    role: NodeRole,
-    report: &MemberReport,
-    committed: Option<u64>,
-) -> NodeStatus {
-    let state = match report {
-        MemberReport::Description(_) => NodeState::Running,
-        _ if member.start == 0 => NodeState::Joining,
-        MemberReport::Nothing => NodeState::Running,
-        MemberReport::Gone => NodeState::Stopped,
-        MemberReport::OtherId(_)
-        | MemberReport::OtherCluster(_)
-        | MemberReport::Incompatible
-        | MemberReport::Unreachable => NodeState::Unreachable,
-    };
-    let report = report.description();
-    let tables = report
-        .map(|report| report.tables.iter().filter_map(|held| copy_status(&member.name, held)).collect());
-    NodeStatus {
-        name: member.name.clone(),
-        id,
-        address: member.address.clone(),
-        role,
-        state,
-        incarnation: report
-            .map_or(Incarnation { node: id, start: member.start }, |report| report.incarnation)
-            .starts(),
-        applied: report.map(|report| report.applied.0),
-        lag: report.and_then(|report| Some(committed?.saturating_sub(report.applied.0))),
-        tables: tables.unwrap_or_default(),
-        note: None,
-    }
-}
-
-fn copy_status(
-    node: &NodeName,
-    held: &tabularaft_engine::rpc::message::DescribedTable,
-) -> Option<CopyStatus> {
-    Some(CopyStatus {
-        table: TableName::new(held.name.as_str()).ok()?,
-        node: node.clone(),
-        mode: held.mode,
-        state: match (held.loading, held.progress) {
-            (false, _) => CopyState::Ready,
-            (true, Some(_)) => CopyState::Loading,
-            (true, None) => CopyState::Waiting,
-        },
-        records: Some(held.records),
-        bytes: Some(held.bytes),
-    })
 }
 
 pub(crate) fn tables(node: &Arc<NodeShared>) -> Result<Vec<TableSummary>, AdminError> {

@@ -7,9 +7,10 @@ use tabularaft_schema::{
 };
 use tabularaft_store::ContentDigest;
 
+use super::cluster_status::ClusterStatus;
 use super::control_request::ControlRequest;
 use super::coordination_request::{CoordinationReply, CoordinationRequest};
-use super::document::{ClusterStatus, IndexSummary, TableInfo, TableSummary};
+use super::document::{IndexSummary, TableInfo, TableSummary};
 use super::error::AdminError;
 use super::layout_request::{LayoutRequest, TableLayout};
 use super::operation_status::{OperationId, OperationStatus};
@@ -268,8 +269,6 @@ pub enum AdminRequest {
     Control(ControlRequest),
     /// About services, needs, locks or singletons.
     Coordination(CoordinationRequest),
-    /// As [`AdminRequest::Status`], answered with [`AdminReply::DetailedStatus`]. Release 0.1.0 refuses it.
-    DetailedStatus,
     /// About the layout of a table, or with records of a known version. Release 0.1.0 refuses it.
     Layouts(LayoutRequest),
     /// About tokens. Release 0.1.0 refuses it, and the next two.
@@ -293,7 +292,7 @@ pub enum AdminRequest {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum AdminReply {
     /// To [`AdminRequest::Status`].
-    Status(ClusterStatus),
+    Status(#[serde(with = "super::as_json")] ClusterStatus),
     /// To [`AdminRequest::TableList`], by name.
     Tables(Vec<TableSummary>),
     /// To [`AdminRequest::TableInfo`].
@@ -354,13 +353,6 @@ pub enum AdminReply {
     DiscoveryStatus(DiscoveryStatus),
     /// Of [`AdminRequest::Coordination`].
     Coordination(CoordinationReply),
-    /// Of [`AdminRequest::DetailedStatus`].
-    DetailedStatus {
-        /// The status.
-        status: ClusterStatus,
-        /// Its [`StatusDetails`](crate::membership::roster::status_details::StatusDetails) in JSON.
-        details: String,
-    },
     /// To [`LayoutRequest::Layout`].
     Layout(TableLayout),
     /// To [`LayoutRequest::Versions`].

@@ -78,7 +78,6 @@ impl AdminRequest {
             Self::DiscoveryStatus => "discovery-status",
             Self::Control(_) => "control",
             Self::Coordination(_) => "coordination",
-            Self::DetailedStatus => "detailed-status",
             Self::Layouts(_) => "layouts",
             Self::Restore(_) => "restore",
             Self::Tokens(_) => "tokens",
@@ -100,7 +99,6 @@ impl AdminRequest {
         matches!(
             self,
             Self::Status
-                | Self::DetailedStatus
                 | Self::Layouts(
                     LayoutRequest::Layout(_)
                         | LayoutRequest::DetailedLayout(_)

@@ -9,7 +9,9 @@
 //! Records are sent as their encoded bytes. The client converts from and to JSON with the [`TableLayout`],
 //! which lets it name the line and the field that are wrong; the node checks every record again.
 
+mod as_json;
 mod batch;
+pub(crate) mod cluster_status;
 pub(crate) mod control_request;
 pub(crate) mod coordination_request;
 pub(crate) mod document;

@@ -24,13 +24,10 @@ use crate::membership::changes::held_tables;
 use crate::membership::roster::index_memory;
 use crate::membership::roster::needed_functions::Functions;
 use crate::membership::roster::status_details::NodeDetails;
-use crate::membership::standing::ending::EndingCause;
 use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::health;
 use crate::node::shared::NodeShared;
 
-/// The only release that does not understand [`Call::Details`].
-const FIRST_RELEASE: &str = "0.1.0";
 const WAITING_TABLES_MAX: usize = 10;
 const CLOCK_SKEW_MAX_MS: u64 = 60_000;
 /// A report is padded to more than one packet of a usual link. A link that drops large packets, as with a wrong MTU,
@@ -43,7 +40,7 @@ pub(crate) struct Reported {
     /// What the status shows.
     #[serde(flatten)]
     pub(crate) details: NodeDetails,
-    /// The incarnation that has answered; `None` if none has, or if it does not say so.
+    /// The incarnation that has answered; `None` if none has.
     #[serde(skip)]
     pub(crate) of: Option<Incarnation>,
     /// The values of its join checks.
@@ -70,8 +67,8 @@ pub(crate) struct Reported {
     /// Whether it cannot open its data again, which only an operator can change.
     #[serde(default)]
     pub(crate) is_damaged: bool,
-    /// Whether it is stopped for its old files. Only the words of its last error carry that.
-    #[serde(skip)]
+    /// Whether it is stopped for its old files.
+    #[serde(default)]
     pub(crate) is_stopped_for_old_files: bool,
     /// The first of its tables that wait for a member.
     #[serde(default)]
@@ -82,30 +79,26 @@ pub(crate) struct Reported {
     /// What its program declares and the tables do not do, and other advice on its tables.
     #[serde(default)]
     pub(crate) drift: Vec<String>,
-    /// `None` from releases up to 0.1.2.
+    /// The functions of its program; `None` if it has not answered as a member.
     pub(crate) functions: Option<Functions>,
     /// Whether it has lately given way as a stalled leader.
     #[serde(default)]
     pub(crate) has_given_way: bool,
-    /// The feature level of its cluster; `None` from releases up to 0.1.2.
+    /// The feature level of its cluster.
     pub(crate) cluster_level: Option<u8>,
     /// Its `hold_only` list, as long as its cluster stores no such lists.
     pub(crate) hold_only: Option<BTreeSet<TableName>>,
-    /// `None` from releases up to 0.1.3.
+    /// `None` if it has not answered.
     pub(crate) standing: Option<AdviceReport>,
 }
 
 /// The functions of the members that have answered.
-pub(crate) async fn programs(replica: &Replica, reports: &[Reported]) -> LiteMap<NodeName, Functions> {
-    let asked = reports.iter().map(|reported| async move {
-        Some((reported.details.name.clone(), reported.program(replica).await?))
-    });
-    join_all(asked).await.into_iter().flatten().lean_collect()
+pub(crate) fn programs(reports: &[Reported]) -> LiteMap<NodeName, Functions> {
+    reports.iter().filter_map(|it| Some((it.details.name.clone(), it.functions.clone()?))).lean_collect()
 }
 
 impl Reported {
-    /// Whether the quorum can count on this member. Releases up to 0.1.1 send no verdict, so the rest of their
-    /// report and their description decide.
+    /// Whether the quorum can count on this member.
     pub(crate) fn is_fit(&self, description: &Description) -> bool {
         self.is_ready() && description.tables.iter().all(|table| !table.loading)
     }
@@ -135,14 +128,6 @@ impl Reported {
         self.details.version.is_some()
             && self.details.problem.is_none()
             && self.details.fsync_pending_ms.is_none()
-    }
-
-    fn decode(json: &str) -> Option<Self> {
-        let mut reported: Self = serde_json::from_str(json).ok()?;
-
-        let cause = reported.details.last_error.as_deref().map(EndingCause::told_by);
-        reported.is_stopped_for_old_files = cause == Some(EndingCause::OldFiles);
-        Some(reported)
     }
 
     fn only(details: NodeDetails) -> Self {
@@ -197,7 +182,6 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         last_backup_unix_ms: last_backup_unix_ms(node),
         last_log_term: last.map(|last| last.term),
         last_log_index: last.map(|last| last.index),
-        can_vote: Some(verdict.why_out_of_raft().is_none()),
         last_error,
         discarded: node.storage.discarded_folders.borrow().iter().map(|folder| absolute(folder)).collect(),
         emptied_by_rejoin: node.membership.rejoins.lock().emptied.clone(),
@@ -246,7 +230,7 @@ fn drift(node: &NodeShared, view: &View) -> Vec<String> {
     warnings
 }
 
-/// See [`NodeDetails::last_backup_unix_ms`].
+/// See [`NodeStatus::last_backup_unix_ms`](crate::admin::NodeStatus::last_backup_unix_ms).
 pub(crate) fn last_backup_unix_ms(node: &NodeShared) -> Option<u64> {
     let sent = Some(node.transport.counters.last_backup_unix_ms.get()).filter(|at| *at > 0);
     let view = node.newest_view().ok();
@@ -308,11 +292,10 @@ pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -
         match replica.peers.call_within(&member, &Call::Details, within_ms).await {
             // The node may run under another id.
             Ok(Answer::Details { of: Some(of), json }) if of.node == member.id => {
-                let reported = Reported::decode(&json).unwrap_or_else(|| Reported::only(unknown));
-                // Releases up to 0.1.2 may leave out whether they have a disk.
-                if reported.cluster_level.is_some() {
-                    replica.member_disks.note(member.id, !reported.is_diskless);
-                }
+                let Ok(reported) = serde_json::from_str::<Reported>(&json) else {
+                    return Reported { of: Some(of), ..Reported::only(unknown) };
+                };
+                replica.member_disks.note(member.id, !reported.is_diskless);
 
                 let clock_ahead_ms = reported.unix_ms.map(|theirs| {
                     theirs.wrapping_sub(theirs.max(asked_unix_ms).min(runtime::unix_ms())) as i64
@@ -322,7 +305,8 @@ pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -
             // A member that joins has no incarnation yet, and neither has a member that cannot open its data. A member whose
             // rejoin has failed runs under its former id.
             Ok(Answer::Details { json, .. }) => {
-                let theirs = Reported::decode(&json).filter(|it| it.details.name == unknown.name);
+                let theirs =
+                    serde_json::from_str::<Reported>(&json).ok().filter(|it| it.details.name == unknown.name);
                 let Some(Reported { details, is_damaged, is_stopped_for_old_files, standing, .. }) = theirs
                 else {
                     return Reported::only(unknown);
@@ -340,14 +324,6 @@ pub(crate) fn of_other(replica: &Replica, member: KnownMember, within_ms: u64) -
                         ..unknown
                     })
                 }
-            }
-            Ok(Answer::NotUnderstood(_)) => {
-                let (version, level) = (FIRST_RELEASE.to_owned(), feature_level::FIRST.into());
-                Reported::only(NodeDetails {
-                    version: Some(version),
-                    feature_level_max: Some(level),
-                    ..unknown
-                })
             }
             _ => Reported::only(unknown),
         }

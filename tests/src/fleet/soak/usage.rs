@@ -5,7 +5,7 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use tabularaft::admin::StatusDetails;
+use tabularaft::admin::ClusterStatus;
 use tabularaft_processes::NodeProcess;
 
 /// The highest value of each resource of each node.
@@ -14,10 +14,10 @@ pub struct Peaks(BTreeMap<(String, &'static str), u64>);
 
 impl Peaks {
     pub(super) fn sample(&mut self, nodes: &[NodeProcess]) {
-        let details: StatusDetails = nodes.first().expect("there is a node").json("cluster status");
+        let status: ClusterStatus = nodes.first().expect("there is a node").json("cluster status");
         for node in nodes {
             let process = format!("/proc/{}", node.process().pid().as_raw_nonzero());
-            let own = details.nodes.iter().find(|member| member.name.as_str() == node.name);
+            let own = status.nodes.iter().find(|member| member.name.as_str() == node.name);
             let descriptors = fs::read_dir(format!("{process}/fd")).expect("the process runs").count();
             self.note(&node.name, "disk KiB", allocated_kib(&node.dir().join("data")));
             self.note(&node.name, "resident KiB", resident_kib(&process).expect("the process runs"));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tabularaft::admin::StatusDetails;
+use tabularaft::admin::ClusterStatus;
 use tabularaft::admin::protocol::{AdminReply, AdminRequest};
 use tabularaft::{Node, NodeConfig, NodeName, Secret};
 
@@ -115,13 +115,13 @@ impl Site {
         self.run(host, what, task)?.map_err(|error| format!("{what} fails at machine {host}: {error}"))
     }
 
-    pub(super) fn status(&mut self, host: Host) -> Result<StatusDetails, String> {
-        match self.run(host, "the status", |node| async move {
-            node.administer(&AdminRequest::DetailedStatus).await
-        })? {
-            Ok(AdminReply::DetailedStatus { details, .. }) => {
-                serde_json::from_str(&details).map_err(|error| error.to_string())
-            }
+    pub(super) fn status(&mut self, host: Host) -> Result<ClusterStatus, String> {
+        match self.run(
+            host,
+            "the status",
+            |node| async move { node.administer(&AdminRequest::Status).await },
+        )? {
+            Ok(AdminReply::Status(status)) => Ok(status),
             other => Err(format!("machine {host} gives no status: {other:?}")),
         }
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::admin::{AdvisedAction, NextStep, StatusDetails};
+use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep};
 use tabularaft::{BackupReport, OnExisting, RemoveOptions, RestoreOptions};
 
 use super::records::{Attempt, family_of};
@@ -16,14 +16,14 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// Does the part of the advice that is to be done at this node. Other events start the stopped nodes.
 pub(super) async fn follow(mut session: Session) -> Attempt {
     session.is_advised = true;
-    let details = status_at(&session).await?;
-    if details.coded_warnings.iter().any(|warning| warning.code == "shutdown-prepared") {
+    let status = status_at(&session).await?;
+    if status.coded_warnings.iter().any(|warning| warning.code == "shutdown-prepared") {
         session.count("advice followed: restart", 1);
         session.node.shutdown().await;
         return Ok(());
     }
 
-    let Some(restore) = advised(&details, "restore") else { return Ok(()) };
+    let Some(restore) = advised(&status, "restore") else { return Ok(()) };
     let is_holder = restore.node == *session.node.name();
     if !(is_holder || session.node.is_leader()) || !is_advised_after(&session, PATIENCE, restore).await? {
         return Ok(());
@@ -34,8 +34,8 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
         session.save(restore.tables.keys().cloned().collect(), ReadMode::Local).await?;
         std::fs::rename(&session.file, file)?;
     } else if file.try_exists()? {
-        replace_tables(&session, &details, restore).await?;
-    } else if let Some(removal) = advised(&details, "force-remove") {
+        replace_tables(&session, &status, restore).await?;
+    } else if let Some(removal) = advised(&status, "force-remove") {
         // If that node still makes no backup, it has no copy.
         if is_advised_after(&session, 2 * PATIENCE, restore).await? && !file.try_exists()? {
             session
@@ -48,12 +48,12 @@ pub(super) async fn follow(mut session: Session) -> Attempt {
     Ok(())
 }
 
-async fn replace_tables(session: &Session, details: &StatusDetails, restore: &AdvisedAction) -> Attempt {
+async fn replace_tables(session: &Session, status: &ClusterStatus, restore: &AdvisedAction) -> Attempt {
     let file = backup_file(session, restore);
     let saved_upto = BackupReport::of_file(&file)?.log_index;
 
     // Only a table of which the status warns may lose writes, and only those that the copy lacks.
-    let warned = restore.tables.values().filter(|table| details.on_few_disks.contains_key(*table));
+    let warned = restore.tables.values().filter(|table| status.on_few_disks.contains_key(*table));
     for family in warned.filter_map(|table| family_of(table.as_str())) {
         session.model(family, |model| model.expose(session.clock.now_ms(), saved_upto));
     }
@@ -82,8 +82,8 @@ fn backup_file(session: &Session, restore: &AdvisedAction) -> PathBuf {
 }
 
 /// An action of the last resort for a table that waits.
-fn advised<'a>(details: &'a StatusDetails, code: &str) -> Option<&'a AdvisedAction> {
-    let step = details.next_step.as_ref().filter(|step| step.code == "table-waits")?;
+fn advised<'a>(status: &'a ClusterStatus, code: &str) -> Option<&'a AdvisedAction> {
+    let step = status.next_step.as_ref().filter(|step| step.code == "table-waits")?;
     step.last_resort.iter().find(|action| action.code == code)
 }
 
@@ -93,20 +93,20 @@ async fn is_advised_after(
     restore: &AdvisedAction,
 ) -> std::io::Result<bool> {
     tokio::time::sleep(pause).await;
-    let details = status_at(session).await?;
-    Ok(advised(&details, "restore")
+    let status = status_at(session).await?;
+    Ok(advised(&status, "restore")
         .is_some_and(|now| now.node == restore.node && now.tables == restore.tables))
 }
 
 /// The status of this node, with the next step that the operator has last read at the leader.
-async fn status_at(session: &Session) -> std::io::Result<StatusDetails> {
-    let (_, mut details) = session.client().detailed_status().await.map_err(std::io::Error::other)?;
+async fn status_at(session: &Session) -> std::io::Result<ClusterStatus> {
+    let mut status = session.client().status().await.map_err(std::io::Error::other)?;
     let notes = session.file.with_file_name("next step of the leader");
 
     if session.node.is_leader() {
-        std::fs::write(notes, serde_json::to_vec(&details.next_step)?)?;
+        std::fs::write(notes, serde_json::to_vec(&status.next_step)?)?;
     } else if let Ok(noted) = std::fs::read(notes) {
-        details.next_step = serde_json::from_slice::<Option<NextStep>>(&noted)?;
+        status.next_step = serde_json::from_slice::<Option<NextStep>>(&noted)?;
     }
-    Ok(details)
+    Ok(status)
 }

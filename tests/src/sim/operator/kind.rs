@@ -76,7 +76,6 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
 
         Ask::BackupRead { .. } | Ask::BackupEnd { .. } => return Err("it is a step of each backup"),
         Ask::Status
-        | Ask::DetailedStatus
         | Ask::TableList
         | Ask::TableInfo { .. }
         | Ask::Get { .. }

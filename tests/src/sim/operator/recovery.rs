@@ -4,15 +4,15 @@ use std::path::PathBuf;
 
 use tabularaft::BackupOptions;
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::admin::{AdvisedAction, StatusDetails};
+use tabularaft::admin::{AdvisedAction, ClusterStatus};
 
 use super::records::{Attempt, family_of};
 use super::session::Session;
 use crate::sim::on_call::operator::{restore_settings, value_after};
 
 impl Session {
-    pub(in crate::sim) async fn status(self) -> Attempt<StatusDetails> {
-        Ok(self.client().detailed_status().await?.1)
+    pub(in crate::sim) async fn status(self) -> Attempt<ClusterStatus> {
+        Ok(self.client().status().await?)
     }
 
     /// Runs the command of the action at this node.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-use tabularaft::admin::{AdvisedAction, NextStep, StatusDetails};
+use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep};
 use tabularaft::{Node, NodeName, TableName};
 
 use super::Run;
@@ -40,7 +40,7 @@ impl Run {
     }
 
     /// The step at a running member, or at the member to which that member refers.
-    fn read_next_step(&mut self) -> Result<(NextStep, StatusDetails), String> {
+    fn read_next_step(&mut self) -> Result<(NextStep, ClusterStatus), String> {
         let mut members = self.stage.known.members.iter().copied();
         let mut host = members.find(|host| self.node(*host).is_some()).ok_or("no member runs")?;
 

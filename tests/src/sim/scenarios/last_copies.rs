@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tabularaft::admin::protocol::{AdminReply, AdminRequest, ReadMode};
-use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep, StatusDetails};
+use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep};
 use tabularaft::simulation::{self, Mutation};
 use tabularaft::{
     BackupOptions, CopyMode, Node, NodeConfig, NodeName, OnExisting, Record, RemoveOptions, RestoreOptions,
@@ -34,12 +34,11 @@ pub(crate) fn status(world: &mut World, host: Host) -> ClusterStatus {
     in_time(world, host, |node| async move { node.status().await }).unwrap()
 }
 
-pub(crate) async fn details_of(node: Node) -> StatusDetails {
-    let Ok(AdminReply::DetailedStatus { details, .. }) = node.administer(&AdminRequest::DetailedStatus).await
-    else {
+pub(crate) async fn details_of(node: Node) -> ClusterStatus {
+    let Ok(AdminReply::Status(status)) = node.administer(&AdminRequest::Status).await else {
         panic!("{} gives no status", node.name())
     };
-    serde_json::from_str(&details).unwrap()
+    status
 }
 
 /// The next step at this node, or at the node to which this node refers.

@@ -45,16 +45,12 @@ async fn the_status_names_a_view_that_the_application_holds_for_long() {
     let view = cluster[0].node().store_view().unwrap();
     overwrite(&cluster[0], 1).await;
     let at = view.applied_index().0;
-    until_status(&cluster[0], "the view is named", |_, details| {
-        details.nodes[0]
-            .oldest_view
-            .as_ref()
-            .is_some_and(|held| held.log_index >= at && held.held_ms >= 5_000)
+    until_status(&cluster[0], "the view is named", |status| {
+        status.nodes[0].oldest_view.as_ref().is_some_and(|held| held.log_index >= at && held.held_ms >= 5_000)
     })
     .await;
     drop(view);
-    until_status(&cluster[0], "the view is released", |_, details| details.nodes[0].oldest_view.is_none())
-        .await;
+    until_status(&cluster[0], "the view is released", |status| status.nodes[0].oldest_view.is_none()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -26,7 +26,7 @@ async fn a_changed_setting_is_reported_and_takes_votes_only_once_all_members_hav
     eventually("three nodes vote", PATIENCE, || cluster[0].node().voters().len() == 3).await;
     restart_with_voters_max(&mut cluster, 2, 1).await;
     make_leader(&cluster, 2).await;
-    until_status(&cluster[0], "it warns", |status, _| {
+    until_status(&cluster[0], "it warns", |status| {
         status.warnings.concat().contains("voters_max is 5 on n1@localhost and 1 on n3@localhost")
     })
     .await;
@@ -46,12 +46,12 @@ async fn a_changed_setting_is_reported_and_takes_votes_only_once_all_members_hav
 async fn a_voter_whose_disk_hangs_does_not_count_and_does_not_lead() {
     let cluster = TestCluster::start(3).await;
     cluster.create::<DiscWord>().await;
-    until_status(&cluster[2], "one may fail", |status, _| status.may_fail == Some(1)).await;
+    until_status(&cluster[2], "one may fail", |status| status.may_fail == Some(1)).await;
     make_leader(&cluster, 0).await;
     let held = cluster[0].disk().hold_syncs();
     cluster[2].node().table::<DiscWord>().unwrap().insert(&DiscWord::new("k", "v")).await.unwrap();
     cluster[2].node().await_safe_to_stop(Duration::from_millis(100)).await.unwrap_err();
-    until_status(&cluster[2], "the hang is seen", |status, _| {
+    until_status(&cluster[2], "the hang is seen", |status| {
         let is_named = status.nodes[0].note.as_ref().is_some_and(|note| note.contains("fsync"));
         is_named
             && status.may_fail == Some(0)
@@ -79,5 +79,5 @@ async fn a_node_that_returns_is_ready_only_with_the_newest_records_and_one_that_
     assert_eq!(cluster[2].node().table::<DiscWord>().unwrap().count().unwrap(), 200);
 
     cluster[2].run(|node| async move { node.leave().await }).await.unwrap();
-    until_status(&cluster[2], "it warns", |status, _| status.warnings.concat().contains("has left")).await;
+    until_status(&cluster[2], "it warns", |status| status.warnings.concat().contains("has left")).await;
 }

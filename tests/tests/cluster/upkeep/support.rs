@@ -1,6 +1,6 @@
 //! What these tests share.
 
-use tabularaft::admin::{AdminClient, ClusterStatus, StatusDetails};
+use tabularaft::admin::{AdminClient, ClusterStatus};
 use tabularaft_processes::NodeProcess;
 use tabularaft_tests::{PATIENCE, TestNode, retry};
 use tempfile::TempDir;
@@ -27,15 +27,11 @@ pub(crate) async fn admin(node: &TestNode) -> AdminClient {
 }
 
 /// Waits for a status of the node of which `holds` is true.
-pub(crate) async fn until_status(
-    node: &TestNode,
-    what: &str,
-    holds: impl Fn(&ClusterStatus, &StatusDetails) -> bool,
-) {
+pub(crate) async fn until_status(node: &TestNode, what: &str, holds: impl Fn(&ClusterStatus) -> bool) {
     let client = admin(node).await;
     retry(what, PATIENCE, || async {
-        let (status, details) = client.detailed_status().await.map_err(|error| error.to_string())?;
-        if holds(&status, &details) { Ok(()) } else { Err(format!("{status:?} {details:?}")) }
+        let status = client.status().await.map_err(|error| error.to_string())?;
+        if holds(&status) { Ok(()) } else { Err(format!("{status:?}")) }
     })
     .await;
 }

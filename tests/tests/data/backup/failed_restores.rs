@@ -142,7 +142,7 @@ async fn without_a_quorum_the_status_and_a_refused_backup_name_the_backup_that_s
     let client = tabularaft::admin::AdminClient::connect(&node.listen_address().to_string(), None, PATIENCE)
         .await
         .unwrap();
-    let last_resort = client.detailed_status().await.unwrap().1.next_step.unwrap().last_resort;
+    let last_resort = client.status().await.unwrap().next_step.unwrap().last_resort;
     let codes: Vec<_> = last_resort.iter().map(|action| action.code.as_str()).collect();
     assert_eq!(codes, ["back-up", "stop", "recover", "start", "restore"]);
     assert_eq!(node.backup_to(Vec::new(), &all()).await.unwrap().1.records, 1);

@@ -6,7 +6,7 @@ use axum::{Extension, Json};
 use serde::Deserialize;
 use serde_json::json;
 use tabularaft::TableName;
-use tabularaft::admin::gateway::{Session, status_json};
+use tabularaft::admin::gateway::Session;
 use tabularaft::admin::protocol::NameFilter;
 
 use crate::problem::Answer;
@@ -31,8 +31,7 @@ fn filter(names: Listed) -> Answer<NameFilter> {
 }
 
 pub(super) async fn status(caller: Caller) -> Answer {
-    let (status, details) = caller.client().detailed_status().await?;
-    Ok(Json(status_json(&status, &details)))
+    Ok(Json(json!(caller.client().status().await?)))
 }
 
 pub(super) async fn members(caller: Caller) -> Answer {

@@ -8,10 +8,8 @@ use axum::Json;
 use serde::Serialize;
 use serde_json::{Value, json};
 use tabularaft::TableName;
-use tabularaft::admin::gateway::{Session, status_json};
-use tabularaft::admin::{
-    ClusterStatus, CopyState, CopyStatus, NodeDetails, NodeState, NodeStatus, StatusDetails, TokenRole,
-};
+use tabularaft::admin::gateway::Session;
+use tabularaft::admin::{ClusterStatus, CopyState, CopyStatus, NodeState, NodeStatus, TokenRole};
 use tokio::sync::Mutex;
 
 use crate::problem::Answer;
@@ -40,8 +38,8 @@ impl Latest {
             return Ok(Json(document.clone()));
         }
         let client = caller.client();
-        let (mut status, details) = client.detailed_status().await?;
-        let (level, sentence) = summary(&status, &details);
+        let mut status = client.status().await?;
+        let (level, sentence) = summary(&status);
         let mut copies = BTreeMap::<TableName, Copies>::new();
         for copy in status.nodes.iter_mut().flat_map(|node| std::mem::take(&mut node.tables)) {
             copies.entry(copy.table.clone()).or_default().add(&copy);
@@ -53,7 +51,7 @@ impl Latest {
         let document = json!({
             "level": level,
             "sentence": sentence,
-            "status": status_json(&status, &details),
+            "status": status,
             "tables": tables.collect::<Value>(),
             "members": client.membership().await.map(|it| it.members).unwrap_or_default(),
             "reachability": client.reachability().await.unwrap_or_default(),
@@ -74,12 +72,10 @@ impl Copies {
 }
 
 /// `good`, `busy`, `warn` or `bad`, and how the cluster is.
-fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, String) {
+fn summary(status: &ClusterStatus) -> (&'static str, String) {
     let (Some(may_fail), Some(_)) = (status.may_fail, &status.leader) else {
         return ("bad", without_leader(status));
     };
-    let serves = |node: &NodeStatus| serves(node, details.node(&node.name));
-    let is_copying = |node: &NodeStatus| is_copying(details.node(&node.name));
     let all = status.nodes.len();
     let running = status.nodes.iter().filter(|node| serves(node)).count();
     let serve = match (running, all) {
@@ -110,16 +106,16 @@ fn summary(status: &ClusterStatus, details: &StatusDetails) -> (&'static str, St
     (level, format!("{serve}{copies}, and {margin}."))
 }
 
-/// Whether the member is ready. Releases up to 0.1.1 report no problem, so their tables count too.
-fn serves(node: &NodeStatus, details: Option<&NodeDetails>) -> bool {
+/// Whether the member is ready. A member whose report is missing names no problem, so the tables count too.
+fn serves(node: &NodeStatus) -> bool {
     node.applied.is_some()
         && node.tables.iter().all(|copy| copy.state == CopyState::Ready)
-        && details.is_none_or(|details| details.problem.is_none())
+        && node.problem.is_none()
 }
 
 /// Whether a transfer runs. A table that only waits for its records may wait for an operator.
-fn is_copying(details: Option<&NodeDetails>) -> bool {
-    details.is_some_and(|details| !details.copying.is_empty())
+fn is_copying(node: &NodeStatus) -> bool {
+    !node.copying.is_empty()
 }
 
 fn without_leader(status: &ClusterStatus) -> String {
@@ -134,41 +130,23 @@ fn without_leader(status: &ClusterStatus) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tabularaft::CopyMode;
-    use tabularaft::admin::NodeRole;
-
     use super::*;
+
+    fn member(copy_state: &str, problem: Option<&str>) -> NodeStatus {
+        let copy = json!({ "table": "word", "node": "n1@host", "mode": "ram", "state": copy_state });
+        let member = json!({
+            "name": "n1@host", "id": 1, "address": "", "role": "voter", "state": "running",
+            "incarnation": 1, "applied": 9, "tables": [copy], "problem": problem,
+        });
+        serde_json::from_value(member).unwrap()
+    }
 
     #[test]
     fn a_member_whose_table_only_waits_neither_serves_nor_copies() {
-        let name: tabularaft::NodeName = "n1@host".parse().unwrap();
-        let copy = |state| CopyStatus {
-            table: "word".parse().unwrap(),
-            node: name.clone(),
-            mode: CopyMode::Ram,
-            state,
-            records: None,
-            bytes: None,
-        };
-        let member = |state| NodeStatus {
-            name: name.clone(),
-            id: 1,
-            address: String::new(),
-            role: NodeRole::Voter,
-            state: NodeState::Running,
-            incarnation: 1,
-            applied: Some(9),
-            lag: None,
-            tables: vec![copy(state)],
-            note: None,
-        };
-        let details = |problem: Option<&str>| -> NodeDetails {
-            serde_json::from_value(json!({ "name": name, "problem": problem })).unwrap()
-        };
-        let stopped = details(Some("this node was stopped for its old files"));
+        let stopped = Some("this node was stopped for its old files");
 
-        assert!(serves(&member(CopyState::Ready), Some(&details(None))));
-        assert!(!serves(&member(CopyState::Ready), Some(&stopped)));
-        assert!(!serves(&member(CopyState::Loading), Some(&stopped)) && !is_copying(Some(&stopped)));
+        assert!(serves(&member("ready", None)));
+        assert!(!serves(&member("ready", stopped)));
+        assert!(!serves(&member("loading", stopped)) && !is_copying(&member("loading", stopped)));
     }
 }

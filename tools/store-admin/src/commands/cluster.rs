@@ -1,6 +1,6 @@
 //! `cluster …`
 
-use tabularaft::admin::gateway::{CopyReview, status_json};
+use tabularaft::admin::gateway::CopyReview;
 use tabularaft::backup::FoundingOptions;
 use tabularaft::{RemoveOptions, RestoreOptions};
 
@@ -64,10 +64,10 @@ async fn status(global: &GlobalArgs, args: &StatusArgs) -> Outcome {
         return status_watch::run(global, interval, args.json).await;
     }
     let client = connect(global).await?;
-    let (status, details) = client.detailed_status().await?;
+    let status = client.status().await?;
     match args.json {
-        true => output::print_json(&status_json(&status, &details))?,
-        false => output::print(&output::status_text(&status, &details))?,
+        true => output::print_json(&status)?,
+        false => output::print(&output::status_text(&status))?,
     }
     match output::reason_not_ready(&status) {
         Some(reason) if args.require_ready => {
@@ -112,9 +112,9 @@ async fn form(global: &GlobalArgs, args: FormArgs) -> Outcome {
 
 async fn upgrade(global: &GlobalArgs) -> Outcome {
     let client = connect(global).await?;
-    let (status, before) = client.detailed_status().await?;
-    let understood = before.node(&status.node).and_then(|node| node.feature_level_max);
-    if let Some(level) = before.feature_level.filter(|level| Some(*level) >= understood) {
+    let status = client.status().await?;
+    let understood = status.node(&status.node).and_then(|node| node.feature_level_max);
+    if let Some(level) = status.feature_level.filter(|level| Some(*level) >= understood) {
         let (node, version) = (&status.node, &status.version);
         return output::print(&format!(
             "the cluster is at feature level {level}, the newest that {node} understands (version {version})\n"
@@ -144,7 +144,7 @@ async fn join(global: &GlobalArgs, args: &JoinArgs) -> Outcome {
 
 async fn leave(global: &GlobalArgs) -> Outcome {
     let client = connect(global).await?;
-    let warnings = client.detailed_status().await.map(|before| CopyReview::new(before).leave());
+    let warnings = client.status().await.map(|before| CopyReview::new(before).leave());
     with_bar("leave", global, async |progress| client.leave(progress).await).await?;
     warn_of(&warnings.unwrap_or_default());
     output::print(&format!("the node at {} left its cluster and serves alone\n", global.node))?;
@@ -158,7 +158,7 @@ async fn remove(global: &GlobalArgs, args: &RemoveArgs) -> Outcome {
     let client = connect(global).await?;
     let title = format!("remove {}", args.name);
     let options = RemoveOptions { live: args.live, force: args.force };
-    let warnings = client.detailed_status().await.map(|before| CopyReview::new(before).removal(&args.name));
+    let warnings = client.status().await.map(|before| CopyReview::new(before).removal(&args.name));
     let removed =
         with_bar(&title, global, async |progress| client.remove(&args.name, options, progress).await).await?;
     if removed {

@@ -16,7 +16,7 @@ use crate::session::connect;
 pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let client = connect(global).await?;
     let table = client.table(&args.table).await?;
-    let review = CopyReview::new(client.detailed_status().await?);
+    let review = CopyReview::new(client.status().await?);
 
     let mode = args.copy.unwrap_or(table.def.copy);
     let order =
@@ -28,7 +28,7 @@ pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
 pub(super) async fn move_copy(global: &GlobalArgs, args: &MoveCopyArgs) -> Outcome {
     let client = connect(global).await?;
     let table = client.table(&args.table).await?;
-    let review = CopyReview::new(client.detailed_status().await?);
+    let review = CopyReview::new(client.status().await?);
 
     // The node refuses to move a copy that is not there.
     let mode = mode_on(&table, &args.from).unwrap_or(table.def.copy);
@@ -255,7 +255,7 @@ pub(super) async fn warn_of_memory(client: &AdminClient, table: &TableName, mode
 pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
     let client = connect(global).await?;
     let named = NamedTable::resolve(&client, &args.table).await?;
-    let warnings = CopyReview::new(client.detailed_status().await?).deletion(&args.table, &args.on);
+    let warnings = CopyReview::new(client.status().await?).deletion(&args.table, &args.on);
     let had_no_copy = client.table(&args.table).await.is_ok_and(|table| mode_on(&table, &args.on).is_none());
     named.check(&client).await?;
     let title = format!("delete the copy of {} on {}", args.table, args.on);
@@ -276,9 +276,9 @@ pub(super) async fn warn_of_few_disks(client: &AdminClient, table: Option<&Table
 
 async fn few_disks(client: &AdminClient, table: Option<&TableName>) -> Vec<String> {
     // The change has succeeded, so a status that cannot be had does not fail the command.
-    let Ok((_, details)) = client.detailed_status().await else { return Vec::new() };
+    let Ok(status) = client.status().await else { return Vec::new() };
     let concerned =
-        details.on_few_disks.into_iter().filter(|(name, _)| table.is_none_or(|table| table == name));
+        status.on_few_disks.into_iter().filter(|(name, _)| table.is_none_or(|table| table == name));
     concerned.map(|(_, warning)| warning).collect()
 }
 

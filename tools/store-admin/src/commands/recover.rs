@@ -157,8 +157,7 @@ async fn held_tables(
     }
 
     let client = AdminClient::connect(peer, read_secret(global).ok()?, global.timeout).await.ok()?;
-    let (_, details) = client.detailed_status().await.ok()?;
-    details.node(name)?.held_tables.clone()
+    client.status().await.ok()?.node(name)?.held_tables.clone()
 }
 
 fn builder(

@@ -4,7 +4,6 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::time::{Duration, SystemTime};
 
 use serde_json::json;
-use tabularaft::admin::gateway::status_json;
 
 use crate::args::GlobalArgs;
 use crate::failure::{Failure, Outcome};
@@ -40,6 +39,6 @@ pub(super) async fn run(global: &GlobalArgs, interval: Duration, json: bool) -> 
 }
 
 async fn look(global: &GlobalArgs, json: bool) -> Outcome<String> {
-    let (status, details) = connect(global).await?.detailed_status().await?;
-    Ok(if json { status_json(&status, &details).to_string() } else { output::status_text(&status, &details) })
+    let status = connect(global).await?.status().await?;
+    Ok(if json { json!(status).to_string() } else { output::status_text(&status) })
 }

@@ -6,7 +6,6 @@ use std::time::SystemTime;
 use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use serde_json::{Value, json};
-use tabularaft::admin::gateway::status_json;
 use tabularaft::admin::protocol::{LISTING_ITEMS_MAX, NameFilter};
 use tabularaft::admin::{AdminClient, AdminError};
 
@@ -23,12 +22,12 @@ const DEFINITIONS_AT_ONCE: usize = 64;
 pub(super) async fn gather(global: &GlobalArgs, path: &Path, overwrite: bool) -> Outcome {
     let mut file = OutputFile::open(path, overwrite)?;
     let client = connect(global).await?;
-    let (status, details) = client.detailed_status().await?;
+    let status = client.status().await?;
     let all = || NameFilter { prefix: String::new(), after: None, limit: LISTING_ITEMS_MAX };
     let document = json!({
         "gathered_at": humantime::format_rfc3339_seconds(SystemTime::now()).to_string(),
         "store_admin": VERSION,
-        "status": status_json(&status, &details),
+        "status": status,
         "members": part(client.membership().await),
         "reachability": part(client.reachability().await),
         "discovery": part(client.discovery_status().await),

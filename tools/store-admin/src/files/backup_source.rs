@@ -88,13 +88,13 @@ impl BackupSource {
     pub(crate) async fn warn_if_stale(&self, client: &AdminClient) {
         let Some(folder) = &self.newest_of else { return };
         // The status first, so that a backup which is taken meanwhile is in the list too.
-        let Ok((status, details)) = client.detailed_status().await else { return };
+        let Ok(status) = client.status().await else { return };
         let Ok(mut backups) = folder.list().await else { return };
 
         let cluster_id = format!("{:032x}", status.position.cluster_id());
         backups.retain(|backup| backup.cluster_id == cluster_id);
         let is_own = backups.iter().any(|backup| self.chosen.as_ref() == Some(&backup.name));
-        let known_unix_ms = details.nodes.iter().filter_map(|node| node.last_backup_unix_ms).max();
+        let known_unix_ms = status.nodes.iter().filter_map(|node| node.last_backup_unix_ms).max();
         if is_own && known_unix_ms > backups.iter().map(|backup| backup.created_unix_ms).max() {
             output::warn(
                 "the cluster's last good backup is not in this folder; it was taken with `store-admin backup`, or by a \

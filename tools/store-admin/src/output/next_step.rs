@@ -1,6 +1,6 @@
 //! The next step of `cluster status`, and the facts behind it, as text.
 
-use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep, NodeDetails, NodeRole, StatusDetails};
+use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep, NodeRole};
 
 use super::status::list;
 use super::{Columns, escaped};
@@ -9,10 +9,10 @@ use crate::system::QUOTED_QUOTE;
 const TABLES_SHOWN_MAX: usize = 3;
 
 /// Empty if there is no next step.
-pub(super) fn text(status: &ClusterStatus, details: &StatusDetails) -> String {
-    let Some(step) = &details.next_step else { return String::new() };
+pub(super) fn text(status: &ClusterStatus) -> String {
+    let Some(step) = &status.next_step else { return String::new() };
     let lines: Vec<_> = step_lines(step).iter().map(|line| escaped(line) + "\n").collect();
-    format!("\n{}\n{}", facts(status, &details.nodes).text(), lines.concat())
+    format!("\n{}\n{}", facts(status).text(), lines.concat())
 }
 
 fn step_lines(step: &NextStep) -> Vec<String> {
@@ -49,17 +49,16 @@ fn quoted(word: &str) -> String {
     format!("'{}'", word.replace('\'', QUOTED_QUOTE))
 }
 
-fn facts(status: &ClusterStatus, nodes: &[NodeDetails]) -> Columns {
+fn facts(status: &ClusterStatus) -> Columns {
     let mut columns =
         Columns::new(["MEMBER", "LAST TERM", "LAST INDEX", "CAN VOTE", "DISK", "LACKS"]).right(&[1, 2]);
-    for node in nodes {
-        let is_learner = status.nodes.iter().any(|it| it.name == node.name && it.role == NodeRole::Learner);
+    for node in &status.nodes {
         let (shown, more) = node.missing_tables.split_at(node.missing_tables.len().min(TABLES_SHOWN_MAX));
         columns.row([
             node.name.to_string(),
             super::status::option(node.last_log_term),
             super::status::option(node.last_log_index),
-            if is_learner { "no vote".to_owned() } else { yes_or_no(node.can_vote) },
+            if node.role == NodeRole::Learner { "no vote".to_owned() } else { yes_or_no(node.can_vote) },
             yes_or_no(node.has_disk),
             if more.is_empty() { list(shown) } else { format!("{} and {} more", list(shown), more.len()) },
         ]);

@@ -1,49 +1,49 @@
-//! `cluster status` as text and as JSON.
+//! `cluster status` as text.
 
 use std::fmt::Display;
 use std::time::Duration;
 
 use serde::Serialize;
-use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus, StatusDetails};
+use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, NotReadyStatus, RecoveryStatus};
 use tabularaft::schema::__private::LeanSort;
 
 use super::{Columns, bytes, count, duration, escaped};
 
 /// The status as lines and aligned columns.
-pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> String {
-    let mut text = head(status, details);
+pub(crate) fn status_text(status: &ClusterStatus) -> String {
+    let mut text = head(status);
     if status.nodes.is_empty() {
         return text;
     }
     text.push('\n');
-    text.push_str(&nodes(status, details).text());
+    text.push_str(&nodes(status).text());
     for node in &status.nodes {
         if let Some(note) = &node.note {
             text.push_str(&format!("note: {}: {}\n", node.name, escaped(note)));
         }
-        for folder in details.node(&node.name).iter().flat_map(|node| &node.discarded) {
+        for folder in &node.discarded {
             text.push_str(&format!(
                 "note: {}: a join has discarded records, whose files are still in {}\n",
                 node.name,
                 escaped(folder)
             ));
         }
-        for table in details.node(&node.name).iter().flat_map(|node| &node.emptied_by_rejoin) {
+        for table in &node.emptied_by_rejoin {
             text.push_str(&format!(
                 "note: {}: its rejoin has discarded the records of the ram table {table}, which has restarted empty unless \
                  another member had them\n",
                 node.name
             ));
         }
-        if let Some(view) = details.node(&node.name).and_then(|node| node.oldest_view.as_ref()) {
+        if let Some(view) = &node.oldest_view {
             let (name, at, age) = (&node.name, view.log_index, duration(Duration::from_millis(view.held_ms)));
             text.push_str(&format!(
                 "note: {name}: its oldest view, of log index {at}, has been held for {age}\n"
             ));
         }
     }
-    if details.nodes.iter().flat_map(|node| &node.secrets).any(|secrets| secrets.len() > 1) {
-        for node in &details.nodes {
+    if status.nodes.iter().flat_map(|node| &node.secrets).any(|secrets| secrets.len() > 1) {
+        for node in &status.nodes {
             let secrets =
                 node.secrets.as_ref().map_or_else(|| "unknown".to_owned(), |secrets| secrets.join(" and "));
             text.push_str(&format!("note: {}: the secret is being rotated; it has {secrets}\n", node.name));
@@ -54,10 +54,10 @@ pub(crate) fn status_text(status: &ClusterStatus, details: &StatusDetails) -> St
         text.push('\n');
         text.push_str(&copies.text());
     }
-    text + &super::next_step::text(status, details)
+    text + &super::next_step::text(status)
 }
 
-fn head(status: &ClusterStatus, details: &StatusDetails) -> String {
+fn head(status: &ClusterStatus) -> String {
     let leader = match &status.leader {
         Some(leader) => format!("{leader}, term {}, committed {}", status.term, status.committed),
         None => format!("none known, term {}, committed {}", status.term, status.committed),
@@ -75,17 +75,14 @@ fn head(status: &ClusterStatus, details: &StatusDetails) -> String {
     if status.nodes.iter().any(|node| node.name == status.node) {
         lines.row(["voters".into(), voters(votes, status.may_fail)]);
     }
-    if let Some(level) = details.feature_level {
-        lines.row(["level".into(), feature_level(level, details)]);
+    if let Some(level) = status.feature_level {
+        lines.row(["level".into(), feature_level(level, status)]);
     }
-    if let Some(age_ms) = details.last_backup_age_ms {
+    if let Some(age_ms) = status.last_backup_age_ms {
         lines.row(["backup".into(), format!("{} ago", duration(Duration::from_millis(age_ms)))]);
     }
-    for warning in &status.warnings {
-        // Releases up to 0.1.3 send no codes.
-        let coded = details.coded_warnings.iter().find(|coded| coded.text == *warning);
-        let code = coded.map(|coded| format!(" [{}]", coded.code)).unwrap_or_default();
-        lines.row(["warning".into(), format!("{warning}{code}")]);
+    for warning in &status.coded_warnings {
+        lines.row(["warning".into(), format!("{} [{}]", warning.text, warning.code)]);
     }
     if !status.removed.is_empty() {
         lines.row(["removed".into(), list(&status.removed)]);
@@ -109,8 +106,8 @@ pub fn reason_not_ready(status: &ClusterStatus) -> Option<String> {
     }
 }
 
-fn feature_level(level: u32, details: &StatusDetails) -> String {
-    match details.nodes.iter().map(|node| node.feature_level_max).min().flatten() {
+fn feature_level(level: u32, status: &ClusterStatus) -> String {
+    match status.nodes.iter().map(|node| node.feature_level_max).min().flatten() {
         Some(of_all) if of_all > level => {
             format!("{level}; `store-admin cluster upgrade` raises it to {of_all}")
         }
@@ -140,7 +137,7 @@ fn not_ready(reason: &NotReadyStatus) -> String {
     text
 }
 
-fn nodes(status: &ClusterStatus, details: &StatusDetails) -> Columns {
+fn nodes(status: &ClusterStatus) -> Columns {
     let heading = ["NODE", "ROLE", "STATE", "ID", "INCARNATION", "APPLIED", "LAG", "ADDRESS", "VERSION"];
     let mut columns = Columns::new(heading).right(&[3, 4, 5, 6]);
     for node in &status.nodes {
@@ -153,7 +150,7 @@ fn nodes(status: &ClusterStatus, details: &StatusDetails) -> Columns {
             option(node.applied),
             node.lag.map_or_else(|| unknown_lag(node), |lag| lag.to_string()),
             node.address.clone(),
-            details.node(&node.name).and_then(|node| node.version.clone()).unwrap_or_else(|| "-".into()),
+            node.version.clone().unwrap_or_else(|| "-".into()),
         ]);
     }
     columns
@@ -209,49 +206,28 @@ fn known(known: bool, value: u64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
     use tabularaft::admin::{CopyState, CopyStatus, NodeState};
     use tabularaft::schema::CopyMode;
 
     use super::*;
 
-    fn node(name: &str, state: NodeState, applied: Option<u64>) -> NodeStatus {
-        NodeStatus {
-            name: name.parse().unwrap(),
-            id: 1,
-            address: "127.0.0.1:7100".into(),
-            role: NodeRole::Voter,
-            state,
-            incarnation: u64::from(applied.is_some()),
-            applied,
-            lag: applied.map(|_| 0),
-            tables: Vec::new(),
-            note: None,
-        }
+    fn node(name: &str, state: NodeState, applied: Option<u64>) -> Value {
+        json!({
+            "name": name, "id": 1, "address": "127.0.0.1:7100", "role": "voter", "state": state,
+            "incarnation": u64::from(applied.is_some()), "applied": applied, "lag": applied.map(|_| 0), "tables": [],
+            "version": applied.map(|_| "0.2.0"), "feature_level_max": applied.map(|_| 6),
+        })
     }
 
     fn status() -> ClusterStatus {
-        ClusterStatus {
-            cluster: "demo".into(),
-            node: "n1@h".parse().unwrap(),
-            version: "0.1.0".into(),
-            leader: Some("n1@h".parse().unwrap()),
-            term: 3,
-            committed: 42,
-            position: format!("0-0000-{:016x}-{:016x}-{:032x}", 42, 3, 7).parse().unwrap(),
-            schema_version: 2,
-            ready: true,
-            not_ready: None,
-            nodes: vec![node("n1@h", NodeState::Running, Some(42)), node("n2@h", NodeState::Stopped, None)],
-            removed: Vec::new(),
-            recoveries: Vec::new(),
-            warnings: Vec::new(),
-            may_fail: Some(0),
-        }
-    }
-
-    fn details() -> StatusDetails {
-        let nodes = r#"[{"name":"n1@h","version":"0.1.0","feature_level_max":1},{"name":"n2@h"}]"#;
-        serde_json::from_str(&format!(r#"{{"feature_level":1,"nodes":{nodes}}}"#)).unwrap()
+        let status = json!({
+            "cluster": "demo", "node": "n1@h", "version": "0.2.0", "leader": "n1@h", "term": 3, "committed": 42,
+            "position": format!("0-0000-{:016x}-{:016x}-{:032x}", 42, 3, 7), "schema_version": 2, "ready": true,
+            "nodes": [node("n1@h", NodeState::Running, Some(42)), node("n2@h", NodeState::Stopped, None)],
+            "removed": [], "recoveries": [], "warnings": [], "may_fail": 0, "feature_level": 6,
+        });
+        serde_json::from_value(status).unwrap()
     }
 
     #[test]
@@ -267,20 +243,20 @@ mod tests {
         });
         let wanted = "\
 cluster  demo, schema version 2
-node     n1@h, version 0.1.0
+node     n1@h, version 0.2.0
 leader   n1@h, term 3, committed 42
 ready    yes
 voters   2, none may fail: writes would stop
-level    1
+level    6
 
 NODE    ROLE   STATE    ID  INCARNATION  APPLIED  LAG  ADDRESS         VERSION
-n1@h *  voter  running   1            1       42    0  127.0.0.1:7100  0.1.0
+n1@h *  voter  running   1            1       42    0  127.0.0.1:7100  0.2.0
 n2@h    voter  stopped   1            -        -    -  127.0.0.1:7100  -
 
 TABLE  NODE  COPY  STATE  RECORDS    BYTES
 route  n1@h  ram   ready    1,200  2.0 KiB
 ";
-        assert_eq!(status_text(&status, &details()), wanted);
+        assert_eq!(status_text(&status), wanted);
     }
 
     #[test]
@@ -294,7 +270,7 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             missing: vec!["n2@h".parse().unwrap(), "n3@h".parse().unwrap()],
             tables: vec!["route".parse().unwrap()],
         });
-        let text = status_text(&status, &details());
+        let text = status_text(&status);
         let wanted = "ready    no: no majority; 1 of the 2 voters needed are here; waiting for n2@h, n3@h; not served: route\n";
         assert!(text.contains(wanted), "{text}");
         assert!(text.contains("leader   none known, term 3"), "{text}");
@@ -310,13 +286,15 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             by: "n1@h".parse().unwrap(),
             without: vec!["n2@h".parse().unwrap(), "n3@h".parse().unwrap()],
         };
-        let text = status_text(&ClusterStatus { recoveries: vec![recovery], ..status() }, &details());
+        let mut status = status();
+        status.recoveries.push(recovery);
+        let text = status_text(&status);
         assert!(text.contains("recovered  by n1@h at log index 120, without n2@h, n3@h\n"), "{text}");
     }
 
     #[test]
     fn the_json_document_has_stable_field_names() {
-        let json = tabularaft::admin::gateway::status_json(&status(), &details());
+        let json = json!(status());
         let names: Vec<&String> = json.as_object().unwrap().keys().collect();
         let wanted = [
             "cluster",
@@ -341,8 +319,8 @@ route  n1@h  ram   ready    1,200  2.0 KiB
             "next_step",
         ];
         assert_eq!(names, wanted);
-        assert_eq!(json["nodes"][0]["version"], "0.1.0");
+        assert_eq!(json["nodes"][0]["version"], "0.2.0");
         assert_eq!(json["nodes"][1]["state"], "stopped");
-        assert_eq!(json["nodes"][1]["applied"], serde_json::Value::Null);
+        assert_eq!(json["nodes"][1]["applied"], Value::Null);
     }
 }

@@ -100,10 +100,10 @@ impl Platform {
             ));
         }
 
-        let status = self.run(at, async |node| admin(node).detailed_status().await)?;
-        let (status, details) = status.map_err(|why| why.to_string())?;
-        if !status.warnings.is_empty() || details.next_step.is_some() {
-            return Err(format!("the status warns: {:?}, {:?}", status.warnings, details.next_step));
+        let status = self.run(at, async |node| admin(node).status().await)?;
+        let status = status.map_err(|why| why.to_string())?;
+        if !status.warnings.is_empty() || status.next_step.is_some() {
+            return Err(format!("the status warns: {:?}, {:?}", status.warnings, status.next_step));
         }
 
         let table = "ram_word".parse().expect("it is a table's name");

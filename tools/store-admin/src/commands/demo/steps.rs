@@ -39,9 +39,9 @@ async fn form_cluster(nodes: &mut Nodes, steps: &mut Steps) -> Outcome {
         steps.saw(&seen)?;
     }
     all_running(nodes, nodes.count() - 1).await?;
-    let (status, details) = nodes.client(nodes.count() - 1).await?.detailed_status().await?;
+    let status = nodes.client(nodes.count() - 1).await?.status().await?;
     let from = status.node.clone();
-    let text = output::status_text(&status, &details);
+    let text = output::status_text(&status);
     steps.saw(&format!("seen from {from}:\n\n{text}"))
 }
 
