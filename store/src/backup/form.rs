@@ -49,19 +49,10 @@ pub(super) enum HeaderForm {
 /// Persistent: the order of the fields is the format.
 #[derive(Serialize, Deserialize)]
 pub(super) enum TableForm {
+    /// A table that its shape describes fully.
     V1(BackupTable),
-    /// Since format 2.
+    /// Since format 2. Since format 3, the layout may have details.
     V2(BackupTable, Arc<Layout>),
-}
-
-impl TableForm {
-    /// The oldest format that has it. A backup gets the oldest that has all its tables, so that older releases read it.
-    pub(super) fn format(&self) -> u32 {
-        match self {
-            Self::V1(_) => 1,
-            Self::V2(_, layout) => 2 + u32::from(layout.has_details()),
-        }
-    }
 }
 
 /// Precedes the records of a chunk.

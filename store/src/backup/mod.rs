@@ -14,7 +14,6 @@ mod decoder;
 mod error;
 mod file;
 mod form;
-mod former_names;
 mod item;
 mod reader;
 mod source;

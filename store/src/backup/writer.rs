@@ -36,8 +36,6 @@ pub struct BackupWriter<W> {
     chunk: Vec<u8>,
     chunk_records: u32,
     summary: TableSummary,
-    /// Those of the tables that are complete.
-    pub(super) summaries: Vec<TableSummary>,
     total: BackupSummary,
 }
 
@@ -86,12 +84,10 @@ impl<W: Write> BackupWriter<W> {
             chunk: Vec::new(),
             chunk_records: 0,
             summary: TableSummary::default(),
-            summaries: Vec::new(),
             total: BackupSummary::default(),
         };
         let mut preamble = [0; Header::BYTES];
-        let version = forms.iter().map(TableForm::format).max().unwrap_or(1);
-        Header { version, ..PREAMBLE }.seal(&mut preamble);
+        PREAMBLE.seal(&mut preamble);
         writer.write(&preamble)?;
         let form = HeaderForm::V1 { header: header.clone(), tables: tables.len() as u32 };
         writer.frame(FrameKind::Header, &encode(&form))?;
@@ -177,7 +173,6 @@ impl<W: Write> BackupWriter<W> {
             self.frame(FrameKind::TableEnd, &encode(&form))?;
         }
         self.total.records += summary.content.records;
-        self.summaries.push(summary);
         self.at += 1;
         Ok(())
     }

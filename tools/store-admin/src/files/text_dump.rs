@@ -3,7 +3,7 @@
 //! Each line is a JSON object with one property:
 //!
 //! ```text
-//! {"dump":{"format":1,"cluster":…,"node":…,"log_index":…,"created_unix_ms":…,"written_by":…}}   first, once
+//! {"dump":{"format":4,"cluster":…,"node":…,"log_index":…,"created_unix_ms":…,"written_by":…}}   first, once
 //! {"table":{…}}                  the definition of each table, as `table info --definition` prints it
 //! {"record":["table",{…}]}       the records, table by table, in the order of the definitions
 //! {"end":{"records":…}}          last, so that a file that was cut short is seen; the number is for people
@@ -11,8 +11,7 @@
 //!
 //! Format 2 differs in the property `layout` of a definition. Format 3 adds `details` and `history` to it.
 //! Format 4 adds the property `stored_indexes` to a definition.
-//! A dump has the oldest format that holds its tables. In any format, the first line has `epoch` if the cluster's epoch is
-//! above 0; releases up to 0.1.2 ignore that property.
+//! Dumps are written in the newest format. In any format, the first line has `epoch` if the cluster's epoch is above 0.
 //!
 //! Persistent: add, never change or reuse.
 
@@ -72,17 +71,8 @@ pub(crate) fn place_for_backup() -> Outcome<(TempDir, PathBuf)> {
 pub(crate) fn write(backup: &Path, mut line: impl FnMut(&str) -> Outcome) -> Outcome {
     let mut emit = |next: &Line| line(&serde_json::to_string(next).map_err(Failure::new)?);
     let mut reader = BackupReader::open(backup).map_err(|error| Failure::of(&error))?;
-    let tables = || reader.tables().iter().zip(reader.layouts());
-    let has_layouts = tables().any(|(table, layout)| !layout.is_only(&table.def.shape));
-    let has_details = reader.layouts().iter().any(|layout| layout.has_details());
-    let stores_indexes = reader.layouts().iter().any(|layout| layout.stores_indexes());
-    let format = match (stores_indexes, has_details) {
-        (true, _) => FORMAT,
-        (false, true) => 3,
-        (false, false) => 1 + u32::from(has_layouts),
-    };
-    emit(&Line::Dump(Head::of(reader.header(), format)))?;
-    for (table, layout) in tables() {
+    emit(&Line::Dump(Head::of(reader.header())))?;
+    for (table, layout) in reader.tables().iter().zip(reader.layouts()) {
         emit(&Line::Table(layout.with_definition(&table.def)))?;
     }
     let mut records = 0;
@@ -259,9 +249,9 @@ fn said(error: impl Display) -> String {
 }
 
 impl Head {
-    fn of(header: &BackupHeader, format: u32) -> Self {
+    fn of(header: &BackupHeader) -> Self {
         Self {
-            format,
+            format: FORMAT,
             cluster: header.cluster_name.clone(),
             node: header.node.clone(),
             log_index: header.log_index.0,
@@ -310,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dump_that_is_loaded_and_dumped_again_is_the_same() {
+    fn a_dump_that_is_loaded_and_dumped_again_is_the_same_in_the_newest_format() {
         let (_dir, backup) = place_for_backup().unwrap();
         read("t", TEXT.as_bytes(), &backup).unwrap();
         let mut again = String::new();
@@ -319,7 +309,7 @@ mod tests {
             Ok(())
         })
         .unwrap();
-        assert_eq!(again, TEXT);
+        assert_eq!(again, TEXT.replace(r#""format":1"#, r#""format":4"#));
     }
 
     #[test]

@@ -1,11 +1,10 @@
-//! A backup of every released format, read by every build. `TABULARAFT_WRITE_FIXTURES=1` writes that of the present one;
-//! which is right only before its release.
+//! A backup of format 1, as its release has written it, is read by every build.
 
 use std::path::{Path, PathBuf};
 
 use tabularaft_store::BackupReader;
 
-use super::support::{header, read, tables, written};
+use super::support::{header, read, tables};
 
 fn path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures/backup-v1/words.backup")
@@ -14,10 +13,6 @@ fn path() -> PathBuf {
 #[test]
 fn a_backup_of_version_1_is_read_for_ever() {
     let path = path();
-    if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() {
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(&path, written(5).0).unwrap();
-    }
     let (found, found_tables, records) = read(&std::fs::read(&path).unwrap()).unwrap();
     assert_eq!((found, found_tables), (header(), tables()));
     let texts: Vec<_> =
