@@ -1,11 +1,11 @@
 //! Learners with a `hold_only` list.
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, ReadMode};
+use tabularaft::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, ReadMode};
 use tabularaft::store::RESTORING_PREFIX;
 use tabularaft::{
-    BackupOptions, CopyMode, Node, NodeBuilder, NodeConfig, OnExisting, Record, RestoreOptions, TableDef,
-    TableName,
+    BackupOptions, CopyMode, Layout, Node, NodeBuilder, NodeConfig, OnExisting, Record, RestoreOptions,
+    TableDef, TableName,
 };
 use tabularaft_tests::{PATIENCE, eventually};
 
@@ -62,8 +62,12 @@ async fn await_record(learner: &Node, table: &str) {
 
 async fn create_hidden(voter: &Node, def: TableDef) -> String {
     let hidden = format!("{RESTORING_PREFIX}{}", def.name);
-    let def = TableDef { name: name(&hidden), ..def };
-    voter.administer(&AdminRequest::TableCreateReserved { def }).await.unwrap();
+    let layout = Layout::of_shape(&def.shape).into();
+    let def = Box::new(TableDef { name: name(&hidden), ..def });
+    voter
+        .administer(&AdminRequest::Layouts(LayoutRequest::Create { def, layout, restores: true }))
+        .await
+        .unwrap();
     hidden
 }
 

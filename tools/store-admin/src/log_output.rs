@@ -74,7 +74,7 @@ fn chosen(filter: &str) -> (Targets, Option<String>) {
         return (default, None);
     }
     let targets: Targets = match filter.parse() {
-        Ok(targets) => with_moved_modules(targets),
+        Ok(targets) => targets,
         Err(error) => return (default, Some(format!("RUST_LOG is ignored: {error}"))),
     };
     let is_ours =
@@ -86,40 +86,6 @@ fn chosen(filter: &str) -> (Targets, Option<String>) {
     let complaint =
         format!("RUST_LOG={filter} has no level and names no module of the node, which logs at level info");
     (targets.with_default(LevelFilter::INFO).with_target("openraft", Level::WARN), Some(complaint))
-}
-
-/// The top-level modules of release 0.1.0, by the module that holds them now.
-const MOVED: [(&str, &[&str]); 5] = [
-    ("engine", &["raft", "replica", "rpc", "write"]),
-    ("data", &["events", "indexes", "query", "table", "transaction"]),
-    ("membership", &["downing", "failure_detector", "recover"]),
-    ("coordination", &["calls", "locks", "needs", "services", "singletons"]),
-    ("admin", &["backup"]),
-];
-const RENAMED: [(&str, &str); 6] = [
-    ("copy", "engine::transfer"),
-    ("discovery", "membership::formation"),
-    ("members", "membership::roster"),
-    ("shutdown", "membership::drain"),
-    ("system_tables", "coordination::registry"),
-    ("tables", "data::ddl"),
-];
-
-/// Adds the present path of each module that the filter names by its path in release 0.1.0.
-fn with_moved_modules(targets: Targets) -> Targets {
-    let present = |target: &str| {
-        let path = target.strip_prefix("tabularaft::")?;
-        let (module, rest) = path.split_at(path.find("::").unwrap_or(path.len()));
-        let moved = MOVED
-            .iter()
-            .find(|(_, modules)| modules.contains(&module))
-            .map(|(layer, _)| format!("{layer}::{module}"));
-        let renamed = RENAMED.iter().find(|(former, _)| *former == module).map(|(_, now)| (*now).to_owned());
-        Some(format!("tabularaft::{}{rest}", moved.or(renamed)?))
-    };
-    let added: Vec<_> =
-        targets.iter().filter_map(|(target, level)| Some((present(target)?, level))).collect();
-    targets.with_targets(added)
 }
 
 /// Prints a line to stdout, whose reader may be gone or have stalled.
@@ -143,15 +109,6 @@ pub fn end_log(text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_filter_of_the_first_release_finds_its_modules() {
-        let (targets, _) = chosen("warn,tabularaft::raft=debug,tabularaft::copy::source=debug");
-        let modules = ["raft::network", "transfer::source", "transfer::receiver"];
-        let enabled = modules
-            .map(|module| targets.would_enable(&format!("tabularaft::engine::{module}"), &Level::DEBUG));
-        assert_eq!(enabled, [true, true, false]);
-    }
 
     #[test]
     fn a_mistyped_filter_is_reported_and_does_not_silence_the_node() {

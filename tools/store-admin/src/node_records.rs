@@ -1,4 +1,4 @@
-//! The records of a table through an [`AdminClient`], which also serves tokens, held views and older nodes.
+//! The records of a table through an [`AdminClient`], which also serves tokens and held views.
 
 use std::ops::Bound;
 
@@ -23,18 +23,18 @@ impl NodeRecords<'_> {
         self.client.explain_where(&self.request(selection), &selection.conditions.1).await
     }
 
-    /// The next records in no particular order, from the node's newest view; `None` if the node's release has no slices.
+    /// The next records in no particular order, from the node's newest view.
     pub(crate) async fn slice(
         &self,
         selection: &Selection,
         after: Option<Cursor>,
-    ) -> Result<Option<Slice>, AdminError> {
+    ) -> Result<Slice, AdminError> {
         self.client
-            .slice_where(&ScanRequest { after, ..self.request(selection) }, &selection.conditions.1)
+            .next_slice(&ScanRequest { after, ..self.request(selection) }, &selection.conditions.1)
             .await
     }
 
-    /// The number of the next records, and the cursor after them. A node of release 0.1.5 sends the records themselves.
+    /// The number of the next records, and the cursor after them.
     async fn count_next(
         &self,
         selection: &Selection,
@@ -42,15 +42,11 @@ impl NodeRecords<'_> {
     ) -> Result<(u64, Option<Vec<u8>>), AdminError> {
         let request = ScanRequest {
             limit: u32::try_from(selection.limit).unwrap_or(u32::MAX),
-            after: after.clone().map(|bytes| Cursor(bytes.into())),
+            after: after.map(|bytes| Cursor(bytes.into())),
             ..self.request(selection)
         };
-        if let Some(part) = self.client.count_where(&request, &selection.conditions.1).await? {
-            return Ok((part.records, part.next.map(|cursor| cursor.0.to_vec())));
-        }
-
-        let page = self.page(selection.clone(), after).await?;
-        Ok((page.rows.len() as u64, page.next))
+        let part = self.client.next_count(&request, &selection.conditions.1).await?;
+        Ok((part.records, part.next.map(|cursor| cursor.0.to_vec())))
     }
 
     fn reference(&self) -> TableRef {
@@ -87,13 +83,6 @@ impl NodeRecords<'_> {
         self.client.layout(self.info).await?;
         let rows = records.into_iter().map(|record| Row { place: Vec::new(), record, shape: self.shape() });
         Ok(rows.collect())
-    }
-
-    async fn delete(&self, keys: Vec<Bytes>) -> Result<u64, AdminError> {
-        if let [key] = keys.as_slice() {
-            return Ok(self.client.delete(&self.reference(), key.clone()).await?.records);
-        }
-        self.client.delete_many(&self.reference(), keys).await
     }
 }
 
@@ -144,13 +133,13 @@ impl UntypedTable<AdminError, AdminError> for NodeRecords<'_> {
         Box::pin(async move {
             match writes {
                 Writes::Put(_, records) => Ok(self.client.put_records(self.info, records).await?.records),
-                Writes::Delete(keys) => self.delete(keys).await,
+                Writes::Delete(keys) => self.client.delete_many(&self.reference(), keys).await,
                 Writes::DeleteRecords(_, records) => self.client.delete_records(self.info, records).await,
             }
         })
     }
 
-    /// Nodes of every release give up the view after a last page, so this asks for an empty page.
+    /// A node gives up the view after a last page, so this asks for an empty page.
     fn release(&self, cursor: Vec<u8>) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let all = self.request(&Selection::of_keys(self.shape(), IndexBounds::ALL));

@@ -5,7 +5,7 @@ use tabularaft_schema::TableName;
 
 use crate::admin::protocol::{
     AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TableRef,
-    TokenRequest, WatchScope,
+    TokenRequest, TokenScope, WatchScope,
 };
 
 /// What a request does.
@@ -39,18 +39,16 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
             return Action::Describes(table);
         }
         Ask::Get { table, .. } | Ask::ContentDigest { table } => return Action::Reads(Some(table)),
-        Ask::Scan(scan) | Ask::Explain(scan) => return Action::Reads(Some(&scan.table)),
         Ask::Watch(watch) => match &watch.scope {
             WatchScope::Table { table, .. } => return Action::Reads(Some(table)),
             WatchScope::Members => return Action::Reads(None),
         },
-        Ask::PutMany { table, .. } | Ask::Delete { table, .. } => return Action::Writes(Some(table)),
         Ask::Verify { .. }
         | Ask::Reports
         | Ask::PlanCopy(_)
         | Ask::BackupRead { .. }
         | Ask::BackupEnd { .. }
-        | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped) => {
+        | Ask::Tokens(TokenRequest::List) => {
             return Action::Inspects;
         }
         Ask::Restore(RestoreRequest::PutAbsent { table, .. }) => return Action::Writes(Some(table)),
@@ -59,7 +57,9 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
         Ask::Coordination(request) => return of_coordination(request),
         Ask::Control(request) => return of_control(request),
         Ask::BackupBegin { tables, .. } => format!("backup {}", joined(tables, " ")).trim_end().to_owned(),
-        Ask::Tokens(TokenRequest::Create { name, role }) => format!("token create {name} --role {role}"),
+        Ask::Tokens(TokenRequest::CreateScoped { name, role, scope }) if *scope == TokenScope::default() => {
+            format!("token create {name} --role {role}")
+        }
         Ask::Tokens(TokenRequest::CreateScoped { name, role, scope }) => {
             format!("token create {name} --role {role} {}", serde_json::json!(scope))
         }
@@ -71,35 +71,28 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
         }
         Ask::MayVote { name, may_vote: true } => format!("cluster promote {name}"),
         Ask::MayVote { name, may_vote: false } => format!("cluster demote {name}"),
-        Ask::TableCreate { def } | Ask::TableCreateReserved { def } => format!("table create {}", def.name),
+        Ask::TableCreate { def } => format!("table create {}", def.name),
         Ask::TableDrop { table } => format!("table drop {table}"),
         Ask::TableClear { table } => format!("table clear {table}"),
         Ask::TableRename { table, to } => format!("table rename {table} {to}"),
-        Ask::TableSet { table, options } => format!("table set {table} {}", serde_json::json!(options)),
         Ask::TableCopyMode { table, mode } => format!("table set {table} --copy {mode}"),
-        Ask::TableTransform { table, .. } => format!("table transform {table}"),
-        Ask::CopyTable { table, to, mode, .. } | Ask::MakeCopy(CopyOrder::Copy { table, to, mode, .. }) => {
+        Ask::MakeCopy(CopyOrder::Copy { table, to, mode, .. }) => {
             format!("copy-table {table} --to {to} --copy {mode}")
         }
-        Ask::MoveCopy { table, from, to } | Ask::MakeCopy(CopyOrder::Move { table, from, to }) => {
+        Ask::MakeCopy(CopyOrder::Move { table, from, to }) => {
             format!("move-copy {table} --from {from} --to {to}")
         }
         Ask::DeleteCopy { table, on } => format!("del-copy {table} --on {on}"),
         Ask::IndexAdd { table, index } => format!("index add {table} {}", index.name),
         Ask::IndexDrop { table, index } => format!("index drop {table} {index}"),
-        Ask::SwapTables { swaps, .. } => {
-            format!("restore {}", joined(swaps.iter().map(|swap| &swap.takes), " "))
-        }
     })
 }
 
 fn of_layouts(request: &LayoutRequest) -> Action<'_> {
     Action::Changes(match request {
-        LayoutRequest::Layout(table)
-        | LayoutRequest::DetailedLayout(table)
-        | LayoutRequest::Losses(table, _)
-        | LayoutRequest::Check(table, _)
-        | LayoutRequest::Versions(table) => return Action::Describes(table),
+        LayoutRequest::Layout(table) | LayoutRequest::Check(table, _) | LayoutRequest::Versions(table) => {
+            return Action::Describes(table);
+        }
         LayoutRequest::Scan(scan, _)
         | LayoutRequest::Explain(scan, _)
         | LayoutRequest::Count(scan, _)
@@ -112,10 +105,7 @@ fn of_layouts(request: &LayoutRequest) -> Action<'_> {
             return Action::Writes(Some(table));
         }
         LayoutRequest::Create { def, .. } => format!("table create {}", def.name),
-        LayoutRequest::Transform { table, .. } => format!("table transform {table}"),
         LayoutRequest::Change { table, change, .. } => change.command(table),
-        LayoutRequest::Contract(table) => format!("table contract {table}"),
-        LayoutRequest::ContractTo(table, version) => format!("table contract {table} --to-version {version}"),
     })
 }
 
@@ -145,7 +135,7 @@ fn of_control(request: &ControlRequest) -> Action<'_> {
     Action::Changes(match request {
         ControlRequest::AwaitSafeToStop(_) => return Action::Inspects,
         ControlRequest::FormCluster => "cluster form".to_owned(),
-        ControlRequest::FormClusterWithoutExpiry(options) => {
+        ControlRequest::FormClusterFrom(options) if options.no_expiry => {
             format!("cluster form --from {:?} --no-expiry", options.location)
         }
         ControlRequest::FormClusterFrom(options) => format!("cluster form --from {:?}", options.location),

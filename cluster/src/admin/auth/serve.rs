@@ -95,8 +95,7 @@ fn target(table: Option<&TableRef>) -> Target {
 
 fn resumes_scan(request: &AdminRequest) -> bool {
     match request {
-        AdminRequest::Scan(scan)
-        | AdminRequest::Layouts(LayoutRequest::Scan(scan, _) | LayoutRequest::Count(scan, _)) => {
+        AdminRequest::Layouts(LayoutRequest::Scan(scan, _) | LayoutRequest::Count(scan, _)) => {
             scan.after.is_some()
         }
         _ => false,

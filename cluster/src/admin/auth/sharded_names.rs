@@ -13,7 +13,7 @@ use crate::node::shared::NodeShared;
 
 /// Fails if the request names a sharded table. The caller MUST have been admitted, so that it learns nothing of other tables.
 ///
-/// The kind stays `NotFound`, at which `store-admin` of each release looks for a sharded table.
+/// The kind is `NotFound`, at which `store-admin` looks for a sharded table.
 pub(super) fn check(node: &NodeShared, caller: &Caller, request: &AdminRequest) -> Result<(), AdminError> {
     let names = names_in(request);
     let Some(replica) = node.replica().filter(|_| !names.is_empty()) else { return Ok(()) };
@@ -41,24 +41,15 @@ fn names_in(request: &AdminRequest) -> &[TableName] {
         | Ask::TableDrop { table }
         | Ask::TableClear { table }
         | Ask::TableRename { table, .. }
-        | Ask::TableSet { table, .. }
         | Ask::TableCopyMode { table, .. }
-        | Ask::TableTransform { table, .. }
-        | Ask::CopyTable { table, .. }
-        | Ask::MoveCopy { table, .. }
         | Ask::DeleteCopy { table, .. }
         | Ask::IndexList { table }
         | Ask::IndexAdd { table, .. }
         | Ask::IndexDrop { table, .. }
         | Ask::Layouts(
             Layouts::Layout(table)
-            | Layouts::DetailedLayout(table)
             | Layouts::Versions(table)
-            | Layouts::Losses(table, _)
             | Layouts::Check(table, _)
-            | Layouts::Contract(table)
-            | Layouts::ContractTo(table, _)
-            | Layouts::Transform { table, .. }
             | Layouts::Change { table, .. },
         ) => slice::from_ref(table),
         Ask::PlanCopy(order) | Ask::MakeCopy(order) => slice::from_ref(order.table()),

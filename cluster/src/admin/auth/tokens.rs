@@ -19,7 +19,7 @@ use crate::admin::handlers::response::replica;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::token_role::TokenRole;
 use crate::admin::protocol::{
-    AdminReply, AdminResult, ReadMode, ScopedToken, TokenInfo, TokenRequest, TokenScope, WatchPage,
+    AdminReply, AdminResult, ReadMode, TokenInfo, TokenRequest, TokenScope, WatchPage,
 };
 use crate::coordination::registry::access::{create_system_table, store_view};
 use crate::data::ddl::spread::await_members;
@@ -32,14 +32,17 @@ const TOKENS_MAX: usize = 1_000;
 const TOKEN_TABLES_MAX: usize = 256;
 
 /// `None`: its role or its scope is of a later release.
-fn token_of(record: TokenRecord) -> Option<ScopedToken> {
+fn token_of(record: TokenRecord) -> Option<TokenInfo> {
     let (role, scope) = match record.role.split_once(' ') {
         Some((role, scope)) => (role, serde_json::from_str(scope).ok()?),
         None => (record.role.as_str(), TokenScope::default()),
     };
-    let info =
-        TokenInfo { role: role.parse().ok()?, name: record.name, created_unix_ms: record.created_unix_ms };
-    Some(ScopedToken { info, scope })
+    Some(TokenInfo {
+        role: role.parse().ok()?,
+        name: record.name,
+        created_unix_ms: record.created_unix_ms,
+        scope,
+    })
 }
 
 fn hash(token: &str) -> String {
@@ -47,7 +50,7 @@ fn hash(token: &str) -> String {
 }
 
 /// The token with this text, as far as this node has applied the log. A removed node accepts none.
-pub(crate) fn find(node: &NodeShared, token: &str) -> Result<Option<ScopedToken>, AdminError> {
+pub(crate) fn find(node: &NodeShared, token: &str) -> Result<Option<TokenInfo>, AdminError> {
     let found = record_of(node, token)?.and_then(token_of);
     Ok(found.filter(|found| !has_ended(&found.scope)))
 }
@@ -102,35 +105,23 @@ pub(crate) fn check_watched(node: &NodeShared, caller: &Caller, page: &WatchPage
 pub(super) fn would_outlast(request: &TokenRequest, caller: &Caller) -> bool {
     let Some(own) = caller.scope.expires_unix_ms else { return false };
     match request {
-        TokenRequest::Create { .. } => true,
         TokenRequest::CreateScoped { scope, .. } => scope.expires_unix_ms.is_none_or(|end| end > own),
-        TokenRequest::Revoke(_) | TokenRequest::List | TokenRequest::ListScoped => false,
+        TokenRequest::Revoke(_) | TokenRequest::List => false,
     }
 }
 
 pub(crate) async fn answer(node: &NodeShared, request: TokenRequest) -> AdminResult {
     replica(node)?;
     match request {
-        TokenRequest::Create { name, role } => {
-            create(node, name, role, TokenScope::default()).await.map(AdminReply::Token)
-        }
         TokenRequest::CreateScoped { name, role, scope } => {
             create(node, name, role, scope).await.map(AdminReply::Token)
         }
         TokenRequest::Revoke(name) => revoke(node, &name).await.map(|()| AdminReply::Done),
-        TokenRequest::List => {
-            // A client of release 0.1.1 could not read a list with that role.
-            let known = list(node)?
-                .into_iter()
-                .map(|token| token.info)
-                .filter(|info| info.role != TokenRole::Metrics);
-            Ok(AdminReply::Tokens(known.collect()))
-        }
-        TokenRequest::ListScoped => Ok(AdminReply::Json(serde_json::json!(list(node)?).to_string())),
+        TokenRequest::List => list(node).map(AdminReply::Tokens),
     }
 }
 
-fn list(node: &NodeShared) -> Result<Vec<ScopedToken>, AdminError> {
+fn list(node: &NodeShared) -> Result<Vec<TokenInfo>, AdminError> {
     let rows = read::all::<TokenRecord>(&*store_view(node)?)?;
     Ok(rows.into_iter().filter_map(|row| token_of(row.record)).collect())
 }
@@ -164,7 +155,7 @@ fn stored_role(role: TokenRole, scope: &TokenScope) -> Result<String, AdminError
     Ok(format!("{role} {}", serde_json::json!(scope)))
 }
 
-async fn create(
+pub(crate) async fn create(
     node: &NodeShared,
     name: String,
     role: TokenRole,

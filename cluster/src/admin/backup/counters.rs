@@ -2,7 +2,6 @@
 
 use std::io::Read;
 
-use bytes::Bytes;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_schema::{Record, TableDef};
 use tabularaft_store::BackupReader;
@@ -11,7 +10,7 @@ use super::error::BackupFailure;
 use super::load::ask_patiently;
 use super::options::BackupOptions;
 use super::take::take;
-use crate::admin::protocol::{AdminRequest, ReadMode, RestoreRequest, TableRef};
+use crate::admin::protocol::{AdminRequest, ReadMode, RestoreRequest};
 use crate::admin::{AdminClient, AdminError};
 use crate::data::ddl::sequence::Counter;
 
@@ -52,17 +51,12 @@ impl Counters {
     }
 
     /// Refuses a gap that the node could not add.
-    pub(super) fn check_skip(skip: u64, node_can_raise: bool) -> Result<(), AdminError> {
+    pub(super) fn check_skip(skip: u64) -> Result<(), AdminError> {
         if i64::try_from(skip).is_err() {
             return Err(AdminError::invalid(format!(
                 "--skip-ids is {skip}, and at most {} is possible",
                 i64::MAX
             )));
-        }
-        if skip > 0 && !node_can_raise {
-            return Err(AdminError::refused(
-                "the node runs a release up to 0.1.2, which cannot skip ids; upgrade the node, or leave --skip-ids out",
-            ));
         }
         Ok(())
     }
@@ -81,33 +75,4 @@ impl Counters {
         }
         Ok(())
     }
-
-    /// For a node of a release up to 0.1.2, which cannot compare and write in one step. Only the counters that are behind
-    /// the backup's are written, and a cluster has none that is behind its own backup.
-    pub(super) async fn raise_by_writes(&self, client: &AdminClient) -> Result<(), AdminError> {
-        let def = Counter::table_def();
-        let name = def.name.clone();
-        let id = match client.table(&name).await {
-            Ok(info) => info.id,
-            Err(_) => client.create_table(def).await?.0,
-        };
-        let table = TableRef { name, id };
-
-        for (name, last) in &self.0 {
-            let saved = Counter { name: name.clone(), last: *last };
-            if last_id(client, &table, &saved).await? < Some(saved.last) {
-                let records = vec![Bytes::from(saved.encode().map_err(AdminError::invalid)?)];
-                client.ask(&AdminRequest::PutMany { table: table.clone(), records }).await?;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// The cluster's counter of the same sequence.
-async fn last_id(client: &AdminClient, table: &TableRef, saved: &Counter) -> Result<Option<u64>, AdminError> {
-    let key = Bytes::from(saved.key().into_bytes());
-    let records = client.get(table, key, ReadMode::Linearizable).await?;
-    let live = records.first().map(|record| Counter::decode(record)).transpose();
-    Ok(live.map_err(AdminError::internal)?.map(|live| live.last))
 }

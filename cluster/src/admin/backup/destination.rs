@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft_schema::__private::{LeanCollect, LeanSort};
-use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName};
-use tabularaft_store::feature_level::STORED_INDEXES;
+use tabularaft_schema::{CopyMode, NodeName, TableId, TableName};
 use tabularaft_store::{BackupHeader, BackupTable};
 
 use super::expiry_rules::{ExpiryRules, FullDefinition};
@@ -19,8 +18,7 @@ use crate::admin::{AdminClient, AdminError, AdminErrorKind};
 pub(super) struct Destination {
     /// The tables that have a name which the restore may use, and those from which the backup was taken.
     pub(super) tables: BTreeMap<TableName, Existing>,
-    /// `None` if the node runs a release up to 0.1.2.
-    pub(super) survey: Option<Survey>,
+    pub(super) survey: Survey,
     /// Whether the backup was taken in this cluster, even before a recovery.
     pub(super) is_origin: bool,
 }
@@ -37,9 +35,8 @@ impl Destination {
         let request = AdminRequest::Restore(RestoreRequest::Survey(names.iter().copied().cloned().collect()));
         // First, since the node catches up before it answers the survey.
         let survey = client.ask_for_json::<Survey>(&request).await?;
-        let is_origin = survey.as_ref().is_some_and(|survey| {
-            survey.cluster_id == header.cluster_id || survey.former_ids.contains(&header.cluster_id)
-        });
+        let is_origin =
+            survey.cluster_id == header.cluster_id || survey.former_ids.contains(&header.cluster_id);
         let ids: BTreeSet<TableId> = saved.iter().filter(|_| is_origin).map(|table| table.id).lean_collect();
 
         let mut tables = BTreeMap::new();
@@ -63,8 +60,7 @@ impl Destination {
         let live = self.tables.get(&planned.def.name).filter(|_| !settings.exact_definition);
         let has_option =
             planned.layout.stores_indexes() || live.is_some_and(|live| live.layout.stores_indexes());
-        let layout =
-            Arc::new(planned.layout.with_stored_indexes(has_option && !self.refuses_stored_indexes()));
+        let layout = Arc::new(planned.layout.with_stored_indexes(has_option));
         let saved = FullDefinition { def: planned.def.clone(), layout };
 
         let types = self.types_of(&saved.def.name);
@@ -79,16 +75,11 @@ impl Destination {
             Some(live) => Some(ExpiryRules::new(&live, &declared)),
             None => self.is_origin.then(|| ExpiryRules::without_table(&saved, &declared, &dropped)),
         };
-        NewTable::new(saved, rules, &programs, self.feature_level())
-    }
-
-    /// A node of release 0.1.2 answers no survey, and keeps the option without using it.
-    pub(super) fn refuses_stored_indexes(&self) -> bool {
-        self.survey.is_some() && self.feature_level() < STORED_INDEXES
+        NewTable::new(saved, rules, &programs)
     }
 
     fn facts(&self, name: &TableName) -> Option<&TableFacts> {
-        self.survey.as_ref()?.facts.get(name)
+        self.survey.facts.get(name)
     }
 
     /// The modes in which single nodes load a restored table: their modes for the table that it replaces, or else for the
@@ -132,7 +123,7 @@ impl Destination {
     /// The record types with which running programs use a table, each with its members, the oldest record version first.
     pub(super) fn types_of(&self, table: &TableName) -> Vec<(&ProgramType, &[NodeName])> {
         let mut types = Vec::new();
-        for (program, members) in self.survey.iter().flat_map(|survey| &survey.programs) {
+        for (program, members) in &self.survey.programs {
             let of_table = program.types.iter().filter(|own| own.def.name == *table);
             types.extend(of_table.map(|own| (own, members.as_slice())));
         }
@@ -142,12 +133,7 @@ impl Destination {
 
     /// The sets of tables that running programs let be restored only together.
     pub(super) fn groups(&self) -> impl Iterator<Item = &BTreeSet<TableName>> {
-        self.survey.iter().flat_map(|survey| &survey.programs).flat_map(|(program, _)| &program.groups)
-    }
-
-    /// 0 if the node does not tell.
-    pub(super) fn feature_level(&self) -> u8 {
-        self.survey.as_ref().map_or(0, |survey| survey.feature_level)
+        self.survey.programs.iter().flat_map(|(program, _)| &program.groups)
     }
 }
 
@@ -160,7 +146,7 @@ async fn existing(
     match client.table(table).await {
         Ok(info) => Ok(Some(Existing {
             id: info.id,
-            layout: layout_of(client, &info.def).await?,
+            layout: client.stored_layout(table).await?.layout,
             def: info.def,
             records,
             record_bytes_max: info.record_bytes_max,
@@ -169,9 +155,4 @@ async fn existing(
         Err(error) if error.kind == AdminErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-pub(super) async fn layout_of(client: &AdminClient, def: &TableDef) -> Result<Arc<Layout>, AdminError> {
-    let stored = client.stored_layout(&def.name).await?;
-    Ok(stored.map_or_else(|| Arc::new(Layout::of_shape(&def.shape)), |stored| stored.layout))
 }

@@ -2,11 +2,9 @@
 
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_store::BackupHeader;
-use tabularaft_store::feature_level::EPOCHS;
 
 use super::destination::Destination;
 use super::options::RestoreSettings;
-use crate::admin::AdminError;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum EpochStep {
@@ -14,18 +12,12 @@ pub(super) enum EpochStep {
     Keep,
     /// The epoch becomes at least this, and versions jump above the time of the backup.
     Raise(u16),
-    /// Versions should jump, and the cluster's feature level cannot store that.
-    Unavailable,
 }
 
 impl EpochStep {
-    pub(super) fn plan(
-        header: &BackupHeader,
-        destination: &Destination,
-        settings: &RestoreSettings,
-    ) -> Result<Self, AdminError> {
-        let own = destination.survey.as_ref().map_or(0, |survey| survey.epoch);
-        let has_id = destination.survey.as_ref().is_some_and(|survey| survey.cluster_id == header.cluster_id);
+    pub(super) fn plan(header: &BackupHeader, destination: &Destination, settings: &RestoreSettings) -> Self {
+        let own = destination.survey.epoch;
+        let has_id = destination.survey.cluster_id == header.cluster_id;
         let saved = header.recoveries.max(settings.highest_backup_epoch);
         let needed = match header.cluster_id {
             // A text dump does not name its cluster, which may be this one. Within the epoch, the time lifts the versions.
@@ -35,14 +27,8 @@ impl EpochStep {
             _ => Some(saved.saturating_add(1)),
         };
         match needed.max(settings.epoch) {
-            None => Ok(Self::Keep),
-            Some(_) if simulation::has(Mutation::VersionsRepeated) => Ok(Self::Keep),
-            Some(epoch) if destination.feature_level() >= EPOCHS => Ok(Self::Raise(epoch)),
-            Some(_) if settings.epoch.is_none() => Ok(Self::Unavailable),
-            Some(_) => Err(AdminError::refused(format!(
-                "--epoch needs feature level {EPOCHS}; upgrade all nodes and run `store-admin cluster upgrade`, or leave \
-                 --epoch out"
-            ))),
+            Some(epoch) if !simulation::has(Mutation::VersionsRepeated) => Self::Raise(epoch),
+            _ => Self::Keep,
         }
     }
 }

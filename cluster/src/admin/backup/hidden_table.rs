@@ -4,10 +4,8 @@ use std::sync::Arc;
 
 use tabularaft_engine::system::restoring_name::hidden_name;
 use tabularaft_schema::{IndexDef, TableDef, TableId, TableName, TableOption, TableOptions};
-use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{ContentDigest, TableSummary};
 
-use super::destination::layout_of;
 use super::error::BackupFailure;
 use super::expiry_rules::FullDefinition;
 use super::new_table::NewTable;
@@ -22,11 +20,7 @@ const DIGEST_AT_ONCE_BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// Creates the hidden table for this definition, and replaces one that an interrupted restore left behind. The table is
 /// complete only after [`add_later_indexes`].
-pub(super) async fn create(
-    client: &AdminClient,
-    table: &FullDefinition,
-    feature_level: u8,
-) -> Result<TableRef, AdminError> {
+pub(super) async fn create(client: &AdminClient, table: &FullDefinition) -> Result<TableRef, AdminError> {
     let FullDefinition { def, layout } = table;
     let name = hidden_name(&def.name);
     // Asked first, because the audit log would list the drop of a missing table as a failed command.
@@ -34,12 +28,12 @@ pub(super) async fn create(
         remove(client, &name).await?;
     }
 
-    let indexes = split_indexes(table, feature_level).0.to_vec();
+    let indexes = split_indexes(table).0.to_vec();
     let hidden = FullDefinition {
         def: TableDef { name: name.clone(), options: while_loading(&def.options), indexes, ..def.clone() },
         layout: Arc::clone(layout),
     };
-    match create_table(client, &hidden, |def| AdminRequest::TableCreateReserved { def }).await? {
+    match create_table(client, &hidden).await? {
         (id, true) => Ok(TableRef { name, id }),
         (_, false) => Err(taken_over(&def.name)),
     }
@@ -50,9 +44,9 @@ pub(super) async fn create(
 /// A build writes each page of a stored index once, while a load would rewrite most pages at each checkpoint. An index over a
 /// function cannot be added while a member lacks the function, so it exists from the start, and with it the indexes that are
 /// listed before it. The index of an expiry field comes with the layout, and adding it later changes nothing.
-fn split_indexes(table: &FullDefinition, feature_level: u8) -> (&[IndexDef], &[IndexDef]) {
+fn split_indexes(table: &FullDefinition) -> (&[IndexDef], &[IndexDef]) {
     let indexes = &table.def.indexes;
-    if !table.layout.stores_indexes() || feature_level < STORED_INDEXES {
+    if !table.layout.stores_indexes() {
         return (indexes, &[]);
     }
 
@@ -65,10 +59,9 @@ pub(super) async fn add_later_indexes(
     client: &AdminClient,
     hidden: &TableRef,
     table: &FullDefinition,
-    feature_level: u8,
     on_progress: OnProgress<'_>,
 ) -> Result<(), AdminError> {
-    for index in split_indexes(table, feature_level).1 {
+    for index in split_indexes(table).1 {
         // An index is added by the table's name, which another restore may have taken during the former build.
         if id_of(client, &hidden.name).await? != Some(hidden.id) {
             return Err(taken_over(&table.def.name));
@@ -114,32 +107,13 @@ async fn remove(client: &AdminClient, name: &TableName) -> Result<(), AdminError
     }
 }
 
-/// Creates a table with its layout. `plain` is the request for one without, and for a node of release 0.1.0.
+/// Creates a table with its layout.
 pub(super) async fn create_table(
     client: &AdminClient,
     table: &FullDefinition,
-    plain: fn(TableDef) -> AdminRequest,
 ) -> Result<(TableId, bool), AdminError> {
-    let FullDefinition { def, layout } = table;
-    if !layout.is_declared() && !layout.stores_indexes() {
-        return client.ask_for(&plain(def.clone())).await;
-    }
-    let create = |layout| {
-        AdminRequest::Layouts(LayoutRequest::Create { def: Box::new(def.clone()), layout, restores: true })
-    };
-    let mut answer = client.ask_for(&create(Arc::clone(layout))).await;
-    if answer.as_ref().is_err_and(AdminError::is_unknown_request)
-        && layout.has_details()
-        && layout.expires().is_none()
-    {
-        answer = client.ask_for(&create(Arc::new(layout.without_details()))).await;
-    }
-    match answer {
-        Err(error) if error.is_unknown_request() && layout.fits_its_shape() => {
-            client.ask_for(&plain(def.clone())).await
-        }
-        outcome => outcome,
-    }
+    let (def, layout) = (Box::new(table.def.clone()), Arc::clone(&table.layout));
+    client.ask_for(&AdminRequest::Layouts(LayoutRequest::Create { def, layout, restores: true })).await
 }
 
 /// Compares the digest of a hidden table with that of the table `name` in the backup.
@@ -157,19 +131,17 @@ pub(super) async fn compare(
     Err(BackupFailure::Differs { table: name.clone(), expected: said(saved.content), found: said(found) })
 }
 
-/// The digest of a large table is an operation, unless the node runs a release up to 0.1.2.
+/// The digest of a large table is an operation.
 async fn digest(client: &AdminClient, hidden: &TableRef, bytes: u64) -> Result<ContentDigest, AdminError> {
-    if bytes > DIGEST_AT_ONCE_BYTES_MAX {
-        let request = AdminRequest::Restore(RestoreRequest::Digest { table: hidden.clone() });
-        match client.operate_step(&request, |_| {}).await {
-            Ok(Outcome::ContentDigest(found)) => return Ok(found),
-            Ok(_) => return Err(AdminError::internal("the comparison has ended without a digest")),
-            Err(error) if error.is_unknown_request() => {}
-            Err(error) => return Err(error),
-        }
+    if bytes <= DIGEST_AT_ONCE_BYTES_MAX {
+        return client.ask_for(&AdminRequest::ContentDigest { table: hidden.clone() }).await;
     }
 
-    client.ask_for(&AdminRequest::ContentDigest { table: hidden.clone() }).await
+    let request = AdminRequest::Restore(RestoreRequest::Digest { table: hidden.clone() });
+    match client.operate_step(&request, |_| {}).await? {
+        Outcome::ContentDigest(found) => Ok(found),
+        _ => Err(AdminError::internal("the comparison has ended without a digest")),
+    }
 }
 
 /// Has the running programs migrate, expand and index a hidden table, and notes the definition that results.
@@ -208,7 +180,7 @@ pub(super) async fn prepare(
     }
 
     let def = client.table(&hidden.name).await?.def;
-    let layout = layout_of(client, &def).await?;
+    let layout = client.stored_layout(&hidden.name).await?.layout;
     table.note_prepared(FullDefinition { def: TableDef { name: takes, ..def }, layout });
     Ok(())
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tabularaft_engine::base::bulk_window::BulkWindow;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::write::absent::Insertions;
 use tabularaft_schema::TableName;
 use tabularaft_store::{BackupRecord, TableSize};
 
+use crate::admin::protocol::error::reshaped;
 use crate::admin::protocol::{
     AdminReply, AdminRequest, AdminResult, LayoutRequest, RestoreRequest, TableRef,
 };
@@ -98,11 +98,9 @@ impl<'a> Loader<'a> {
         }
 
         let request = AdminRequest::Restore(RestoreRequest::Room { tables, loaded_bytes: self.loaded_bytes });
-        let further_bytes = match ask_patiently(self.client, request).await {
-            Ok(AdminReply::Json(json)) => serde_json::from_str(&json).map_err(AdminError::internal)?,
-            Ok(other) => return Err(self.client.unexpected(&other)),
-            Err(error) if error.is_unknown_request() => u64::MAX,
-            Err(error) => return Err(error),
+        let further_bytes = match ask_patiently(self.client, request).await? {
+            AdminReply::Json(json) => serde_json::from_str(&json).map_err(AdminError::internal)?,
+            other => return Err(self.client.unexpected(&other)),
         };
         self.allowed_bytes = self.loaded_bytes.saturating_add(further_bytes);
         Ok(())
@@ -131,7 +129,7 @@ impl<'a> Loader<'a> {
         let packed_bytes = TableSize::new(count, bytes as u64).packed_bytes();
         self.loaded_bytes += packed_bytes;
         let writing = Box::pin(async move {
-            let written = write(client, &target, &records).await;
+            let written = write(client, &target, records).await;
             let present = written.as_ref().map_or(0, |insertions| count.saturating_sub(insertions.written));
             (target.table.name, written, packed_bytes * present / count.max(1))
         });
@@ -163,61 +161,28 @@ impl<'a> Loader<'a> {
 async fn write(
     client: &AdminClient,
     target: &LoadTarget,
-    records: &[Bytes],
+    records: Vec<Bytes>,
 ) -> Result<Insertions, AdminError> {
-    let reply = if target.only_absent {
-        put_absent(client, target, records).await
-    } else {
-        put_all(client, target, records).await
+    let (table, stored_version) = (target.table.clone(), target.stored_version);
+    let request = match target.only_absent {
+        true => AdminRequest::Restore(RestoreRequest::PutAbsent { table, stored_version, records }),
+        false => {
+            AdminRequest::Layouts(LayoutRequest::Put { table, stored_version: Some(stored_version), records })
+        }
     };
-    match reply? {
+    match ask_patiently(client, request).await? {
+        // A table does not get its former shape back.
+        AdminReply::Reshaped(table) => Err(AdminError::refused(reshaped(&table))),
         AdminReply::Written { records, .. } => Ok(Insertions::all(records)),
         AdminReply::Json(json) => serde_json::from_str(&json).map_err(AdminError::internal),
         other => Err(client.unexpected(&other)),
     }
 }
 
-async fn put_absent(client: &AdminClient, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
-    let LoadTarget { table, stored_version, .. } = target;
-    let put = RestoreRequest::PutAbsent {
-        table: table.clone(),
-        stored_version: *stored_version,
-        records: records.to_vec(),
-    };
-    match ask_patiently(client, AdminRequest::Restore(put)).await {
-        Err(error) if error.is_unknown_request() => {
-            Err(AdminError::refused("this node cannot restore only the absent records; ask an upgraded node"))
-        }
-        outcome => outcome,
-    }
-}
-
-async fn put_all(client: &AdminClient, target: &LoadTarget, records: &[Bytes]) -> AdminResult {
-    let LoadTarget { table, stored_version, .. } = target;
-    let put = LayoutRequest::Put {
-        table: table.clone(),
-        stored_version: *stored_version,
-        records: records.to_vec(),
-    };
-    match ask_patiently(client, AdminRequest::Layouts(put)).await {
-        Err(error) if error.is_unknown_request() => {
-            let put = AdminRequest::PutMany { table: table.clone(), records: records.to_vec() };
-            ask_patiently(client, put).await
-        }
-        outcome => outcome,
-    }
-}
-
-/// Sends a request that may be carried out twice, until it has a final answer. A table does not get its former shape back.
+/// Sends a request that may be carried out twice, until it has a final answer.
 pub(super) async fn ask_patiently(client: &AdminClient, request: AdminRequest) -> AdminResult {
     let give_up = runtime::now() + runtime::ms(GIVE_UP_MS);
-    let ask = || async {
-        match client.ask(&request).await {
-            Err(error) if error.told_cause() == Some(Cause::Reshaped) => Err(AdminError::refused(error)),
-            answer => answer,
-        }
-    };
-    runtime::retry_until(give_up, runtime::ms(RETRY_MS), may_repeat, ask).await
+    runtime::retry_until(give_up, runtime::ms(RETRY_MS), may_repeat, || client.ask(&request)).await
 }
 
 fn may_repeat(error: &AdminError) -> bool {

@@ -19,7 +19,6 @@ mod epoch;
 mod error;
 mod expiry_rules;
 pub(super) mod feed;
-pub(super) mod guarded_tables;
 mod hidden_table;
 mod load;
 mod new_table;

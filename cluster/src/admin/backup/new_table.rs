@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{IndexDef, NodeName, Schema, SchemaChange, SchemaError};
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::expiry_rules::{ExpiryRules, FullDefinition, RuleBasis};
 use crate::admin::protocol::restore_request::ProgramType;
@@ -31,15 +30,13 @@ impl NewTable {
         saved: FullDefinition,
         rules: Option<ExpiryRules>,
         programs: &[(&ProgramType, &NodeName)],
-        feature_level: u8,
     ) -> Self {
         let loaded = with_rules(rules.as_ref(), &saved);
         let mut result = loaded.clone();
         let mut preparers = Vec::new();
-        // Without layouts a migration is found by the name of its table alone, so it would pass over a hidden table.
-        for (program, member) in programs.iter().filter(|_| feature_level >= LAYOUTS) {
+        for (program, member) in programs {
             // A program that cannot use the table changes nothing, and is named in a warning.
-            if let Ok(Some(next)) = declared_by(&result, program, feature_level >= DECLARATIONS) {
+            if let Ok(Some(next)) = declared_by(&result, program) {
                 result = next;
                 preparers.push(NodeName::clone(member));
             }
@@ -68,11 +65,7 @@ fn with_rules(rules: Option<&ExpiryRules>, table: &FullDefinition) -> FullDefini
 }
 
 /// The table after the program has migrated, expanded and indexed it; `None` if the program has nothing to do.
-fn declared_by(
-    table: &FullDefinition,
-    program: &ProgramType,
-    has_details: bool,
-) -> Result<Option<FullDefinition>, SchemaError> {
+fn declared_by(table: &FullDefinition, program: &ProgramType) -> Result<Option<FullDefinition>, SchemaError> {
     let name = &table.def.name;
     let create = LayoutChange::Create(Box::new(table.def.clone()), Arc::clone(&table.layout));
     let mut schema = changed(Schema::default(), &create)?;
@@ -81,7 +74,7 @@ fn declared_by(
     if table.layout.version() < program.last_migration {
         schema = changed(schema, &LayoutChange::Transform(name.clone(), Arc::clone(&program.layout)))?;
     }
-    if let Some(expansion) = schema.declare(&program.def, &program.layout, has_details)? {
+    if let Some(expansion) = schema.declare(&program.def, &program.layout, true)? {
         schema = changed(schema, &expansion)?;
     }
 

@@ -51,7 +51,7 @@ pub struct RestoreSettings {
     pub no_expiry: bool,
     /// How many ids each sequence of the backup skips, to cover those that were handed out after the backup. Default 0.
     pub skip_ids: u64,
-    /// The lowest epoch that the cluster has afterwards. It needs feature level 4. Default `None`: a backup of another
+    /// The lowest epoch that the cluster has afterwards. Default `None`: a backup of another
     /// cluster raises the epoch above its own.
     pub epoch: Option<u16>,
     /// The highest epoch among other backups of the backup's cluster. It counts as the backup's own. Default 0.

@@ -12,7 +12,6 @@ use tabularaft_store::{BackupRecord, BackupTable};
 
 use super::counters::Counters;
 use super::error::BackupFailure;
-use super::guarded_tables::group_refusal;
 use super::options::{OnExisting, RestoreOptions};
 use crate::admin::AdminError;
 use crate::data::ddl::sequence::Counter;
@@ -153,7 +152,12 @@ pub(super) fn check_group(planned: &[Planned], group: &BTreeSet<TableName>) -> R
         (None, Some(lacking)) if !members.is_empty() => format!("this restore leaves out table {lacking}"),
         (None, _) => return Ok(()),
     };
-    Err(group_refusal(&problem, group).into())
+    Err(AdminError::refused(format!(
+        "{problem}: a running program lets the tables {} be restored only together; replace all of them with --replace, \
+         choose other tables with --table, or restore beside them with --into T=NEW",
+        joined(group, ", ")
+    ))
+    .into())
 }
 
 /// What is done with a table that hands out ids or slots, whatever the options say. `def` has the new name.

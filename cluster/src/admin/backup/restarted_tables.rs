@@ -57,7 +57,7 @@ async fn check_settled(client: &AdminClient, names: &[TableName]) -> Result<(), 
 /// Leaves each table as it is that has records, and that no member has seen restart since the backup.
 pub(super) fn keep_survivors(planned: &mut [Planned], destination: &Destination, header: &BackupHeader) {
     // The log indexes of another cluster say nothing about this cluster.
-    let survey = destination.survey.as_ref().filter(|_| destination.is_origin);
+    let survey = destination.is_origin.then_some(&destination.survey);
 
     for planned in planned.iter_mut().filter(|planned| matches!(planned.how, How::Merge { .. })) {
         let name = &planned.def.name;

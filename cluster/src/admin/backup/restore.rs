@@ -155,8 +155,8 @@ impl<'a> Restore<'a> {
             restarted_tables::keep_survivors(&mut planned, &destination, &header);
         }
         destination.groups().try_for_each(|group| check_group(&planned, group))?;
-        let epoch = EpochStep::plan(&header, &destination, settings)?;
-        Counters::check_skip(settings.skip_ids, destination.survey.is_some())?;
+        let epoch = EpochStep::plan(&header, &destination, settings);
+        Counters::check_skip(settings.skip_ids)?;
 
         let mut new_tables = LiteMap::new_vec();
         for planned in &planned {
@@ -209,16 +209,14 @@ impl<'a> Restore<'a> {
                 RestoreRequest::RaiseEpoch { at_least, not_before_unix_ms: self.header.created_unix_ms };
             ask_patiently(client, AdminRequest::Restore(raise)).await?;
         }
-        match (&self.overview.counters, &self.destination.survey) {
-            (None, _) => Ok(()),
-            (Some(counters), Some(_)) => counters.raise(client, self.task.settings.skip_ids).await,
-            (Some(counters), None) => counters.raise_by_writes(client).await,
+        match &self.overview.counters {
+            Some(counters) => counters.raise(client, self.task.settings.skip_ids).await,
+            None => Ok(()),
         }
     }
 
     /// Finds the tables into which records are merged, and creates the hidden tables.
     async fn create(&mut self) -> Result<(), AdminError> {
-        let level = self.destination.feature_level();
         for Planned { position, def, how, .. } in &self.planned {
             let target = match (how, self.destination.tables.get(&def.name), self.new_tables.get(position)) {
                 (How::Merge { to, .. }, Some(live), _) => LoadTarget {
@@ -227,7 +225,7 @@ impl<'a> Restore<'a> {
                     only_absent: self.is_only_absent(),
                 },
                 (_, _, Some(table)) if how.loads() => LoadTarget {
-                    table: hidden_table::create(self.task.client, &table.loaded, level).await?,
+                    table: hidden_table::create(self.task.client, &table.loaded).await?,
                     stored_version: def.shape.version,
                     only_absent: false,
                 },
@@ -317,10 +315,9 @@ impl<'a> Restore<'a> {
     /// clients write in the new form.
     async fn prepare(&mut self, on_progress: OnProgress<'_>) -> Result<(), AdminError> {
         let RestoreTask { client, settings, .. } = self.task;
-        let level = self.destination.feature_level();
         for (position, table) in &mut self.new_tables {
             let Some(target) = self.targets.get(position) else { continue };
-            hidden_table::add_later_indexes(client, &target.table, &table.loaded, level, on_progress).await?;
+            hidden_table::add_later_indexes(client, &target.table, &table.loaded, on_progress).await?;
             hidden_table::prepare(client, &target.table, table, settings.exact_definition, on_progress)
                 .await?;
         }
@@ -333,8 +330,7 @@ impl<'a> Restore<'a> {
         for (position, table) in &self.new_tables {
             // A table without records needs no migration, so it begins with the definition that the programs would give it.
             if !self.targets.contains_key(position) {
-                hidden_table::create_table(client, &table.result, |def| AdminRequest::TableCreate { def })
-                    .await?;
+                hidden_table::create_table(client, &table.result).await?;
             }
         }
         if let Some(swap) = self.swap_request() {
@@ -359,11 +355,12 @@ impl<'a> Restore<'a> {
             expires.push((hidden.clone(), result.layout.expires().map(str::to_owned)));
             swaps.push(TableSwap { table: hidden.clone(), takes, replaces: planned.how.replaces(), options });
         }
-        match self.destination.survey {
-            _ if swaps.is_empty() => None,
-            Some(_) => Some(AdminRequest::Restore(RestoreRequest::Swap { swaps, empty, checked, expires })),
-            None => Some(AdminRequest::SwapTables { swaps, empty }),
-        }
+        (!swaps.is_empty()).then_some(AdminRequest::Restore(RestoreRequest::Swap {
+            swaps,
+            empty,
+            checked,
+            expires,
+        }))
     }
 
     fn merged(&self) -> impl Iterator<Item = &Planned> {

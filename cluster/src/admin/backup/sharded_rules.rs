@@ -32,7 +32,7 @@ pub fn created_table(saved: FullDefinition, expiry: RestoredExpiry) -> (FullDefi
         RestoredExpiry::None => Some(ExpiryRules::none(&saved)),
         RestoredExpiry::AfterDrop(dropped) => Some(ExpiryRules::without_table(&saved, &[], &dropped)),
     };
-    let table = NewTable::new(saved, rules, &[], 0);
+    let table = NewTable::new(saved, rules, &[]);
     let warnings = warnings::of_created_table(&table);
     (table.result, warnings)
 }
@@ -45,7 +45,7 @@ pub fn existing_table(live: &FullDefinition, no_expiry: bool) -> Result<Vec<Stri
     Ok(warnings::rules_in_force(live, "table's"))
 }
 
-/// Empty if the node runs a release up to 0.1.3.
+/// What the cluster knows about tables of these names, beyond their definitions.
 ///
 /// # Cancel safety
 /// Safe: dropping the future changes nothing.
@@ -53,5 +53,5 @@ pub async fn table_facts(
     client: &AdminClient,
     tables: Vec<TableName>,
 ) -> Result<BTreeMap<TableName, TableFacts>, AdminError> {
-    Ok(client.ask_for_json(&AdminRequest::Restore(RestoreRequest::Facts(tables))).await?.unwrap_or_default())
+    client.ask_for_json(&AdminRequest::Restore(RestoreRequest::Facts(tables))).await
 }

@@ -5,11 +5,9 @@ use std::time::Duration;
 use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::{Fit, LossKind, losses, losses_of_settings};
 use tabularaft_schema::{IndexDef, TableName};
-use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 
 use super::counters::Counters;
 use super::destination::Destination;
-use super::epoch::EpochStep;
 use super::expiry_rules::{FullDefinition, RuleBasis};
 use super::new_table::NewTable;
 use crate::admin::protocol::restore_request::ProgramType;
@@ -20,28 +18,14 @@ pub const ABSENT_ARE_UNCOUNTED: &str = "a dry run counts all records of the back
     records, including those that were deleted on purpose";
 
 /// What concerns the whole cluster.
-pub(super) fn of_cluster(destination: &Destination, epoch: EpochStep) -> Vec<String> {
-    let Some(survey) = &destination.survey else {
-        return vec![
-            "the node runs a release up to 0.1.2: running programs migrate a table only after it is replaced, and the \
-             versions of another cluster's backup may come again; stop the writers, or upgrade the node first"
-                .to_owned(),
-        ];
-    };
-    let mut warnings = Vec::new();
-    if epoch == EpochStep::Unavailable {
-        warnings.push(format!(
-            "below feature level {EPOCHS}, versions and fencing numbers of the backup's cluster may come again, and \
-             new records may sort before restored ones; run `store-admin cluster upgrade` before the restore"
-        ));
-    }
-    if !survey.silent.is_empty() {
-        warnings.push(format!(
-            "the programs of {} are not considered, because these members do not answer or run a release up to 0.1.2",
-            joined(&survey.silent, ", ")
-        ));
-    }
-    warnings
+pub(super) fn of_cluster(destination: &Destination) -> Option<String> {
+    let silent = &destination.survey.silent;
+    (!silent.is_empty()).then(|| {
+        format!(
+            "the programs of {} are not considered, because these members do not answer",
+            joined(silent, ", ")
+        )
+    })
 }
 
 pub(super) fn of_sequences(counters: Option<&Counters>, skip_ids: u64, is_origin: bool) -> Option<String> {
@@ -71,7 +55,7 @@ pub(super) fn of_table(table: &NewTable, destination: &Destination) -> Vec<Strin
         ));
     }
     for (own, members) in destination.types_of(name) {
-        all.extend(unreadable(&table.result, own, destination.feature_level()).map(|what| {
+        all.extend(unreadable(&table.result, own).map(|what| {
             format!(
                 "the program of {}, with record version {}, {what}",
                 joined(members, ", "),
@@ -94,8 +78,7 @@ pub(super) fn of_created_table(table: &NewTable) -> Vec<String> {
 }
 
 pub(super) fn of_ram_table(table: &TableName, destination: &Destination) -> String {
-    let voters = destination.survey.as_ref().map_or(&[][..], |survey| &survey.voters);
-    let voter = voters.first().map_or("NODE", |voter| voter.as_str());
+    let voter = destination.survey.voters.first().map_or("NODE", |voter| voter.as_str());
     format!(
         "table {table}: this ram table is on no disk, so its records end when all nodes stop, or when the only node \
          restarts; a backup does not keep the copy modes of single nodes; to put the table on disk, run `store-admin \
@@ -222,14 +205,11 @@ fn withheld_rules(table: &NewTable) -> Vec<String> {
 }
 
 /// What a record type cannot do with the restored table, if anything.
-fn unreadable(table: &FullDefinition, own: &ProgramType, feature_level: u8) -> Option<String> {
+fn unreadable(table: &FullDefinition, own: &ProgramType) -> Option<String> {
     if table.layout.version() < own.last_migration {
-        return Some(match own.is_deployed && feature_level < LAYOUTS {
-            true => "migrates the records only after the swap; stop the writers until then, or run `store-admin cluster \
-                     upgrade` first"
-                .to_owned(),
-            false => "cannot use the restored table until `Node::transform` has migrated the records".to_owned(),
-        });
+        return Some(
+            "cannot use the restored table until `Node::transform` has migrated the records".to_owned(),
+        );
     }
     match table.layout.fit_table(&table.def, &own.layout, &declared_for(&own.def, &table.def)) {
         Ok(Fit::Exact | Fit::Converted) => None,

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::DeserializeOwned;
 use tabularaft_schema::NodeName;
 
 use super::admin_client::AdminClient;
 use crate::admin::monitoring::{Event, NodeReport};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
-use crate::admin::protocol::{AdminReply, AdminRequest, ScopedToken, TokenInfo, TokenRequest, TokenScope};
+use crate::admin::protocol::{AdminReply, AdminRequest, TokenInfo, TokenRequest, TokenScope};
 
 impl AdminClient {
     /// Makes a token for HTTP, and returns its text. The cluster keeps only a hash of it.
@@ -21,7 +20,7 @@ impl AdminClient {
         self.create_scoped_token(name, role, TokenScope::default()).await
     }
 
-    /// As [`create_token`](Self::create_token), for some tables or with an end. Nodes of release 0.1.1 refuse such a token.
+    /// As [`create_token`](Self::create_token), for some tables or with an end.
     ///
     /// # Cancel safety
     ///
@@ -32,12 +31,8 @@ impl AdminClient {
         role: TokenRole,
         scope: TokenScope,
     ) -> Result<String, AdminError> {
-        let name = name.to_owned();
-        let request = match scope == TokenScope::default() {
-            true => TokenRequest::Create { name, role },
-            false => TokenRequest::CreateScoped { name, role, scope },
-        };
-        match self.ask_newer(AdminRequest::Tokens(request)).await? {
+        let request = TokenRequest::CreateScoped { name: name.to_owned(), role, scope };
+        match self.ask(&AdminRequest::Tokens(request)).await? {
             AdminReply::Token(token) => Ok(token),
             other => Err(self.unexpected(&other)),
         }
@@ -49,7 +44,7 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn revoke_token(&self, name: &str) -> Result<(), AdminError> {
-        self.ask_newer(AdminRequest::Tokens(TokenRequest::Revoke(name.to_owned()))).await.map(drop)
+        self.ask(&AdminRequest::Tokens(TokenRequest::Revoke(name.to_owned()))).await.map(drop)
     }
 
     /// All tokens, by name.
@@ -58,29 +53,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn tokens(&self) -> Result<Vec<TokenInfo>, AdminError> {
-        Ok(self.scoped_tokens().await?.into_iter().map(|token| token.info).collect())
-    }
-
-    /// All tokens by name, with their limits.
-    ///
-    /// # Cancel safety
-    ///
-    /// Safe: dropping the future changes nothing.
-    pub async fn scoped_tokens(&self) -> Result<Vec<ScopedToken>, AdminError> {
-        let reply = match self.ask(&AdminRequest::Tokens(TokenRequest::ListScoped)).await {
-            Err(error) if error.is_unknown_request() => {
-                self.ask_newer(AdminRequest::Tokens(TokenRequest::List)).await
-            }
-            reply => reply,
-        };
-        match reply? {
-            AdminReply::Json(json) => serde_json::from_str(&json).map_err(|error| self.unexpected(&error)),
-            AdminReply::Tokens(tokens) => Ok(tokens
-                .into_iter()
-                .map(|info| ScopedToken { info, scope: TokenScope::default() })
-                .collect()),
-            other => Err(self.unexpected(&other)),
-        }
+        self.ask_for(&AdminRequest::Tokens(TokenRequest::List)).await
     }
 
     /// The last 1,000 events, oldest first: those of the node, and the audit events of each member that answers.
@@ -89,7 +62,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn events(&self) -> Result<Vec<Event>, AdminError> {
-        self.document(AdminRequest::Events).await
+        self.ask_for_json(&AdminRequest::Events).await
     }
 
     /// What each member says about itself; `None` for one that does not answer.
@@ -98,23 +71,6 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn reports(&self) -> Result<BTreeMap<NodeName, Option<NodeReport>>, AdminError> {
-        self.document(AdminRequest::Reports).await
-    }
-
-    async fn document<T: DeserializeOwned>(&self, request: AdminRequest) -> Result<T, AdminError> {
-        match self.ask_newer(request).await? {
-            AdminReply::Json(json) => serde_json::from_str(&json).map_err(|error| self.unexpected(&error)),
-            other => Err(self.unexpected(&other)),
-        }
-    }
-
-    async fn ask_newer(&self, request: AdminRequest) -> Result<AdminReply, AdminError> {
-        self.ask(&request).await.map_err(|error| match error.is_unknown_request() {
-            true => AdminError::refused(format!(
-                "the node at {} runs an older release, which lacks this command",
-                self.address()
-            )),
-            false => error,
-        })
+        self.ask_for_json(&AdminRequest::Reports).await
     }
 }

@@ -14,8 +14,8 @@ use super::example::admin_example;
 use super::link::{Direct, Link};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{
-    AdminReply, AdminRequest, Cursor, OperationId, OperationStatus, Outcome, Page, ReadMode, ScanRequest,
-    TableRef,
+    AdminReply, AdminRequest, Cursor, LayoutRequest, OperationId, OperationStatus, Outcome, Page, ReadMode,
+    ScanRequest, TableRef,
 };
 use crate::admin::{ClusterStatus, VerifyReport};
 use crate::membership::changes::LocalData;
@@ -114,8 +114,8 @@ impl AdminClient {
 
     /// Writes encoded records, all of them or none.
     ///
-    /// The counters of [sequences](crate::table::Sequence) are only raised, 500 at a time, because older clients merge backups with
-    /// this request. [`AdminClient::put_records`] sets a counter to any value.
+    /// The counters of [sequences](crate::table::Sequence) are only raised, 500 at a time, so that saved records
+    /// never make an id come again. [`AdminClient::put_records`] sets a counter to any value.
     ///
     #[doc = admin_example!(
         "use tabularaft::admin::protocol::TableRef;"
@@ -132,7 +132,8 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn put_many(&self, table: &TableRef, records: Vec<Bytes>) -> Result<Written, AdminError> {
-        self.write(&AdminRequest::PutMany { table: table.clone(), records }).await
+        let request = LayoutRequest::Put { table: table.clone(), stored_version: None, records };
+        self.write(&AdminRequest::Layouts(request)).await
     }
 
     /// The encoded record of a key, or a bag's records of it.
@@ -158,7 +159,8 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn delete(&self, table: &TableRef, key: Bytes) -> Result<Written, AdminError> {
-        self.write(&AdminRequest::Delete { table: table.clone(), key }).await
+        self.write(&AdminRequest::Layouts(LayoutRequest::Delete { table: table.clone(), keys: vec![key] }))
+            .await
     }
 
     /// One page of a scan; `after` is the cursor of the page before.
@@ -167,8 +169,7 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn scan(&self, request: &ScanRequest, after: Option<Cursor>) -> Result<Page, AdminError> {
-        let request = ScanRequest { after, ..request.clone() };
-        self.ask_for(&AdminRequest::Scan(request)).await
+        self.scan_where(&ScanRequest { after, ..request.clone() }, &[]).await
     }
 
     /// The node joins the cluster of `peer`. Returns whether anything changed, and the files to which its former

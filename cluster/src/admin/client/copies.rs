@@ -8,12 +8,12 @@ use crate::data::ddl::copy_room::CopyPlan;
 
 #[doc(hidden)]
 impl AdminClient {
-    /// What the order would cost its target; `None` from a node of a release up to 0.1.3.
+    /// What the order would cost its target.
     ///
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
-    pub async fn plan_copy(&self, order: &CopyOrder) -> Result<Option<CopyPlan>, AdminError> {
+    pub async fn plan_copy(&self, order: &CopyOrder) -> Result<CopyPlan, AdminError> {
         self.ask_for_json(&AdminRequest::PlanCopy(order.clone())).await
     }
 
@@ -25,29 +25,21 @@ impl AdminClient {
     pub async fn make_copy(
         &self,
         order: &CopyOrder,
-        progress: &mut (dyn FnMut(&OperationStatus) + Send),
+        progress: impl FnMut(&OperationStatus),
     ) -> Result<CopyResult, AdminError> {
-        let outcome = match self.operate(&AdminRequest::MakeCopy(order.clone()), &mut *progress).await {
-            Err(error) if error.is_unknown_request() => {
-                self.operate(&for_older_release(order), progress).await?
-            }
-            outcome => outcome?,
-        };
-
-        match outcome {
+        match self.operate(&AdminRequest::MakeCopy(order.clone()), progress).await? {
             Outcome::CopyMade(json) => serde_json::from_str(&json).map_err(AdminError::internal),
-            // Such a node repeats the preferred source, which need not be the real one.
-            Outcome::Copied { records, bytes, digest, .. } => {
-                Ok(CopyResult { records, bytes, digest, ..CopyResult::default() })
-            }
             other => Err(self.unexpected(&other)),
         }
     }
-}
 
-fn for_older_release(order: &CopyOrder) -> AdminRequest {
-    match order.clone() {
-        CopyOrder::Copy { table, to, from, mode } => AdminRequest::CopyTable { table, to, from, mode },
-        CopyOrder::Move { table, from, to } => AdminRequest::MoveCopy { table, from, to },
+    /// Ends with [`Outcome::Copied`].
+    pub(super) async fn copy(
+        &self,
+        order: CopyOrder,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<Outcome, AdminError> {
+        let CopyResult { records, bytes, digest, source, .. } = self.make_copy(&order, progress).await?;
+        Ok(Outcome::Copied { records, bytes, digest, from: source })
     }
 }

@@ -5,10 +5,9 @@ use tabularaft_schema::{IndexDef, TableName};
 use super::admin_client::{AdminClient, Written};
 use crate::admin::protocol::document::IndexSummary;
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::filter::RecordFilter;
 use crate::admin::protocol::{
-    AdminRequest, Comparison, LayoutRequest, OperationStatus, PAGE_RECORDS_MAX, Page, PartialCount, ScanPlan,
-    ScanRequest, Slice,
+    AdminRequest, Comparison, LayoutRequest, OperationStatus, Page, PartialCount, ScanPlan, ScanRequest,
+    Slice,
 };
 
 /// Secondary indexes. Errors are the same as for all requests.
@@ -51,11 +50,10 @@ impl AdminClient {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn explain(&self, scan: &ScanRequest) -> Result<ScanPlan, AdminError> {
-        self.ask_for(&AdminRequest::Explain(scan.clone())).await
+        self.explain_where(scan, &[]).await
     }
 
-    /// A page of a scan with comparisons. A node of release 0.1.1 or older sends the records that the other conditions
-    /// find; they are compared here, and the page may then exceed its limit.
+    /// A page of a scan with comparisons.
     ///
     /// # Cancel safety
     ///
@@ -66,53 +64,35 @@ impl AdminClient {
         scan: &ScanRequest,
         comparisons: &[Comparison],
     ) -> Result<Page, AdminError> {
-        if comparisons.is_empty() {
-            return self.scan(scan, scan.after.clone()).await;
-        }
-        match self
-            .ask_for(&AdminRequest::Layouts(LayoutRequest::Scan(scan.clone(), comparisons.to_vec())))
-            .await
-        {
-            Err(error) if error.is_unknown_request() => {
-                let table = self.table(&scan.table.name).await?;
-                let filter = RecordFilter::new(&table.def, &self.layout(&table).await?, &[], comparisons)?;
-                let unlimited = ScanRequest { limit: PAGE_RECORDS_MAX, ..scan.clone() };
-                let mut page = self.scan(&unlimited, scan.after.clone()).await?;
-                page.records.retain(|record| filter.passes(&table.def, record));
-                Ok(page)
-            }
-            reply => reply,
-        }
+        self.ask_for(&AdminRequest::Layouts(LayoutRequest::Scan(scan.clone(), comparisons.to_vec()))).await
     }
 
-    /// The next part of the count of a scan's records; `None` if the node runs release 0.1.5 or older.
+    /// The next part of the count of a scan's records.
     ///
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
     #[doc(hidden)]
-    pub async fn count_where(
+    pub async fn next_count(
         &self,
         scan: &ScanRequest,
         comparisons: &[Comparison],
-    ) -> Result<Option<PartialCount>, AdminError> {
-        self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::Count(scan.clone(), comparisons.to_vec())))
-            .await
+    ) -> Result<PartialCount, AdminError> {
+        self.ask_for(&AdminRequest::Layouts(LayoutRequest::Count(scan.clone(), comparisons.to_vec()))).await
     }
 
-    /// The next records of a scan in no particular order; `None` if the node runs release 0.1.5 or older.
+    /// The next records of a scan in no particular order.
     ///
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
     #[doc(hidden)]
-    pub async fn slice_where(
+    pub async fn next_slice(
         &self,
         scan: &ScanRequest,
         comparisons: &[Comparison],
-    ) -> Result<Option<Slice>, AdminError> {
-        self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::Slice(scan.clone(), comparisons.to_vec())))
-            .await
+    ) -> Result<Slice, AdminError> {
+        self.ask_for(&AdminRequest::Layouts(LayoutRequest::Slice(scan.clone(), comparisons.to_vec()))).await
     }
 
     /// How [`scan_where`](Self::scan_where) finds its records.
@@ -126,12 +106,30 @@ impl AdminClient {
         scan: &ScanRequest,
         comparisons: &[Comparison],
     ) -> Result<ScanPlan, AdminError> {
-        match self
-            .ask_for(&AdminRequest::Layouts(LayoutRequest::Explain(scan.clone(), comparisons.to_vec())))
-            .await
-        {
-            Err(error) if error.is_unknown_request() => self.explain(scan).await,
-            reply => reply,
-        }
+        self.ask_for(&AdminRequest::Layouts(LayoutRequest::Explain(scan.clone(), comparisons.to_vec()))).await
+    }
+
+    /// # Cancel safety
+    ///
+    /// It only reads.
+    #[doc(hidden)]
+    pub async fn count_where(
+        &self,
+        scan: &ScanRequest,
+        comparisons: &[Comparison],
+    ) -> Result<Option<PartialCount>, AdminError> {
+        self.next_count(scan, comparisons).await.map(Some)
+    }
+
+    /// # Cancel safety
+    ///
+    /// It only reads.
+    #[doc(hidden)]
+    pub async fn slice_where(
+        &self,
+        scan: &ScanRequest,
+        comparisons: &[Comparison],
+    ) -> Result<Option<Slice>, AdminError> {
+        self.next_slice(scan, comparisons).await.map(Some)
     }
 }

@@ -1,9 +1,8 @@
-//! The client's requests about layouts, and those that an older node may not know.
+//! The client's requests about layouts, changes of tables, and records of a known shape.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::de::DeserializeOwned;
 use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, TableDef, TableId, TableName};
 
@@ -12,7 +11,7 @@ use super::example::admin_example;
 use crate::admin::protocol::document::TableInfo;
 use crate::admin::protocol::error::{AdminError, reshaped};
 use crate::admin::protocol::{
-    AdminRequest, LayoutRequest, OperationStatus, TableChange, TableLayout, TableRef,
+    AdminRequest, LayoutRequest, OperationStatus, Outcome, TableChange, TableLayout, TableRef,
 };
 use crate::data::ddl::versions::MemberVersions;
 
@@ -38,32 +37,24 @@ impl AdminClient {
     /// Safe: dropping the future changes nothing.
     pub async fn layout(&self, table: &TableInfo) -> Result<Arc<Layout>, AdminError> {
         let TableDef { name, shape, .. } = &table.def;
-        match self.stored_layout(name).await? {
-            Some(found) if (found.id, found.stored_version) == (table.id, shape.version) => {
-                Ok(Arc::new(found.layout.for_json(&table.def)))
-            }
-            Some(_) => Err(AdminError::not_ready(reshaped(name))),
-
-            None => Ok(Arc::new(Layout::of_shape(shape))),
+        let found = self.stored_layout(name).await?;
+        if (found.id, found.stored_version) != (table.id, shape.version) {
+            return Err(AdminError::not_ready(reshaped(name)));
         }
+        Ok(Arc::new(found.layout.for_json(&table.def)))
     }
 
-    /// With as many details as the node's release has; `None` if that release has no layouts.
-    pub(crate) async fn stored_layout(&self, table: &TableName) -> Result<Option<TableLayout>, AdminError> {
-        match self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::DetailedLayout(table.clone()))).await? {
-            None => self.ask_if_known(&AdminRequest::Layouts(LayoutRequest::Layout(table.clone()))).await,
-            detailed => Ok(detailed),
-        }
+    pub(crate) async fn stored_layout(&self, table: &TableName) -> Result<TableLayout, AdminError> {
+        self.ask_for(&AdminRequest::Layouts(LayoutRequest::Layout(table.clone()))).await
     }
 
-    /// The record versions with which the running members use a table; none if the node runs release 0.1.0.
+    /// The record versions with which the running members use a table.
     ///
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn record_versions(&self, table: &TableName) -> Result<Vec<MemberVersions>, AdminError> {
-        let request = AdminRequest::Layouts(LayoutRequest::Versions(table.clone()));
-        Ok(self.ask_if_known(&request).await?.unwrap_or_default())
+        self.ask_for(&AdminRequest::Layouts(LayoutRequest::Versions(table.clone()))).await
     }
 
     /// As [`AdminClient::create_table`], with a layout.
@@ -100,8 +91,9 @@ impl AdminClient {
         now: bool,
         progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
-        let request = LayoutRequest::Transform { table: table.clone(), layout: Arc::new(layout), now };
-        self.operate(&AdminRequest::Layouts(request), progress).await.map(drop)
+        self.change(table, TableChange::Transform { layout: Arc::new(layout), now }, None, progress)
+            .await
+            .map(drop)
     }
 
     /// Contracts a table; see [`Node::contract_table`](crate::Node::contract_table).
@@ -114,7 +106,7 @@ impl AdminClient {
         table: &TableName,
         progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
-        self.operate(&AdminRequest::Layouts(LayoutRequest::Contract(table.clone())), progress).await.map(drop)
+        self.change(table, TableChange::Contract(None), None, progress).await.map(drop)
     }
 
     /// Contracts a table to this record version. A former one abandons the newer versions, and destroys their fields.
@@ -128,27 +120,19 @@ impl AdminClient {
         version: u32,
         progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
-        self.operate(&AdminRequest::Layouts(LayoutRequest::ContractTo(table.clone(), version)), progress)
-            .await
-            .map(drop)
+        self.change(table, TableChange::Contract(Some(version)), None, progress).await.map(drop)
     }
 
-    /// What a contraction to this record version would destroy or change, in words; `None` if the node is too old to say.
+    /// What a change would lose.
     ///
     /// # Cancel safety
     ///
     /// It only reads.
     #[doc(hidden)]
-    pub async fn contraction_losses(
-        &self,
-        table: &TableName,
-        version: u32,
-    ) -> Result<Option<Vec<String>>, AdminError> {
-        self.ask_json(LayoutRequest::Losses(table.clone(), version)).await
+    pub async fn losses_of(&self, table: &TableName, change: &TableChange) -> Result<Vec<Loss>, AdminError> {
+        self.ask_for_json(&AdminRequest::Layouts(LayoutRequest::Check(table.clone(), change.clone()))).await
     }
 
-    /// What a change would lose; `None` if the node's release has no such check.
-    ///
     /// # Cancel safety
     ///
     /// It only reads.
@@ -158,15 +142,10 @@ impl AdminClient {
         table: &TableName,
         change: &TableChange,
     ) -> Result<Option<Vec<Loss>>, AdminError> {
-        self.ask_json(LayoutRequest::Check(table.clone(), change.clone())).await
+        self.losses_of(table, change).await.map(Some)
     }
 
-    /// The document with which the node answers; `None` if its release does not know the request.
-    async fn ask_json<T: DeserializeOwned>(&self, request: LayoutRequest) -> Result<Option<T>, AdminError> {
-        self.ask_for_json(&AdminRequest::Layouts(request)).await
-    }
-
-    /// Makes a change, unless it loses more than [`AdminClient::check_change`] has said.
+    /// Makes a change, unless it loses more than [`AdminClient::losses_of`] has said.
     ///
     /// # Cancel safety
     ///
@@ -180,8 +159,22 @@ impl AdminClient {
         progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
         let accepted = accepted.iter().map(|loss| loss.what.clone()).collect();
+        self.change(table, change, Some(accepted), progress).await.map(drop)
+    }
+
+    /// Returns a log index at which the table has the change.
+    pub(super) async fn change(
+        &self,
+        table: &TableName,
+        change: TableChange,
+        accepted: Option<Vec<String>>,
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<u64, AdminError> {
         let request = LayoutRequest::Change { table: table.clone(), change, accepted };
-        self.operate(&AdminRequest::Layouts(request), progress).await.map(drop)
+        match self.operate(&AdminRequest::Layouts(request), progress).await? {
+            Outcome::Changed { log_index } => Ok(log_index),
+            other => Err(self.unexpected(&other)),
+        }
     }
 
     /// As [`AdminClient::put_many`], but refused if the table no longer has the shape that it has in `table`.
@@ -190,13 +183,9 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn put_records(&self, table: &TableInfo, records: Vec<Bytes>) -> Result<Written, AdminError> {
-        let (stored_version, table) =
-            (table.def.shape.version, TableRef { name: table.def.name.clone(), id: table.id });
-        let request = LayoutRequest::Put { table: table.clone(), stored_version, records: records.clone() };
-        match self.write(&AdminRequest::Layouts(request)).await {
-            Err(error) if error.is_unknown_request() => self.put_many(&table, records).await,
-            outcome => outcome,
-        }
+        let stored_version = Some(table.def.shape.version);
+        let table = TableRef { name: table.def.name.clone(), id: table.id };
+        self.write(&AdminRequest::Layouts(LayoutRequest::Put { table, stored_version, records })).await
     }
 
     /// Deletes all records of these encoded keys, and returns how many they were.
@@ -205,17 +194,8 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn delete_many(&self, table: &TableRef, keys: Vec<Bytes>) -> Result<u64, AdminError> {
-        let request = LayoutRequest::Delete { table: table.clone(), keys: keys.clone() };
-        match self.write(&AdminRequest::Layouts(request)).await {
-            Err(error) if error.is_unknown_request() => {
-                let mut deleted = 0;
-                for key in keys {
-                    deleted += self.delete(table, key).await?.records;
-                }
-                Ok(deleted)
-            }
-            outcome => Ok(outcome?.records),
-        }
+        let request = LayoutRequest::Delete { table: table.clone(), keys };
+        Ok(self.write(&AdminRequest::Layouts(request)).await?.records)
     }
 
     /// Deletes exactly these encoded records, and returns how many of them the table still had.
@@ -228,13 +208,6 @@ impl AdminClient {
         let stored_version = table.def.shape.version;
         let table = TableRef { name: table.def.name.clone(), id: table.id };
         let request = LayoutRequest::DeleteRecords { table, stored_version, records };
-
-        match self.write(&AdminRequest::Layouts(request)).await {
-            // Deleting the keys instead could take a record that no longer meets the caller's conditions.
-            Err(error) if error.is_unknown_request() => Err(AdminError::refused(
-                "the node runs a release before 0.1.4, which cannot delete by a condition; upgrade the node, or ask another node",
-            )),
-            outcome => Ok(outcome?.records),
-        }
+        Ok(self.write(&AdminRequest::Layouts(request)).await?.records)
     }
 }

@@ -10,10 +10,11 @@ use crate::admin::AdminError;
 use crate::admin::ClusterStatus;
 use crate::admin::protocol::coordination_request::{Listing, NeedsListing, ProviderStatus};
 use crate::admin::protocol::document::{IndexSummary, TableInfo, TableSummary};
+use crate::admin::protocol::error::reshaped;
 use crate::admin::protocol::watch_request::WatchPage;
 use crate::admin::protocol::{
     AdminReply, AdminRequest, CoordinationReply, OperationId, OperationStatus, Page, PartialCount, ScanPlan,
-    Slice, TableLayout,
+    Slice, TableLayout, TokenInfo,
 };
 use crate::coordination::locks::info::LockInfo;
 use crate::coordination::services::provider::Provider;
@@ -25,28 +26,19 @@ use crate::membership::formation::DiscoveryStatus;
 
 impl AdminClient {
     pub(crate) async fn ask_for<T: FromReply>(&self, request: &AdminRequest) -> Result<T, AdminError> {
-        let reply = self.ask(request).await?;
-        T::from_reply(reply).map_err(|other| self.unexpected(&other))
-    }
-
-    /// `None` if the node runs a release that does not know the request.
-    pub(crate) async fn ask_if_known<T: FromReply>(
-        &self,
-        request: &AdminRequest,
-    ) -> Result<Option<T>, AdminError> {
-        match self.ask_for(request).await {
-            Err(error) if error.is_unknown_request() => Ok(None),
-            reply => reply.map(Some),
+        match self.ask(request).await? {
+            AdminReply::Reshaped(table) => Err(AdminError::not_ready(reshaped(&table))),
+            reply => T::from_reply(reply).map_err(|other| self.unexpected(&other)),
         }
     }
 
-    /// As [`ask_if_known`](Self::ask_if_known), for a reply in JSON.
+    /// For a reply in JSON.
     pub(crate) async fn ask_for_json<T: DeserializeOwned>(
         &self,
         request: &AdminRequest,
-    ) -> Result<Option<T>, AdminError> {
-        let Some(JsonText(json)) = self.ask_if_known(request).await? else { return Ok(None) };
-        serde_json::from_str(&json).map_err(AdminError::internal)
+    ) -> Result<T, AdminError> {
+        let JsonText(json) = self.ask_for(request).await?;
+        serde_json::from_str(&json).map_err(|error| self.unexpected(&error))
     }
 }
 
@@ -81,6 +73,7 @@ replies! {
     AdminReply::Layout(layout) => layout, TableLayout;
     AdminReply::Versions(members) => members, Vec<MemberVersions>;
     AdminReply::Status(status) => status, ClusterStatus;
+    AdminReply::Tokens(tokens) => tokens, Vec<TokenInfo>;
     AdminReply::Page(page) => page, Page;
     AdminReply::Counted(count) => count, PartialCount;
     AdminReply::Slice(slice) => slice, Slice;

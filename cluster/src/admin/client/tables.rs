@@ -6,7 +6,7 @@ use super::admin_client::{AdminClient, Written};
 use super::example::admin_example;
 use crate::admin::protocol::document::{TableInfo, TableSummary};
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminRequest, OperationStatus, Outcome};
+use crate::admin::protocol::{AdminRequest, CopyOrder, OperationStatus, Outcome, TableChange};
 
 /// Tables and their copies. Errors are the same as for all requests.
 impl AdminClient {
@@ -81,9 +81,11 @@ impl AdminClient {
         mode: CopyMode,
         progress: impl FnMut(&OperationStatus),
     ) -> Result<Outcome, AdminError> {
-        let request =
-            AdminRequest::CopyTable { table: table.clone(), to: to.clone(), from: from.cloned(), mode };
-        self.operate(&request, progress).await
+        self.copy(
+            CopyOrder::Copy { table: table.clone(), to: to.clone(), from: from.cloned(), mode },
+            progress,
+        )
+        .await
     }
 
     /// Deletes the copy of the table on the node `on`.
@@ -110,7 +112,7 @@ impl AdminClient {
         self.write(&AdminRequest::TableRename { table: table.clone(), to: to.clone() }).await
     }
 
-    /// Changes options of a table, all of them or none. A node of a release up to 0.1.2 sets them one after the other.
+    /// Changes options of a table, all of them or none.
     ///
     /// # Cancel safety
     ///
@@ -120,7 +122,8 @@ impl AdminClient {
         table: &TableName,
         options: Vec<TableOption>,
     ) -> Result<Written, AdminError> {
-        self.write(&AdminRequest::TableSet { table: table.clone(), options }).await
+        let log_index = self.change(table, TableChange::Set { options, copy: None }, None, |_| {}).await?;
+        Ok(Written { records: 0, log_index })
     }
 
     /// Makes all nodes hold the table in this mode.
@@ -149,8 +152,8 @@ impl AdminClient {
         to: &NodeName,
         progress: impl FnMut(&OperationStatus),
     ) -> Result<Outcome, AdminError> {
-        let request = AdminRequest::MoveCopy { table: table.clone(), from: from.clone(), to: to.clone() };
-        self.operate(&request, progress).await
+        self.copy(CopyOrder::Move { table: table.clone(), from: from.clone(), to: to.clone() }, progress)
+            .await
     }
 
     /// Changes the shape of a table's records; `now`: ends when all of them are rewritten.
@@ -165,8 +168,7 @@ impl AdminClient {
         now: bool,
         progress: impl FnMut(&OperationStatus),
     ) -> Result<(), AdminError> {
-        let request = AdminRequest::TableTransform { table: table.clone(), shape, now };
-        self.operate(&request, progress).await.map(drop)
+        self.change(table, TableChange::Reshape { shape, now }, None, progress).await.map(drop)
     }
 
     /// The shapes of former record versions that the table may still contain, by ascending version.

@@ -69,17 +69,9 @@ impl AdminClient {
     ///
     /// If the future is dropped, the founding continues at the node.
     pub async fn form_cluster_from(&self, options: FoundingOptions) -> Result<RestoreOutcome, AdminError> {
-        let request = AdminRequest::Control(match options.no_expiry {
-            true => ControlRequest::FormClusterWithoutExpiry(options),
-            false => ControlRequest::FormClusterFrom(options),
-        });
-        match self.operate(&request, |_| {}).await {
-            Ok(Outcome::Restored(json)) => serde_json::from_str(&json).map_err(AdminError::internal),
-            Ok(_) => Err(AdminError::internal("the node has not reported its restore")),
-            Err(error) if error.is_unknown_request() => Err(AdminError::refused(
-                "this node cannot form a cluster from a backup in this way; upgrade the node",
-            )),
-            Err(error) => Err(error),
+        match self.operate(&AdminRequest::Control(ControlRequest::FormClusterFrom(options)), |_| {}).await? {
+            Outcome::Restored(json) => serde_json::from_str(&json).map_err(AdminError::internal),
+            _ => Err(AdminError::internal("the node has not reported its restore")),
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::admin::client::admin_client::AdminClient;
 use crate::admin::client::link::Link;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
-use crate::admin::protocol::{AdminReply, AdminRequest, ScopedToken};
+use crate::admin::protocol::{AdminReply, AdminRequest, TokenInfo};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
 
@@ -58,15 +58,9 @@ impl Session {
             ));
         }
 
-        Ok(found.map(|ScopedToken { info, scope }| Self {
+        Ok(found.map(|TokenInfo { name, role, scope, .. }| Self {
             node: Arc::clone(&node.inner),
-            caller: Caller {
-                who: format!("token {}", info.name),
-                from,
-                role: info.role,
-                scope,
-                token: Some(token.to_owned()),
-            },
+            caller: Caller { who: format!("token {name}"), from, role, scope, token: Some(token.to_owned()) },
         }))
     }
 

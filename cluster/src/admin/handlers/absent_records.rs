@@ -12,8 +12,7 @@ use tabularaft_store::{TableView, bag_storage_key};
 use super::records;
 use super::response::replica;
 use crate::admin::AdminError;
-use crate::admin::protocol::TableRef;
-use crate::admin::protocol::error::reshaped;
+use crate::admin::protocol::{AdminReply, AdminResult, TableRef};
 use crate::data::ddl::current_schema::catch_up;
 use crate::node::shared::NodeShared;
 
@@ -22,7 +21,7 @@ pub(super) async fn put(
     table: &TableRef,
     stored_version: u32,
     records: Vec<Bytes>,
-) -> Result<Insertions, AdminError> {
+) -> AdminResult {
     records::check_count(records.len())?;
     // A stale copy could still have a record that was deleted.
     catch_up(node).await?;
@@ -30,7 +29,7 @@ pub(super) async fn put(
     let replica = replica(node)?;
     let copy = Arc::clone(records::copy(&replica.store.view(), table)?);
     if copy.def().shape.version != stored_version {
-        return Err(AdminError::not_ready(reshaped(&table.name)));
+        return Ok(AdminReply::Reshaped(table.name.clone()));
     }
 
     let ops = runtime::blocking(move || insertions(&copy, records)).await.map_err(AdminError::internal)??;
@@ -40,7 +39,7 @@ pub(super) async fn put(
         node.record_types.cautions.note_outside_write(&replica, &request);
         async { node.write(request, runtime::after(node.config.write_timeout())).await.map(drop) }
     });
-    Ok(inserted.await?)
+    Ok(AdminReply::Json(serde_json::json!(inserted.await?).to_string()))
 }
 
 /// In a bag the whole record is what is present or absent, and a write replaces no other record.

@@ -3,58 +3,41 @@
 use std::sync::Arc;
 
 use tabularaft_engine::base::budget::Share;
+use tabularaft_engine::base::progress::OnProgress;
 use tabularaft_engine::error::TableError;
 use tabularaft_engine::write::Op;
 use tabularaft_schema::__private::LayoutChange;
 use tabularaft_schema::{Layout, TableDef, TableName};
-use tabularaft_store::feature_level::LAYOUTS;
+use tabularaft_store::LogIndex;
 
 use super::response::{no_table, replica, start_operation};
-use super::{records, scans, slices, table_changes};
+use super::{records, scans, slices, table_changes, unversioned_puts};
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, LayoutRequest, Outcome, TableChange, TableLayout};
 use crate::data::ddl::checked::CheckedChange;
-use crate::data::ddl::contract::{Target, contract};
+use crate::data::ddl::contract::Target;
 use crate::data::ddl::current_schema::catch_up;
 use crate::data::ddl::plan::Planner;
-use crate::data::ddl::settings::Settings;
+use crate::data::ddl::settings::{Settings, set_options};
 use crate::data::ddl::transform::Transformation;
-use crate::data::ddl::wanted::{check_level, has_details};
 use crate::data::ddl::{copy_room, transform, versions};
 use crate::node::shared::NodeShared;
 
 pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share: &mut Share) -> AdminResult {
     match request {
-        LayoutRequest::Layout(table) => layout(node, &table, Layout::without_details),
-        LayoutRequest::DetailedLayout(table) => layout(node, &table, Layout::clone),
-        LayoutRequest::Versions(table) => {
-            let mut members = versions::of_members(node, &table).await?;
-            // The client may be of release 0.1.1.
-            for layout in members.iter_mut().flat_map(|member| member.layouts.iter_mut().flatten()) {
-                *layout = Arc::new(layout.without_details());
-            }
-            Ok(AdminReply::Versions(members))
-        }
+        LayoutRequest::Layout(table) => layout(node, &table),
+        LayoutRequest::Versions(table) => Ok(AdminReply::Versions(versions::of_members(node, &table).await?)),
         LayoutRequest::Create { def, layout, restores } => create(node, def, layout, restores).await,
-        LayoutRequest::Transform { table, layout, now } => {
-            table_changes::reshape(node, table, now, |node, table, on_progress| async move {
-                transform::transform(&node, &table, layout, None, on_progress).await
-            })
-        }
-        LayoutRequest::Contract(table) => start_contraction(node, table, None),
-        LayoutRequest::ContractTo(table, version) => start_contraction(node, table, Some(version)),
-        LayoutRequest::Losses(table, version) => {
-            let losses = CheckedChange::new(node, &table, &Target::Version(Some(version))).losses().await?;
-            let texts: Vec<String> = losses.into_iter().map(|loss| loss.what).collect();
-            Ok(AdminReply::Json(serde_json::json!(texts).to_string()))
-        }
         LayoutRequest::Check(table, change) => check(node, &table, change).await,
         LayoutRequest::Change { table, change, accepted } => {
             check_room(node, &table, &change).await?;
             start_change(node, table, change, accepted)
         }
+        LayoutRequest::Put { table, stored_version: None, records } => {
+            unversioned_puts::put(node, &table, records).await
+        }
         LayoutRequest::Put { table, stored_version, records } => {
-            records::put_many(node, &table, Some(stored_version), records).await
+            records::put_many(node, &table, stored_version, records).await
         }
         LayoutRequest::Delete { table, keys } => records::delete(node, &table, keys).await,
         LayoutRequest::DeleteRecords { table, stored_version, records } => {
@@ -67,10 +50,10 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share
     }
 }
 
-fn layout(node: &NodeShared, table: &TableName, form: fn(&Layout) -> Layout) -> AdminResult {
+fn layout(node: &NodeShared, table: &TableName) -> AdminResult {
     let view = replica(node)?.store.view();
     let found = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
-    let layout = Arc::new(form(&view.schema().layout(found)).for_json(&found.def));
+    let layout = Arc::new(view.schema().layout(found).for_json(&found.def));
     Ok(AdminReply::Layout(TableLayout { id: found.id, stored_version: found.def.shape.version, layout }))
 }
 
@@ -97,17 +80,47 @@ fn start_change(
     node: &Arc<NodeShared>,
     table: TableName,
     change: TableChange,
-    accepted: Vec<String>,
+    accepted: Option<Vec<String>>,
 ) -> AdminResult {
     let now =
         matches!(change, TableChange::Transform { now: true, .. } | TableChange::Reshape { now: true, .. });
-    let planner = planner_for(change);
-    table_changes::reshape(node, table, now, |node, table, on_progress| async move {
-        // On a stale view the change could look as if it had been made already.
-        catch_up(&node).await?;
-        let change = CheckedChange::new(&node, &table, &*planner).accepting(&accepted);
-        change.commit(on_progress).await.map(drop).map_err(TableError::from)
+    start_operation(node, "checking the records", move |node, reporter| async move {
+        let (checking, checked) = (reporter.clone(), table.clone());
+        let on_progress = Arc::new(move |progress| checking.working("checking", &checked, progress));
+        let index = commit(&node, &table, change, accepted.as_deref(), on_progress).await?;
+        if now {
+            let on_progress = |progress| reporter.working("rewriting", &table, progress);
+            transform::transformed(&node, &table, &on_progress).await?;
+        }
+        Ok(Outcome::Changed { log_index: index.0 })
     })
+}
+
+/// A caller that has seen no dry run gets what a program gets from the method of its node.
+async fn commit(
+    node: &Arc<NodeShared>,
+    table: &TableName,
+    change: TableChange,
+    accepted: Option<&[String]>,
+    on_progress: Arc<OnProgress<'static>>,
+) -> Result<LogIndex, AdminError> {
+    match (change, accepted) {
+        (TableChange::Set { options, copy: None }, None) => Ok(set_options(node, table, options).await?),
+        (TableChange::Transform { layout, .. }, None) => {
+            transform::transform(node, table, layout, None, on_progress).await?;
+            Ok(replica(node)?.store.view().applied_index())
+        }
+        (change, accepted) => {
+            // On a stale view the change could look as if it had been made already.
+            catch_up(node).await?;
+            let planner = planner_for(change);
+            let mut change = CheckedChange::new(node, table, &*planner);
+            if let Some(accepted) = accepted {
+                change = change.accepting(accepted);
+            }
+            Ok(change.commit(on_progress).await.map_err(TableError::from)?)
+        }
+    }
 }
 
 fn planner_for(change: TableChange) -> Box<dyn Planner> {
@@ -119,26 +132,22 @@ fn planner_for(change: TableChange) -> Box<dyn Planner> {
     }
 }
 
-fn start_contraction(node: &Arc<NodeShared>, table: TableName, version: Option<u32>) -> AdminResult {
-    start_operation(node, "checking the records", move |node, reporter| async move {
-        let checked = table.clone();
-        let on_progress = Arc::new(move |progress| reporter.working("checking", &checked, progress));
-        contract(&node, &table, Target::Version(version), on_progress).await?;
-        Ok(Outcome::Done)
-    })
-}
-
 pub(crate) async fn create(
     node: &NodeShared,
     def: Box<TableDef>,
     layout: Arc<Layout>,
     restores: bool,
 ) -> AdminResult {
-    let (name, view) = (def.name.clone(), replica(node)?.store.view());
+    let name = def.name.clone();
     if !restores {
         name.check_not_reserved().map_err(AdminError::refused)?;
+    } else if !layout.is_declared() && !layout.stores_indexes() {
+        // The saved table had no layout of its own, so the restored table gets none either.
+        return table_changes::created(node, &name, node.create_reserved(*def).await?).await;
     }
-    let present = view.schema().table(name.as_str()).map(|table| view.schema().layout(table));
+
+    let schema = Arc::clone(replica(node)?.store.view().schema());
+    let present = schema.table(name.as_str()).map(|table| schema.layout(table));
     if present.as_ref().is_some_and(|present| present.expires() != layout.expires()) {
         return Err(AdminError::refused(format!(
             "table `{name}` exists, and its records expire by another field or by none"
@@ -156,20 +165,9 @@ pub(crate) async fn create(
             "table `{name}` exists with another definition: {differences}"
         )));
     }
-    check_level(&view, &name, &layout).map_err(AdminError::refused)?;
-    let layout = if has_details(&view) { layout } else { Arc::new(layout.without_details()) };
-    let allowed =
-        view.system().require_level(LAYOUTS, &format!("table {name}, which has logical types or ranges,"));
-    drop(view);
-    let new = match allowed {
-        Ok(()) => node
-            .write_op(Op::Reshape { change: LayoutChange::Create(def, layout), checked: 0 })
-            .await?
-            .had_effect(),
-        Err(_) if restores && layout.fits_its_shape() && layout.version() == def.shape.version => {
-            node.create_reserved(*def).await?
-        }
-        Err(too_low) => return Err(AdminError::refused(too_low)),
-    };
+    let new = node
+        .write_op(Op::Reshape { change: LayoutChange::Create(def, layout), checked: 0 })
+        .await?
+        .had_effect();
     table_changes::created(node, &name, new).await
 }

@@ -61,9 +61,6 @@ pub(crate) fn control(node: &Arc<NodeShared>, request: ControlRequest) -> AdminR
         match request {
             ControlRequest::FormCluster => node.form_cluster().await?,
             ControlRequest::FormClusterFrom(options) => return form_from_backup(&node, options).await,
-            ControlRequest::FormClusterWithoutExpiry(options) => {
-                return form_from_backup(&node, FoundingOptions { no_expiry: true, ..options }).await;
-            }
             ControlRequest::TransferLeader(to) => node.transfer_leader(to.as_ref()).await?,
             ControlRequest::PrepareShutdown => node.prepare_shutdown().await?,
             ControlRequest::PauseDiscovery | ControlRequest::ResumeDiscovery if !has_discovery => {

@@ -5,7 +5,6 @@ pub(crate) mod backups;
 pub(crate) mod coordination;
 pub(crate) mod indexes;
 pub(crate) mod layouts;
-mod legacy_restores;
 pub(crate) mod listings;
 
 pub(crate) mod members;
@@ -20,6 +19,7 @@ mod slices;
 pub(crate) mod status;
 pub(crate) mod table_changes;
 
+mod unversioned_puts;
 pub(crate) mod verify;
 pub(crate) mod watch;
 pub(crate) mod watch_elsewhere;

@@ -11,7 +11,6 @@ use tabularaft_store::{TableView, View};
 
 use super::response::{no_table, replica, same_table, written};
 use crate::admin::AdminError;
-use crate::admin::protocol::error::reshaped;
 use crate::admin::protocol::{AdminReply, AdminResult, BATCH_RECORDS_MAX, ReadMode, TableRef};
 use crate::node::shared::NodeShared;
 
@@ -35,7 +34,7 @@ pub(crate) async fn put_many(
     let replica = replica(node)?;
     let found = same_table(&replica, table)?;
     if version.is_some_and(|version| version != found.def.shape.version) {
-        return Err(AdminError::not_ready(reshaped(&table.name)));
+        return Ok(AdminReply::Reshaped(table.name.clone()));
     }
     let ops =
         records.into_iter().map(|record| put(&found.def, table, record)).collect::<Result<Vec<_>, _>>()?;
@@ -77,7 +76,7 @@ pub(crate) async fn delete_exactly(
     check_count(records.len())?;
     let found = same_table(&*replica(node)?, table)?;
     if version != found.def.shape.version {
-        return Err(AdminError::not_ready(reshaped(&table.name)));
+        return Ok(AdminReply::Reshaped(table.name.clone()));
     }
 
     let mut ops = Vec::with_capacity(records.len());

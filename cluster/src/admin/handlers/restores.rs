@@ -33,7 +33,6 @@ use crate::data::ddl::holders::await_holders;
 use crate::data::ddl::renewal;
 use crate::data::ddl::resolved_table::ResolvedTable;
 use crate::data::ddl::sequence::{Counter, raise_counters};
-use crate::data::ddl::wanted::has_details;
 use crate::membership::recover::epoch;
 use crate::node::shared::NodeShared;
 
@@ -96,7 +95,7 @@ pub(super) fn answer(node: &Arc<NodeShared>, request: RestoreRequest) -> BoxFutu
                 })
             }
             RestoreRequest::PutAbsent { table, stored_version, records } => {
-                as_json(&absent_records::put(node, &table, stored_version, records).await?)
+                absent_records::put(node, &table, stored_version, records).await
             }
             RestoreRequest::Digest { table } => start_operation(node, "comparing", |node, _| async move {
                 match content_digest(&node, &table).await? {
@@ -112,7 +111,7 @@ fn as_json(document: &impl serde::Serialize) -> AdminResult {
     serde_json::to_string(document).map(AdminReply::Json).map_err(AdminError::internal)
 }
 
-pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Result<Survey, AdminError>> {
+fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Result<Survey, AdminError>> {
     runtime::boxed(async move {
         // A dry run also works without a leader. A restore that has planned with an old definition is refused at the swap.
         let _ = catch_up(node).await;
@@ -172,7 +171,6 @@ pub(super) fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Res
             cluster_id,
             former_ids,
             epoch: system.epoch(),
-            feature_level: system.feature_level(),
             programs,
             silent,
             facts: facts_in(&view, &tables),
@@ -257,7 +255,7 @@ fn own_program(node: &NodeShared, replica: &Replica, tables: &[TableName]) -> Pr
             let is_usable = live.is_none_or(|live| record_types.check(own, schema, live).is_ok());
             types.push(ProgramType {
                 def: TableDef { name: table.clone(), ..own.def.clone() },
-                layout: Arc::clone(if has_details(&view) { &own.declared } else { &own.bare }),
+                layout: Arc::clone(&own.declared),
                 last_migration: own.layout.last_migration(),
                 is_deployed: is_usable && record_types.is_declared(table, own),
             });
@@ -355,11 +353,7 @@ async fn prepare_elsewhere(
 }
 
 /// Makes the records of a hidden table expire by this field, or by none. No record expires before the swap.
-pub(super) async fn set_expiry(
-    node: &NodeShared,
-    hidden: &TableRef,
-    field: Option<&str>,
-) -> Result<(), AdminError> {
+async fn set_expiry(node: &NodeShared, hidden: &TableRef, field: Option<&str>) -> Result<(), AdminError> {
     let replica = replica(node)?;
     check_hidden(&replica, hidden)?;
     let table = same_table(&replica, hidden)?;

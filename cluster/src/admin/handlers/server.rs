@@ -10,14 +10,11 @@ use tabularaft_schema::SchemaChange;
 
 use super::table_changes::{self, changed};
 use super::watch::Form;
-use super::{
-    backups, coordination, indexes, layouts, legacy_restores, members, records, scans, status, verify,
-    watch_elsewhere,
-};
+use super::{backups, coordination, indexes, layouts, members, scans, status, verify, watch_elsewhere};
 use crate::admin::auth::tokens;
 use crate::admin::monitoring::reports;
 use crate::admin::protocol::error::AdminError;
-use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, CopyOrder};
+use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult};
 use crate::node::shared::NodeShared;
 
 /// How long a request waits for a node that is restarting.
@@ -55,33 +52,20 @@ pub(crate) fn answer<'a>(
             Ask::TableList => status::tables(node).map(AdminReply::Tables),
             Ask::TableInfo { table } => status::table(node, &table).await.map(AdminReply::Table),
             Ask::TableCreate { def } => table_changes::create(node, def).await,
-            Ask::TableCreateReserved { def } => table_changes::create_reserved(node, def).await,
             Ask::TableDrop { table } => table_changes::drop_table(node, &table).await,
             Ask::TableClear { table } => table_changes::clear(node, &table).await,
             Ask::TableRename { table, to } => {
                 changed(node, SchemaChange::RenameTable { from: table, to }).await
             }
-            Ask::TableSet { table, options } => table_changes::set_options(node, table, options).await,
             Ask::TableCopyMode { table, mode } => table_changes::set_copy_mode(node, table, mode),
-            Ask::TableTransform { table, shape, now } => table_changes::transform(node, table, shape, now),
             Ask::FormerShapes { table } => table_changes::former_shapes(node, &table),
-            Ask::CopyTable { table, to, from, mode } => {
-                table_changes::copy(node, CopyOrder::Copy { table, to, from, mode })
-            }
-            Ask::MoveCopy { table, from, to } => {
-                table_changes::copy(node, CopyOrder::Move { table, from, to })
-            }
             Ask::PlanCopy(order) => table_changes::plan_copy(node, &order).await,
             Ask::MakeCopy(order) => table_changes::make_copy(node, order),
             Ask::DeleteCopy { table, on } => table_changes::delete_copy(node, table, on),
             Ask::IndexAdd { table, index } => indexes::add(node, table, index),
             Ask::IndexDrop { table, index } => changed(node, SchemaChange::DropIndex { table, index }).await,
             Ask::IndexList { table } => indexes::list(node, &table),
-            Ask::PutMany { table, records } => legacy_restores::put_many(node, &table, records).await,
             Ask::Get { table, key, read } => scans::get(node, &table, &key, read, share).await,
-            Ask::Delete { table, key } => records::delete(node, &table, vec![key]).await,
-            Ask::Scan(scan) => scans::scan(node, scan, Vec::new(), share).await,
-            Ask::Explain(scan) => scans::explain(node, scan, Vec::new()).await,
             Ask::Watch(request) => {
                 watch_elsewhere::page(node, &request, Form::LARGE, share).await.map(AdminReply::Watched)
             }
@@ -91,7 +75,6 @@ pub(crate) fn answer<'a>(
             Ask::BackupRead { backup, part } => backups::read(node, backup, part).await,
             Ask::BackupEnd { backup } => backups::end(node, backup),
             Ask::ContentDigest { table } => backups::content_digest(node, &table).await,
-            Ask::SwapTables { swaps, empty } => legacy_restores::swap(node, swaps, empty).await,
         }
     })
 }

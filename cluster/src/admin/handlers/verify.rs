@@ -32,7 +32,7 @@ pub(crate) fn start(node: &Arc<NodeShared>, content: bool) -> Result<AdminReply,
     })
 }
 
-/// A [`VerifyReport`] cannot grow, so a wrong index fails the operation. No client of any release overlooks that.
+/// A wrong index fails the operation, so that no client overlooks it.
 fn with_indexes(mut report: VerifyReport, members: Vec<MemberIndexes>) -> Result<VerifyReport, AdminError> {
     let mut faults = Vec::new();
     for MemberIndexes { name, wrong } in members {

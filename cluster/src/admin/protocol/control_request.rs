@@ -39,8 +39,6 @@ pub enum ControlRequest {
     Compact,
     /// Forms a cluster from a backup.
     FormClusterFrom(FoundingOptions),
-    /// The same with [`FoundingOptions::no_expiry`].
-    FormClusterWithoutExpiry(FoundingOptions),
     /// Prepares a planned stop of the node.
     PrepareStop {
         /// For how long the node serves on after it has reported that it is not ready.
@@ -68,7 +66,7 @@ pub struct FoundingOptions {
     /// The lowest epoch of the new cluster. Default: the next one after those of the backups.
     pub epoch: Option<u16>,
     /// Restores each table without `ttl` and without `#[expires]`. Default false.
-    #[serde(skip)]
+    #[serde(default)]
     pub no_expiry: bool,
 }
 

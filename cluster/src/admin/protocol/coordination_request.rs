@@ -45,7 +45,7 @@ pub enum CoordinationRequest {
     Singleton(String),
     /// A singleton is pinned to a node, or to none. An operation that ends after the hand-over.
     MoveSingleton(String, Option<NodeName>),
-    /// The last run of a job is forgotten. Release 0.1.0 refuses it.
+    /// The last run of a job is forgotten.
     ResetJob(String),
 }
 

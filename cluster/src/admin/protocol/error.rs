@@ -1,7 +1,6 @@
 //! Errors of administrative requests.
 
 use serde::{Deserialize, Serialize};
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_schema::TableName;
 
 /// Why an administrative request failed, in words for the operator.
@@ -82,22 +81,8 @@ impl AdminError {
     pub fn unreachable(message: impl ToString) -> Self {
         Self::new(AdminErrorKind::Unreachable, message)
     }
-
-    /// What the message tells beyond the kind.
-    pub(crate) fn told_cause(&self) -> Option<Cause> {
-        match self.kind {
-            AdminErrorKind::Invalid => Cause::told_by(&self.message, &[Cause::UnknownRequest]),
-            AdminErrorKind::NotReady => Cause::told_by(&self.message, &[Cause::Reshaped]),
-            _ => None,
-        }
-    }
-
-    /// Whether the node does not know the request, because it runs an older release.
-    pub(crate) fn is_unknown_request(&self) -> bool {
-        self.told_cause() == Some(Cause::UnknownRequest)
-    }
 }
 
 pub(crate) fn reshaped(table: &TableName) -> String {
-    format!("table {table} {}", Cause::Reshaped)
+    format!("table {table} has changed its shape meanwhile; run the command again")
 }

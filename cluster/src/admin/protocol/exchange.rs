@@ -2,9 +2,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{
-    CopyMode, IndexDef, NodeName, RecordShape, TableDef, TableId, TableName, TableOption,
-};
+use tabularaft_schema::{CopyMode, IndexDef, NodeName, RecordShape, TableDef, TableId, TableName};
 use tabularaft_store::ContentDigest;
 
 use super::cluster_status::ClusterStatus;
@@ -15,9 +13,8 @@ use super::error::AdminError;
 use super::layout_request::{LayoutRequest, TableLayout};
 use super::operation_status::{OperationId, OperationStatus};
 use super::restore_request::RestoreRequest;
-use super::scans::{Page, PartialCount, ReadMode, ScanPlan, ScanRequest, Slice};
+use super::scans::{Page, PartialCount, ReadMode, ScanPlan, Slice};
 use super::table_ref::TableRef;
-pub use super::table_ref::TableSwap;
 use super::token_request::{TokenInfo, TokenRequest};
 use super::watch_request::{WatchPage, WatchRequest};
 use crate::data::ddl::versions::MemberVersions;
@@ -32,7 +29,7 @@ use crate::membership::formation::DiscoveryStatus;
 /// no field names.
 ///
 /// Persistent: add, never change or reuse.
-pub const ADMIN_VERSION: u8 = 1;
+pub const ADMIN_VERSION: u8 = 2;
 
 /// What an administrator asks of a node.
 ///
@@ -91,18 +88,6 @@ pub enum AdminRequest {
         /// Its name.
         table: TableName,
     },
-    /// A node gets a copy of the table in this mode, or its copy changes to this mode. An operation that ends in
-    /// [`Outcome::Copied`](super::Outcome::Copied).
-    CopyTable {
-        /// The table.
-        table: TableName,
-        /// The node that gets the copy, or whose copy changes its mode.
-        to: NodeName,
-        /// The node to copy from; any ready copy when absent.
-        from: Option<NodeName>,
-        /// The mode of the copy.
-        mode: CopyMode,
-    },
     /// A node's copy of a table is deleted. An operation that ends in [`Outcome::Done`](super::Outcome::Done).
     DeleteCopy {
         /// The table.
@@ -110,16 +95,8 @@ pub enum AdminRequest {
         /// The node that holds the copy.
         on: NodeName,
     },
-    /// Records are written, all of them or none. Answered with [`AdminReply::Written`].
-    PutMany {
-        /// The table.
-        table: TableRef,
-        /// Encoded records, at most [`BATCH_RECORDS_MAX`](super::BATCH_RECORDS_MAX).
-        #[serde(deserialize_with = "super::batch::bounded")]
-        records: Vec<Bytes>,
-    },
     /// The record of a key, or a bag's records of it. Answered with [`AdminReply::Page`]; more pages follow as in
-    /// a scan of [`ScanRequest::of_key`].
+    /// a scan of [`ScanRequest::of_key`](super::ScanRequest::of_key).
     Get {
         /// The table.
         table: TableRef,
@@ -128,16 +105,6 @@ pub enum AdminRequest {
         /// How fresh the answer must be.
         read: ReadMode,
     },
-    /// All records of a key are deleted. Answered with [`AdminReply::Written`]; 0 records when there was
-    /// none.
-    Delete {
-        /// The table.
-        table: TableRef,
-        /// The encoded key.
-        key: Bytes,
-    },
-    /// The next page of a scan. Answered with [`AdminReply::Page`].
-    Scan(ScanRequest),
     /// The copies of every table are compared at one log index. An operation that ends in
     /// [`Outcome::Verified`](super::Outcome::Verified).
     Verify {
@@ -157,28 +124,12 @@ pub enum AdminRequest {
         /// Its new name.
         to: TableName,
     },
-    /// Options of a table change, one after the other. Answered with [`AdminReply::Written`].
-    TableSet {
-        /// Its name.
-        table: TableName,
-        /// The options with their new values.
-        options: Vec<TableOption>,
-    },
     /// All nodes hold the table in this mode from now on. An operation that ends in [`Outcome::Done`](super::Outcome::Done).
     TableCopyMode {
         /// The table.
         table: TableName,
         /// The mode.
         mode: CopyMode,
-    },
-    /// A node holds the table instead of another one. An operation that ends in [`Outcome::Copied`](super::Outcome::Copied).
-    MoveCopy {
-        /// The table.
-        table: TableName,
-        /// The node whose copy is deleted once the other node has one.
-        from: NodeName,
-        /// The node that gets it.
-        to: NodeName,
     },
     /// A backup of the node's tables is begun. It reads one view, which is held until the last part was sent, or
     /// until no part was requested for a while. Answered with [`AdminReply::BackupBegun`].
@@ -205,28 +156,9 @@ pub enum AdminRequest {
         /// The table.
         table: TableRef,
     },
-    /// Tables are renamed, and the tables that had the new names are dropped, all at one log index. Answered with
-    /// [`AdminReply::Written`].
-    SwapTables {
-        /// One for each table.
-        swaps: Vec<TableSwap>,
-        /// Nothing is done if one of these tables holds a record at that log index.
-        empty: Vec<TableId>,
-    },
     /// The changes after a cursor; the node waits for one if there is none yet. Answered with
     /// [`AdminReply::Watched`].
     Watch(WatchRequest),
-    /// The records of a table get another shape, of a higher record version. An operation that ends in
-    /// [`Outcome::Done`](super::Outcome::Done).
-    TableTransform {
-        /// The table.
-        table: TableName,
-        /// The shape.
-        shape: RecordShape,
-        /// Whether it ends only when all records are rewritten, and not as soon as they are read through their
-        /// migration.
-        now: bool,
-    },
     /// The shapes of former record versions that a table may have records of. Answered with
     /// [`AdminReply::FormerShapes`].
     FormerShapes {
@@ -252,13 +184,6 @@ pub enum AdminRequest {
         /// The table.
         table: TableName,
     },
-    /// How a scan would find its records. Answered with [`AdminReply::Plan`].
-    Explain(ScanRequest),
-    /// As [`AdminRequest::TableCreate`], for a restore: the table has a reserved name.
-    TableCreateReserved {
-        /// Its definition.
-        def: TableDef,
-    },
     /// The members with their status and labels.
     Membership,
     /// Which members the node reaches.
@@ -269,17 +194,17 @@ pub enum AdminRequest {
     Control(ControlRequest),
     /// About services, needs, locks or singletons.
     Coordination(CoordinationRequest),
-    /// About the layout of a table, or with records of a known version. Release 0.1.0 refuses it.
+    /// About the layout of a table, or about its records.
     Layouts(LayoutRequest),
-    /// About tokens. Release 0.1.0 refuses it, and the next two.
+    /// About tokens.
     Tokens(TokenRequest),
     /// The last events. Answered with [`AdminReply::Json`].
     Events,
     /// What each member says about itself. Answered with [`AdminReply::Json`].
     Reports,
-    /// A step of a restore. Releases up to 0.1.2 refuse it.
+    /// A step of a restore.
     Restore(RestoreRequest),
-    /// The dry run of a copy. Answered with [`AdminReply::Json`]. Releases up to 0.1.3 refuse it, and the next one.
+    /// The dry run of a copy. Answered with [`AdminReply::Json`].
     PlanCopy(super::CopyOrder),
     /// An operation that ends in [`Outcome::CopyMade`](super::Outcome::CopyMade).
     MakeCopy(super::CopyOrder),
@@ -311,7 +236,7 @@ pub enum AdminReply {
         /// The log index of the (last) entry that holds the change.
         log_index: u64,
     },
-    /// To [`AdminRequest::Scan`] and [`AdminRequest::Get`].
+    /// To [`LayoutRequest::Scan`] and [`AdminRequest::Get`].
     Page(Page),
     /// To requests that start an operation.
     Started(OperationId),
@@ -343,7 +268,7 @@ pub enum AdminReply {
     FormerShapes(Vec<RecordShape>),
     /// To [`AdminRequest::IndexList`], in the order of the definition.
     Indexes(Vec<IndexSummary>),
-    /// To [`AdminRequest::Explain`].
+    /// To [`LayoutRequest::Explain`].
     Plan(ScanPlan),
     /// Of [`AdminRequest::Membership`].
     Membership(Membership),
@@ -367,6 +292,8 @@ pub enum AdminReply {
     Counted(PartialCount),
     /// To [`LayoutRequest::Slice`].
     Slice(Slice),
+    /// To a write of records that are encoded for another shape than this table has now. Nothing was written.
+    Reshaped(TableName),
 }
 
 pub(crate) type AdminResult = Result<AdminReply, AdminError>;

@@ -1,4 +1,4 @@
-//! The administrative requests that came with layouts.
+//! The administrative requests about the layout of a table, and about its records.
 
 use std::sync::Arc;
 
@@ -10,14 +10,14 @@ use super::scans::{Comparison, ScanRequest};
 use super::table_ref::TableRef;
 use crate::admin::TableInfo;
 
-/// A request about the layout of a table, or with records of a known version.
+/// A request about the layout of a table, or about its records.
 ///
 /// Persistent: add, never change or reuse.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 // The simulation's operator matches every variant, so that it misses no new one.
 #[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 pub enum LayoutRequest {
-    /// The layout of a table, as feature level 2 knows it.
+    /// The layout of a table.
     Layout(TableName),
     /// The record versions that the running members use.
     Versions(TableName),
@@ -27,27 +27,16 @@ pub enum LayoutRequest {
         def: Box<TableDef>,
         /// Its layout.
         layout: Arc<Layout>,
-        /// Whether a restore creates it. Its name may be reserved then, and below feature level 2 it gets no layout
-        /// if its shape can store the records.
+        /// Whether a restore creates it. Its name may be reserved then.
         restores: bool,
     },
-    /// The records of a table get another layout, of a higher record version. An operation.
-    Transform {
-        /// The table.
-        table: TableName,
-        /// The layout.
-        layout: Arc<Layout>,
-        /// Whether it ends only when all records are rewritten.
-        now: bool,
-    },
-    /// A table is contracted to its newest record version. An operation.
-    Contract(TableName),
     /// Records are written, all of them or none, unless the table has changed its shape.
     Put {
         /// The table.
         table: TableRef,
-        /// The [`TableLayout::stored_version`] for which the records are encoded.
-        stored_version: u32,
+        /// The [`TableLayout::stored_version`] for which the records are encoded. Without a version, the counters of
+        /// sequences are only raised, and the tables of shards and of restore groups are refused.
+        stored_version: Option<u32>,
         /// Encoded records.
         #[serde(deserialize_with = "super::batch::bounded")]
         records: Vec<Bytes>,
@@ -64,24 +53,19 @@ pub enum LayoutRequest {
     Scan(ScanRequest, Vec<Comparison>),
     /// How such a scan finds its records.
     Explain(ScanRequest, Vec<Comparison>),
-    /// The layout of a table with the details of feature level 3. Since release 0.1.2, as the next two.
-    DetailedLayout(TableName),
-    /// A table is contracted to this record version, which may be a former one. An operation.
-    ContractTo(TableName, u32),
-    /// What that would destroy or change, as a JSON array of texts.
-    Losses(TableName, u32),
-    /// What a change would lose, as a JSON array of objects with `kind` and `what`. Since release 0.1.3, as the next one.
+    /// What a change would lose, as a JSON array of objects with `kind` and `what`.
     Check(TableName, TableChange),
-    /// A change is made, unless it loses anything that the operator has not seen. An operation.
+    /// A change is made, unless it loses anything that the operator has not seen. An operation that ends in
+    /// [`Outcome::Changed`](super::Outcome::Changed).
     Change {
         /// The table.
         table: TableName,
         /// The change.
         change: TableChange,
-        /// The `what` of each loss that [`LayoutRequest::Check`] has named.
-        accepted: Vec<String>,
+        /// The `what` of each loss that [`LayoutRequest::Check`] has named. `None` accepts all that the change implies.
+        accepted: Option<Vec<String>>,
     },
-    /// Exactly these records are deleted, at one log index. A record that has changed stays. Since release 0.1.4.
+    /// Exactly these records are deleted, at one log index. A record that has changed stays.
     DeleteRecords {
         /// The table.
         table: TableRef,
@@ -92,11 +76,29 @@ pub enum LayoutRequest {
         records: Vec<Bytes>,
     },
     /// The next part of the count of a scan's records. All parts come from one view, and a part ends at the scan's limit.
-    /// Since release 0.1.6, as the next one.
     Count(ScanRequest, Vec<Comparison>),
     /// The next records of a scan, in no particular order. Each slice comes from the newest view, so the node holds
     /// nothing between two slices. A record that stays unchanged is in exactly one slice.
     Slice(ScanRequest, Vec<Comparison>),
+}
+
+impl LayoutRequest {
+    pub(super) fn name(&self) -> &'static str {
+        match self {
+            Self::Layout(_) => "layout",
+            Self::Versions(_) => "record-versions",
+            Self::Create { .. } => "table-create",
+            Self::Put { .. } => "put-many",
+            Self::Delete { .. } => "delete",
+            Self::Scan(..) => "scan",
+            Self::Explain(..) => "explain",
+            Self::Check(..) => "check-change",
+            Self::Change { .. } => "table-change",
+            Self::DeleteRecords { .. } => "delete-records",
+            Self::Count(..) => "count",
+            Self::Slice(..) => "slice",
+        }
+    }
 }
 
 /// A change of a table that may lose something.
@@ -107,7 +109,7 @@ pub enum LayoutRequest {
 pub enum TableChange {
     /// A contraction to this record version, by default the newest.
     Contract(Option<u32>),
-    /// As [`LayoutRequest::Transform`].
+    /// The records get another layout, of a higher record version.
     Transform {
         /// The layout.
         layout: Arc<Layout>,
@@ -170,6 +172,6 @@ mod tests {
 
     #[test]
     fn the_requests_have_the_bytes_of_their_fixtures() {
-        check_fixtures::<super::LayoutRequest>("rpc-v1", "layout-requests");
+        check_fixtures::<super::LayoutRequest>("admin-v2", "layout-requests");
     }
 }

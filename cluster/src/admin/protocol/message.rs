@@ -1,11 +1,12 @@
 //! The bytes of administrative requests and replies.
 
 use bytes::Bytes;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::transport::wire::confirmed;
 
 use super::error::AdminError;
 use super::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest, TokenRequest};
+
+const UPGRADE_STEPS: &str = "stop all nodes, then start them with 0.2, and rebuild the clients";
 
 impl AdminRequest {
     /// The bytes of this request.
@@ -19,19 +20,30 @@ impl AdminRequest {
     /// # Errors
     /// [`Invalid`](crate::admin::AdminErrorKind::Invalid) when the bytes are of another version or no request.
     pub fn decode(bytes: &[u8]) -> Result<Self, AdminError> {
+        Self::check_version(bytes)?;
         confirmed::decode(ADMIN_VERSION, |request: &Self| request.name(), bytes).map_err(|why| {
             AdminError::invalid(format!(
-                "an administrative request that {}: {why}; use a store-admin of the node's version",
-                Cause::UnknownRequest
+                "an administrative request that cannot be read: {why}; use a store-admin of the node's version"
             ))
         })
+    }
+
+    /// Checks the first byte of a request.
+    ///
+    /// # Errors
+    /// [`Invalid`](crate::admin::AdminErrorKind::Invalid) when the bytes are of another version.
+    pub fn check_version(bytes: &[u8]) -> Result<(), AdminError> {
+        match bytes.first() {
+            Some(&version) if version != ADMIN_VERSION => Err(other_version(ADMIN_VERSION, version)),
+            _ => Ok(()),
+        }
     }
 
     /// Whether these bytes begin as a write of records does. Other requests take many times their size once they are decoded.
     pub(crate) fn is_batch(bytes: &[u8]) -> bool {
         // After the version: the name with its length, and the numbers of the variants.
-        const HEADS: [&[u8]; 4] =
-            [b"\x08put-many\x0c", b"\x07layouts\x29\x05", b"\x07layouts\x29\x06", b"\x07layouts\x29\x0e"];
+        const HEADS: [&[u8]; 3] =
+            [b"\x08put-many\x1e\x03", b"\x06delete\x1e\x04", b"\x0edelete-records\x1e\x09"];
         bytes.get(1..).is_some_and(|rest| HEADS.iter().any(|head| rest.starts_with(head)))
     }
 
@@ -48,37 +60,27 @@ impl AdminRequest {
             Self::TableCreate { .. } => "table-create",
             Self::TableDrop { .. } => "table-drop",
             Self::TableClear { .. } => "table-clear",
-            Self::CopyTable { .. } => "copy-table",
             Self::DeleteCopy { .. } => "delete-copy",
-            Self::PutMany { .. } => "put-many",
             Self::Get { .. } => "get",
-            Self::Delete { .. } => "delete",
-            Self::Scan(_) => "scan",
             Self::Verify { .. } => "verify",
             Self::Progress { .. } => "progress",
             Self::TableRename { .. } => "table-rename",
-            Self::TableSet { .. } => "table-set",
             Self::TableCopyMode { .. } => "table-copy-mode",
-            Self::MoveCopy { .. } => "move-copy",
             Self::BackupBegin { .. } => "backup-begin",
             Self::BackupRead { .. } => "backup-read",
             Self::BackupEnd { .. } => "backup-end",
             Self::ContentDigest { .. } => "content-digest",
-            Self::SwapTables { .. } => "swap-tables",
             Self::Watch(_) => "watch",
-            Self::TableTransform { .. } => "table-transform",
             Self::FormerShapes { .. } => "former-shapes",
             Self::IndexAdd { .. } => "index-add",
             Self::IndexDrop { .. } => "index-drop",
             Self::IndexList { .. } => "index-list",
-            Self::Explain(_) => "explain",
-            Self::TableCreateReserved { .. } => "table-create-reserved",
             Self::Membership => "membership",
             Self::Reachability => "reachability",
             Self::DiscoveryStatus => "discovery-status",
             Self::Control(_) => "control",
             Self::Coordination(_) => "coordination",
-            Self::Layouts(_) => "layouts",
+            Self::Layouts(request) => request.name(),
             Self::Restore(_) => "restore",
             Self::Tokens(_) => "tokens",
             Self::Events => "events",
@@ -101,8 +103,6 @@ impl AdminRequest {
             Self::Status
                 | Self::Layouts(
                     LayoutRequest::Layout(_)
-                        | LayoutRequest::DetailedLayout(_)
-                        | LayoutRequest::Losses(..)
                         | LayoutRequest::Check(..)
                         | LayoutRequest::Versions(_)
                         | LayoutRequest::Scan(..)
@@ -110,7 +110,7 @@ impl AdminRequest {
                         | LayoutRequest::Slice(..)
                         | LayoutRequest::Explain(..)
                 )
-                | Self::Tokens(TokenRequest::List | TokenRequest::ListScoped)
+                | Self::Tokens(TokenRequest::List)
                 | Self::Events
                 | Self::Reports
                 | Self::PlanCopy(_)
@@ -120,9 +120,7 @@ impl AdminRequest {
                 | Self::TableList
                 | Self::TableInfo { .. }
                 | Self::Get { .. }
-                | Self::Scan(_)
                 | Self::IndexList { .. }
-                | Self::Explain(_)
                 | Self::Watch(_)
                 | Self::FormerShapes { .. }
                 | Self::Progress { .. }
@@ -151,10 +149,7 @@ impl AdminReply {
             return Err(AdminError::invalid("empty administrative reply"));
         };
         if version != ADMIN_VERSION {
-            return Err(AdminError::invalid(format!(
-                "administrative reply of version {version}, but this side speaks version {ADMIN_VERSION}: \
-             use a store-admin of the node's version"
-            )));
+            return Err(other_version(version, ADMIN_VERSION));
         }
         match postcard::take_from_bytes(body) {
             Ok((answer, [])) => answer,
@@ -168,6 +163,14 @@ impl AdminReply {
     }
 }
 
+/// A request over HTTP has no handshake, so this is where a client and a node learn that they differ.
+fn other_version(of_node: u8, of_client: u8) -> AdminError {
+    AdminError::invalid(format!(
+        "the node speaks version {of_node} of the administrative protocol, and the client speaks version {of_client}; \
+         {UPGRADE_STEPS}"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -177,10 +180,9 @@ mod tests {
     fn a_batch_is_known_by_its_first_bytes() {
         let table = || TableRef { name: "t".parse().unwrap(), id: tabularaft_schema::TableId(1) };
         let requests = [
-            AdminRequest::PutMany { table: table(), records: Vec::new() },
             AdminRequest::Layouts(LayoutRequest::Put {
                 table: table(),
-                stored_version: 1,
+                stored_version: Some(1),
                 records: Vec::new(),
             }),
             AdminRequest::Layouts(LayoutRequest::Delete { table: table(), keys: Vec::new() }),
@@ -189,8 +191,24 @@ mod tests {
                 stored_version: 1,
                 records: Vec::new(),
             }),
-            AdminRequest::Layouts(LayoutRequest::Contract(table().name)),
+            AdminRequest::Layouts(LayoutRequest::Layout(table().name)),
         ];
-        assert_eq!(requests.map(|it| AdminRequest::is_batch(&it.encode())), [true, true, true, true, false]);
+        assert_eq!(requests.map(|it| AdminRequest::is_batch(&it.encode())), [true, true, true, false]);
+    }
+
+    #[test]
+    fn another_version_is_named_with_this_version_and_the_steps() {
+        let at_node = AdminRequest::decode(b"\x01\x06status\x00").unwrap_err().message;
+        assert!(
+            at_node.contains("node speaks version 2") && at_node.contains("client speaks version 1"),
+            "{at_node}"
+        );
+
+        let at_client = AdminReply::decode(b"\x01\x00\x0a").unwrap_err().message;
+        assert!(
+            at_client.contains("node speaks version 1") && at_client.contains("client speaks version 2"),
+            "{at_client}"
+        );
+        assert!(at_node.ends_with(UPGRADE_STEPS) && at_client.ends_with(UPGRADE_STEPS));
     }
 }

@@ -18,7 +18,6 @@ pub(crate) mod document;
 pub(crate) mod error;
 mod exchange;
 pub(crate) mod filter;
-pub(crate) mod former_names;
 pub(crate) mod layout_request;
 pub(crate) mod message;
 pub(crate) mod operation_status;
@@ -37,10 +36,7 @@ pub use coordination_request::{
     ProviderStatus,
 };
 pub(crate) use exchange::AdminResult;
-pub use exchange::{ADMIN_VERSION, AdminReply, AdminRequest, TableSwap};
-#[doc(hidden)]
-#[expect(deprecated, reason = "the former names are kept")]
-pub use former_names::{OnLocalData, Progress, WatchPlace};
+pub use exchange::{ADMIN_VERSION, AdminReply, AdminRequest};
 pub use layout_request::{LayoutRequest, TableChange, TableLayout};
 pub use operation_status::{OperationId, OperationStatus, Outcome};
 pub use restore_request::RestoreRequest;
@@ -48,8 +44,8 @@ pub use scans::{
     Comparison, Cursor, FieldFilter, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, Page, PartialCount, ReadMode,
     Relation, ScanPlan, ScanRequest, Slice,
 };
-pub use table_ref::TableRef;
-pub use token_request::{ScopedToken, TokenInfo, TokenRequest, TokenScope};
+pub use table_ref::{TableRef, TableSwap};
+pub use token_request::{TokenInfo, TokenRequest, TokenScope};
 pub use watch_request::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedChange,
     WatchedKind, WatchedMember,

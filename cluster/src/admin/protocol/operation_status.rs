@@ -69,4 +69,9 @@ pub enum Outcome {
     ContentDigest(ContentDigest),
     /// As [`Outcome::Copied`], in JSON and with the compared holders.
     CopyMade(String),
+    /// Of a change of a table.
+    Changed {
+        /// A log index at which the table has the change.
+        log_index: u64,
+    },
 }

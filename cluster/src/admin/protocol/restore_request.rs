@@ -10,13 +10,13 @@ use tabularaft_schema::{CopyMode, Layout, NodeName, TableDef, TableId, TableName
 
 use super::table_ref::{TableRef, TableSwap};
 
-/// A step of a restore. Releases up to 0.1.2 refuse all of them.
+/// A step of a restore.
 ///
 /// Persistent: add, never change or reuse.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RestoreRequest {
-    /// The cluster's epoch and level, and how the programs of all members use these tables. Answered in JSON.
+    /// The cluster's epoch, and how the programs of all members use these tables. Answered in JSON.
     Survey(Vec<TableName>),
     /// How the program of this node uses these tables. Answered in JSON.
     Program(Vec<TableName>),
@@ -45,7 +45,8 @@ pub enum RestoreRequest {
         /// Options that the hidden table gets first, since a declaration is judged by them.
         options: Vec<TableOption>,
     },
-    /// As [`AdminRequest::SwapTables`](super::AdminRequest::SwapTables), if the replaced tables are still as they were checked.
+    /// Tables are renamed, and the tables that had the new names are dropped, all at one log index, if those are still as they
+    /// were checked.
     Swap {
         /// One for each table.
         swaps: Vec<TableSwap>,
@@ -62,8 +63,7 @@ pub enum RestoreRequest {
         /// The hidden table.
         table: TableRef,
     },
-    /// What the cluster knows about tables of these names, beyond their definitions. Answered in JSON. Since release 0.1.4, as
-    /// are the next two.
+    /// What the cluster knows about tables of these names, beyond their definitions. Answered in JSON.
     Facts(Vec<TableName>),
     /// Single nodes hold a hidden table in their own modes. An operation.
     SetCopies {
@@ -120,14 +120,11 @@ pub(crate) struct Survey {
     /// The ids that the cluster had before its recoveries.
     pub(crate) former_ids: Vec<u128>,
     pub(crate) epoch: u16,
-    pub(crate) feature_level: u8,
     /// Each program once, with the members that run it. The answering node comes first.
     pub(crate) programs: Vec<(Program, Vec<NodeName>)>,
     /// The members that may be running and have not described their program.
     pub(crate) silent: Vec<NodeName>,
-    #[serde(default)]
     pub(crate) voters: Vec<NodeName>,
-    #[serde(default)]
     pub(crate) facts: BTreeMap<TableName, TableFacts>,
     /// The latest of the members' [`Program::restarts`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -157,7 +154,7 @@ pub(crate) struct Program {
     pub(crate) types: Vec<ProgramType>,
     /// The sets of tables that a restore replaces only together.
     pub(crate) groups: BTreeSet<BTreeSet<TableName>>,
-    /// The log index at which the running member has seen a table restart empty. Since release 0.1.5.
+    /// The log index at which the running member has seen a table restart empty.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) restarts: BTreeMap<TableName, u64>,
 }

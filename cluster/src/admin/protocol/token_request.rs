@@ -13,17 +13,6 @@ use crate::admin::protocol::token_role::TokenRole;
 #[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 pub enum TokenRequest {
     /// A token is made.
-    Create {
-        /// Its name.
-        name: String,
-        /// Its role.
-        role: TokenRole,
-    },
-    /// The token of this name is deleted.
-    Revoke(String),
-    /// All tokens of the roles `read`, `write` and `admin`.
-    List,
-    /// A narrower token is made. Since release 0.1.2, as the next one.
     CreateScoped {
         /// Its name.
         name: String,
@@ -32,13 +21,13 @@ pub enum TokenRequest {
         /// Its limits.
         scope: TokenScope,
     },
-    /// All tokens, as a JSON array of [`ScopedToken`].
-    ListScoped,
+    /// The token of this name is deleted.
+    Revoke(String),
+    /// All tokens.
+    List,
 }
 
 /// A token, without its text.
-///
-/// Persistent: never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct TokenInfo {
@@ -48,6 +37,8 @@ pub struct TokenInfo {
     pub role: TokenRole,
     /// When it was made, in milliseconds since 1970.
     pub created_unix_ms: u64,
+    /// Its limits.
+    pub scope: TokenScope,
 }
 
 /// What limits a token beyond its role. The default limits nothing.
@@ -61,15 +52,4 @@ pub struct TokenScope {
     pub tables: Vec<TableName>,
     /// When the token ends, in milliseconds since 1970.
     pub expires_unix_ms: Option<u64>,
-}
-
-/// A token with its limits.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ScopedToken {
-    /// Its name and its role.
-    #[serde(flatten)]
-    pub info: TokenInfo,
-    /// Its limits.
-    pub scope: TokenScope,
 }

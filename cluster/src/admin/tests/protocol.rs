@@ -8,8 +8,9 @@ use tabularaft_schema::{CopyMode, FieldType, IndexDef, IndexOn, TableDef, TableI
 
 use crate::ClusterPosition;
 use crate::admin::protocol::{
-    ADMIN_VERSION, AdminReply, AdminRequest, Cursor, FieldFilter, OperationId, OperationStatus, Outcome,
-    Page, ReadMode, ScanRequest, TableRef, TableSwap, WatchCursor, WatchRecords, WatchRequest, WatchScope,
+    ADMIN_VERSION, AdminReply, AdminRequest, ControlRequest, CoordinationRequest, Cursor, FieldFilter,
+    LayoutRequest, OperationId, OperationStatus, Outcome, Page, ReadMode, RestoreRequest, ScanRequest,
+    TableRef, TableSwap, TokenRequest, WatchCursor, WatchRecords, WatchRequest, WatchScope,
 };
 use crate::admin::{AdminError, AdminErrorKind, RecordFilter, TableVerdict, VerifyReport};
 use crate::membership::changes::LocalData;
@@ -38,35 +39,40 @@ fn requests() -> Vec<AdminRequest> {
         AdminRequest::TableCreate { def: def() },
         AdminRequest::TableDrop { table: table() },
         AdminRequest::TableClear { table: table() },
-        AdminRequest::CopyTable { table: table(), to: node(), from: None, mode: CopyMode::DiscOnly },
         AdminRequest::DeleteCopy { table: table(), on: node() },
-        AdminRequest::PutMany { table: reference(), records: vec![bytes()] },
         AdminRequest::Get { table: reference(), key: bytes(), read: ReadMode::Linearizable },
-        AdminRequest::Delete { table: reference(), key: bytes() },
-        AdminRequest::Scan(scan()),
         AdminRequest::Verify { content: true },
         AdminRequest::Progress { operation: OperationId(5) },
         AdminRequest::TableRename { table: table(), to: table() },
-        AdminRequest::TableSet { table: table(), options: vec![TableOption::ReadOnly(true)] },
         AdminRequest::TableCopyMode { table: table(), mode: CopyMode::Disc },
-        AdminRequest::MoveCopy { table: table(), from: node(), to: node() },
         AdminRequest::BackupBegin { tables: vec![table()], read: ReadMode::Linearizable },
         AdminRequest::BackupRead { backup: 6, part: 7 },
         AdminRequest::BackupEnd { backup: 6 },
         AdminRequest::ContentDigest { table: reference() },
-        AdminRequest::SwapTables { swaps: vec![swap()], empty: vec![TableId(3)] },
         AdminRequest::Watch(WatchRequest {
             scope: WatchScope::Table { table: reference(), records: WatchRecords::Key(bytes()) },
             after: Some(WatchCursor { position: position(), given: 6 }),
             wait_ms: 7,
         }),
-        AdminRequest::TableTransform { table: table(), shape: def().shape, now: true },
         AdminRequest::FormerShapes { table: table() },
         AdminRequest::IndexAdd { table: table(), index: IndexDef::on_field("size").unique() },
         AdminRequest::IndexDrop { table: table(), index: "size".into() },
         AdminRequest::IndexList { table: table() },
-        AdminRequest::Explain(scan()),
-        AdminRequest::TableCreateReserved { def: def() },
+        AdminRequest::Membership,
+        AdminRequest::Reachability,
+        AdminRequest::DiscoveryStatus,
+        AdminRequest::Control(ControlRequest::Drain),
+        AdminRequest::Coordination(CoordinationRequest::Lock("l".into())),
+        AdminRequest::Layouts(LayoutRequest::Scan(scan(), Vec::new())),
+        AdminRequest::Tokens(TokenRequest::List),
+        AdminRequest::Events,
+        AdminRequest::Reports,
+        AdminRequest::Restore(RestoreRequest::Swap {
+            swaps: vec![swap()],
+            empty: vec![TableId(3)],
+            checked: Vec::new(),
+            expires: Vec::new(),
+        }),
     ]
 }
 
@@ -129,8 +135,8 @@ fn the_orders_of_copies_keep_their_bytes() {
         from: "a@h".parse().unwrap(),
         to: "b@h".parse().unwrap(),
     };
-    assert!(content(&AdminRequest::PlanCopy(copy).encode()).starts_with(b"\x2e\x00\x01t\x03a@h\x00\x01"));
-    assert!(content(&AdminRequest::MakeCopy(moved).encode()).starts_with(b"\x2f\x01\x01t\x03a@h\x03b@h"));
+    assert!(content(&AdminRequest::PlanCopy(copy).encode()).starts_with(b"\x23\x00\x01t\x03a@h\x00\x01"));
+    assert!(content(&AdminRequest::MakeCopy(moved).encode()).starts_with(b"\x24\x01\x01t\x03a@h\x03b@h"));
 }
 
 #[test]
@@ -200,13 +206,13 @@ fn answers_are_read_as_they_were_written() {
 
 #[test]
 fn garbage_is_an_error_and_no_panic() {
-    let long = confirmed::encode(ADMIN_VERSION, "verify", &(16_u8, false, 0_u8)).unwrap();
+    let long = confirmed::encode(ADMIN_VERSION, "verify", &(12_u8, false, 0_u8)).unwrap();
     let unknown = confirmed::encode(ADMIN_VERSION, "verify", &200_u8).unwrap();
     let misnamed = confirmed::encode(ADMIN_VERSION, "status", &2_u8).unwrap();
     let other_version = [ADMIN_VERSION + 1, 0];
     for (bytes, why) in [
         (&[][..], "empty"),
-        (&other_version[..], "version 2"),
+        (&other_version[..], "version 3"),
         (&[ADMIN_VERSION][..], "confirmation"),
         (&unknown[..], "does not understand"),
         (&misnamed[..], "it is called status"),
@@ -219,7 +225,7 @@ fn garbage_is_an_error_and_no_panic() {
     for length in 0..40 {
         // The bytes may decode or not, but decoding must not panic.
         let _ = AdminRequest::decode(&vec![0xff; length]);
-        let _ = AdminReply::decode(&vec![1; length]);
+        let _ = AdminReply::decode(&vec![ADMIN_VERSION; length]);
     }
 }
 

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::{AdminRequest as Ask, ReadMode};
+use tabularaft::admin::protocol::{AdminRequest as Ask, CopyOrder, ReadMode};
 use tabularaft::schema::TableOption;
 use tabularaft::{CopyMode, OnExisting, Record, RestoreOptions, TableName};
 
 use super::deployments;
 use super::records::{Attempt, FAMILIES, table_name};
-use super::requests::Arguments;
+use super::requests::{Arguments, set_option};
 use super::session::Session;
 use crate::sim::random::Random;
 
@@ -99,7 +99,7 @@ async fn switch(session: &Session, own: TableName, any: &mut Arguments) -> Attem
     let of_family = table_name(any.one_of(&FAMILIES), any.random.below(2));
     let table = any.one_of(&[own, of_family, deployments::TABLE.parse()?]);
     let option = TableOption::StoredIndexes(!any.random.once_in(3));
-    session.send(&Ask::TableSet { table, options: vec![option] }).await?;
+    session.send(&set_option(table, option)).await?;
     session.count("stored indexes switched", 1);
     Ok(())
 }
@@ -110,7 +110,9 @@ async fn alter(session: &Session, table: TableName, any: &mut Arguments) -> Atte
     let request = match any.random.below(10) {
         0 => Ask::TableClear { table },
         1 => Ask::TableCopyMode { table, mode },
-        2 | 3 => Ask::CopyTable { table, to: any.one_of(&any.names.clone()), from: None, mode },
+        2 | 3 => {
+            Ask::MakeCopy(CopyOrder::Copy { table, to: any.one_of(&any.names.clone()), from: None, mode })
+        }
         4 | 5 => {
             session.send(&Ask::IndexDrop { table: table.clone(), index: index.name.clone() }).await?;
             Ask::IndexAdd { table, index }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::{AdminRequest, LayoutRequest};
+use tabularaft::admin::protocol::TableChange;
 use tabularaft::{NodeName, Record};
 
 use super::records::Attempt;
-use super::requests::Arguments;
+use super::requests::{Arguments, change};
 use super::session::{Session, is_refusal};
 
 pub(super) const TABLE: &str = "disc_pass";
@@ -185,13 +185,11 @@ impl Session {
 
     async fn contract(&self, version: u32) -> Attempt {
         self.notes.lock().passes.contractions.insert(self.number, (version, u64::MAX));
-        let until_ms =
-            match self.send(&AdminRequest::Layouts(LayoutRequest::ContractTo(TABLE.parse()?, version))).await
-            {
-                Ok(_) => self.clock.now_ms(),
-                Err(error) if is_refusal(&error) => 0,
-                Err(_) => u64::MAX,
-            };
+        let until_ms = match self.send(&change(TABLE.parse()?, TableChange::Contract(Some(version)))).await {
+            Ok(_) => self.clock.now_ms(),
+            Err(error) if is_refusal(&error) => 0,
+            Err(_) => u64::MAX,
+        };
         self.notes.lock().passes.contractions.insert(self.number, (version, until_ms));
         Ok(())
     }

@@ -3,7 +3,8 @@
 #![deny(clippy::wildcard_enum_match_arm)]
 
 use tabularaft::admin::protocol::{
-    AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TokenRequest,
+    AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TableChange,
+    TokenRequest,
 };
 
 macro_rules! kinds {
@@ -48,9 +49,7 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         Ask::MayVote { may_vote: true, .. } => NodeKind::Promote.accepted(),
         Ask::MayVote { may_vote: false, .. } => NodeKind::Demote.accepted(),
         Ask::Verify { .. } => NodeKind::Verify.accepted(),
-        Ask::Tokens(TokenRequest::Create { .. } | TokenRequest::CreateScoped { .. }) => {
-            NodeKind::CreateToken.accepted()
-        }
+        Ask::Tokens(TokenRequest::CreateScoped { .. }) => NodeKind::CreateToken.accepted(),
         Ask::Tokens(TokenRequest::Revoke(_)) => NodeKind::RevokeToken.accepted(),
         Ask::Control(request) => of_control(request)?.accepted(),
         Ask::Coordination(request) => of_coordination(request)?.accepted(),
@@ -59,19 +58,14 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         Ask::TableDrop { .. } => TableKind::Drop.accepted(),
         Ask::TableClear { .. } => TableKind::Clear.accepted(),
         Ask::TableRename { .. } => TableKind::Rename.accepted(),
-        Ask::TableSet { .. } => TableKind::SetOption.accepted(),
         Ask::TableCopyMode { .. } => TableKind::SetCopyMode.accepted(),
-        Ask::CopyTable { .. } | Ask::MakeCopy(CopyOrder::Copy { .. }) => TableKind::CopyTable.accepted(),
-        Ask::MoveCopy { .. } | Ask::MakeCopy(_) => TableKind::MoveCopy.accepted(),
+        Ask::MakeCopy(CopyOrder::Copy { .. }) => TableKind::CopyTable.accepted(),
+        Ask::MakeCopy(_) => TableKind::MoveCopy.accepted(),
         Ask::DeleteCopy { .. } => TableKind::DeleteCopy.accepted(),
         Ask::IndexAdd { .. } => TableKind::AddIndex.accepted(),
         Ask::IndexDrop { .. } => TableKind::DropIndex.accepted(),
-        Ask::TableTransform { .. } => TableKind::Transform.accepted(),
-        Ask::PutMany { .. } => TableKind::Put.accepted(),
-        Ask::Delete { .. } => TableKind::Delete.accepted(),
         Ask::BackupBegin { .. } => TableKind::Backup.accepted(),
-        Ask::TableCreateReserved { .. } => TableKind::CreateHidden.accepted(),
-        Ask::SwapTables { .. } | Ask::Restore(RestoreRequest::Swap { .. }) => TableKind::Restore.accepted(),
+        Ask::Restore(RestoreRequest::Swap { .. }) => TableKind::Restore.accepted(),
         Ask::Restore(_) => return Err("it is a step of each restore"),
 
         Ask::BackupRead { .. } | Ask::BackupEnd { .. } => return Err("it is a step of each backup"),
@@ -79,17 +73,15 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         | Ask::TableList
         | Ask::TableInfo { .. }
         | Ask::Get { .. }
-        | Ask::Scan(_)
         | Ask::Progress { .. }
         | Ask::ContentDigest { .. }
         | Ask::Watch(_)
         | Ask::FormerShapes { .. }
         | Ask::IndexList { .. }
-        | Ask::Explain(_)
         | Ask::Membership
         | Ask::Reachability
         | Ask::DiscoveryStatus
-        | Ask::Tokens(TokenRequest::List | TokenRequest::ListScoped)
+        | Ask::Tokens(TokenRequest::List)
         | Ask::Events
         | Ask::PlanCopy(_)
         | Ask::Reports => return Err(READS),
@@ -112,7 +104,7 @@ fn of_control(request: &ControlRequest) -> Result<NodeKind, &'static str> {
         Ask::FormCluster | Ask::PauseDiscovery | Ask::ResumeDiscovery => {
             return Err("it needs a discovery, which only the nodes of `fleet/` have");
         }
-        Ask::FormClusterFrom(_) | Ask::FormClusterWithoutExpiry(_) => {
+        Ask::FormClusterFrom(_) => {
             return Err("it needs a node that is in no cluster");
         }
         Ask::PrepareStop { .. } => return Err("it is a drain and a wait; the trial `pods` runs it"),
@@ -141,17 +133,19 @@ fn of_coordination(request: &CoordinationRequest) -> Result<NodeKind, &'static s
 fn of_layouts(request: &LayoutRequest) -> Result<TableKind, &'static str> {
     use LayoutRequest as Ask;
     Ok(match request {
+        Ask::Create { restores: true, .. } => TableKind::CreateHidden,
         Ask::Create { .. } => TableKind::CreateWithLayout,
-        Ask::Transform { .. } => TableKind::TransformLayout,
-        Ask::Contract(_) | Ask::ContractTo(..) => TableKind::Contract,
+        Ask::Put { stored_version: None, .. } => TableKind::Put,
         Ask::Put { .. } => TableKind::PutVersioned,
+        Ask::Delete { keys, .. } if keys.len() == 1 => TableKind::Delete,
         Ask::Delete { .. } => TableKind::DeleteMany,
         Ask::DeleteRecords { .. } => TableKind::DeleteRecords,
-        Ask::Change { .. } => return Err("it takes the path of Contract, Transform and SetOption"),
+        Ask::Change { change: TableChange::Contract(_), .. } => TableKind::Contract,
+        Ask::Change { change: TableChange::Reshape { .. }, .. } => TableKind::Transform,
+        Ask::Change { change: TableChange::Transform { .. }, .. } => TableKind::TransformLayout,
+        Ask::Change { .. } => TableKind::SetOption,
         Ask::Layout(_)
         | Ask::Check(..)
-        | Ask::DetailedLayout(_)
-        | Ask::Losses(..)
         | Ask::Versions(_)
         | Ask::Scan(..)
         | Ask::Count(..)

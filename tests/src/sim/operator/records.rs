@@ -129,14 +129,12 @@ impl Session {
         let key = self.number;
         let records = vec![found.layout.from_json(&json!({ "id": key, "value": value_of(key) }))?.into()];
         let table = table.clone();
-        let request = if is_versioned {
-            AdminRequest::Layouts(LayoutRequest::Put { table, stored_version: found.stored_version, records })
-        } else {
-            AdminRequest::PutMany { table, records }
-        };
+        let stored_version = is_versioned.then_some(found.stored_version);
+        let request = AdminRequest::Layouts(LayoutRequest::Put { table, stored_version, records });
         let sent_ms = self.clock.now_ms();
         match self.send(&request).await {
             Ok(AdminReply::Written { log_index, .. }) => self.promise(family, key, sent_ms, log_index),
+            Ok(AdminReply::Reshaped(_)) => self.model(family, |model| model.refuse(key)),
             Err(error) if is_refusal(&error) => self.model(family, |model| model.refuse(key)),
             _ => {}
         }
@@ -182,7 +180,8 @@ impl Session {
     }
 
     pub(super) async fn delete(&self, family: Family, table: TableRef, id: u64) -> Attempt {
-        let request = AdminRequest::Delete { table, key: self.doomed_key(family, id) };
+        let request =
+            AdminRequest::Layouts(LayoutRequest::Delete { table, keys: vec![self.doomed_key(family, id)] });
         if let AdminReply::Written { records: 1.., .. } = self.send(&request).await? {
             self.model(family, |model| model.note_deleted(id, self.clock.now_ms()));
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tabularaft::admin::TokenRole;
 use tabularaft::admin::protocol::{
-    AdminRequest as Ask, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, TokenRequest,
-    TokenScope,
+    AdminRequest as Ask, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, TableChange,
+    TokenRequest, TokenScope,
 };
 use tabularaft::schema::{FieldDef, FieldType, IndexDef, RecordShape, TableOption};
 use tabularaft::{
@@ -106,6 +106,15 @@ impl Arguments {
     }
 }
 
+/// A change that accepts all its losses.
+pub(super) fn change(table: TableName, change: TableChange) -> Ask {
+    Ask::Layouts(LayoutRequest::Change { table, change, accepted: None })
+}
+
+pub(super) fn set_option(table: TableName, option: TableOption) -> Ask {
+    change(table, TableChange::Set { options: vec![option], copy: None })
+}
+
 pub(super) async fn about_node(session: Session, kind: NodeKind, mut any: Arguments) -> Attempt {
     let mut guard = None;
     let request = match kind {
@@ -141,9 +150,10 @@ pub(super) async fn about_node(session: Session, kind: NodeKind, mut any: Argume
             scope.expires_unix_ms = any.one_of(&[None, Some(0), Some(u64::MAX)]);
             Ask::Tokens(TokenRequest::CreateScoped { name, role, scope })
         }
-        NodeKind::CreateToken => Ask::Tokens(TokenRequest::Create {
+        NodeKind::CreateToken => Ask::Tokens(TokenRequest::CreateScoped {
             name: any.word(),
             role: any.one_of(&[TokenRole::Read, TokenRole::Admin]),
+            scope: TokenScope::default(),
         }),
         NodeKind::RevokeToken => Ask::Tokens(TokenRequest::Revoke(any.word())),
         NodeKind::PrepareWatch => Ask::Coordination(CoordinationRequest::PrepareWatch(None)),
@@ -183,7 +193,7 @@ pub(super) async fn about_table(session: Session, kind: TableKind, mut any: Argu
         TableKind::Drop => Ask::TableDrop { table },
         TableKind::Clear => Ask::TableClear { table },
         TableKind::Rename => Ask::TableRename { table, to: other },
-        TableKind::SetOption => Ask::TableSet { table, options: vec![any.option()] },
+        TableKind::SetOption => set_option(table, any.option()),
         TableKind::SetCopyMode => Ask::TableCopyMode { table, mode: any.mode() },
         TableKind::CopyTable => Ask::MakeCopy(CopyOrder::Copy {
             table,
@@ -201,20 +211,19 @@ pub(super) async fn about_table(session: Session, kind: TableKind, mut any: Argu
         TableKind::DropIndex => Ask::IndexDrop { table, index: any.field().to_owned() },
         TableKind::Transform => {
             let shape = any.reshaped(session.client().table(&table).await?.def.shape);
-            Ask::TableTransform { table, shape, now: any.flag() }
+            change(table, TableChange::Reshape { shape, now: any.flag() })
         }
         TableKind::TransformLayout => {
             let shape = any.reshaped(session.client().table(&table).await?.def.shape);
-            Ask::Layouts(LayoutRequest::Transform {
+            change(
                 table,
-                layout: Arc::new(Layout::of_shape(&shape)),
-                now: any.flag(),
-            })
+                TableChange::Transform { layout: Arc::new(Layout::of_shape(&shape)), now: any.flag() },
+            )
         }
         TableKind::Contract if any.random.once_in(3) => {
             return Ok(session.node.create_table_named::<NextItem>(&table).await?);
         }
-        TableKind::Contract => Ask::Layouts(LayoutRequest::Contract(table)),
+        TableKind::Contract => change(table, TableChange::Contract(None)),
         TableKind::Put => return session.put(family, &found, false).await,
         TableKind::PutVersioned => return session.put(family, &found, true).await,
         TableKind::Delete => return session.delete(family, found, earlier).await,

@@ -8,7 +8,9 @@ use std::time::Duration;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft::admin::gateway::Link;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, Outcome, RestoreRequest};
+use tabularaft::admin::protocol::{
+    AdminReply, AdminRequest, LayoutRequest, Outcome, RestoreRequest, TableChange,
+};
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 use tabularaft::schema::TableOption;
 use tabularaft::{Node, TableName};
@@ -156,12 +158,15 @@ pub(super) fn is_refusal(error: &AdminError) -> bool {
 fn emptied(request: &AdminRequest) -> Option<(&TableName, Doomed)> {
     match request {
         AdminRequest::TableDrop { table } | AdminRequest::TableClear { table } => Some((table, Doomed::All)),
-        AdminRequest::TableSet { table, options } => options.iter().find_map(|option| match option {
+        AdminRequest::Layouts(LayoutRequest::Change {
+            table,
+            change: TableChange::Set { options, .. },
+            ..
+        }) => options.iter().find_map(|option| match option {
             TableOption::TtlMs(Some(ttl_ms)) => Some((table, Doomed::OlderThan(*ttl_ms))),
             _ => None,
         }),
-        AdminRequest::SwapTables { swaps, empty }
-        | AdminRequest::Restore(RestoreRequest::Swap { swaps, empty, .. }) => {
+        AdminRequest::Restore(RestoreRequest::Swap { swaps, empty, .. }) => {
             let replacing = swaps.iter().find(|swap| swap.replaces.is_some_and(|id| !empty.contains(&id)));
             replacing.map(|swap| (&swap.takes, Doomed::All))
         }

@@ -4,16 +4,14 @@ use std::path::PathBuf;
 
 use tabularaft::{BackupFailure, BackupOptions, Node, OnExisting, RestoreOptions, RestoreSettings};
 
-use super::builds::{Build, CENTS, LAST_IN_EUROS};
+use super::builds::Build;
 use super::clients::Activity;
 use super::history::{History, Rules};
-use super::operator::{Backup, LEVEL_WITH_EPOCHS, Operator};
+use super::operator::{Backup, Operator};
 use super::program::table_name;
 use super::site::admin_client;
 use crate::sim::driver::Simulation as _;
 use crate::sim::network::Host;
-
-const LEVEL_WITH_MIXED_MIGRATIONS: u8 = 3;
 
 impl Operator {
     /// Takes a backup between two audits, and keeps the backup if both have found the same records.
@@ -79,10 +77,7 @@ impl Operator {
         self.lose_all_but(&backup);
 
         let build = self.site.build(0);
-        // "Migrations across skipped record versions" need level 3, says `docs/reference/compatibility.md`.
-        let level_suffices =
-            self.site.understood_level >= LEVEL_WITH_MIXED_MIGRATIONS || !backup.needs_mixed_migration(build);
-        self.site.runs_application = backup.suits(build) && self.site.random.once_in(2) && level_suffices;
+        self.site.runs_application = backup.suits(build) && self.site.random.once_in(2);
         if self.site.runs_application {
             self.authorize(build.rules);
         }
@@ -114,15 +109,14 @@ impl Operator {
     pub(super) fn lose_all_but(&mut self, backup: &Backup) {
         self.site.note("all machines are lost");
         self.site.lose_everything();
-        self.leave_history(self.site.understood_level >= LEVEL_WITH_EPOCHS);
+        self.leave_history();
         self.site.outside.lock().ledger.history = History::default();
         self.authorize(backup.seen.rules);
     }
 
     /// The backup knows nothing of later epochs, so the operator has to name them.
     pub(super) fn epoch_to_name(&self, backup: &Backup) -> Option<u16> {
-        let has_epochs = self.site.understood_level >= LEVEL_WITH_EPOCHS;
-        (has_epochs && self.highest_epoch > backup.seen.epoch + 1).then_some(self.highest_epoch)
+        (self.highest_epoch > backup.seen.epoch + 1).then_some(self.highest_epoch)
     }
 
     /// How many ids a new cluster skips: none, or so many that no id of any history comes again.
@@ -200,12 +194,6 @@ impl Backup {
     /// Whether the build can expand or migrate the backup's table for itself.
     fn suits(&self, build: Build) -> bool {
         self.seen.record_version <= build.version && !self.seen.lacks_migration
-    }
-
-    /// Whether the way from the backup's record version to the build's has an automatic step beside the migration.
-    fn needs_mixed_migration(&self, build: Build) -> bool {
-        let (from, to) = (self.seen.record_version, build.version);
-        build.has_cents && from < CENTS.version && (from, to) != (LAST_IN_EUROS.version, CENTS.version)
     }
 }
 

@@ -1,7 +1,6 @@
-//! The events that change the running builds, the table's definition or the feature level.
+//! The events that change the running builds or the table's definition.
 
 use tabularaft::schema::{CopyMode, IndexDef, TableOption};
-use tabularaft::store::feature_level;
 
 use super::builds::{BUILDS, Build, CENTS, CORRECTIONS, NEWEST, UNMIGRATED};
 use super::history::Rules;
@@ -147,26 +146,6 @@ impl Operator {
             node.copy_table(&table_name(), node.name(), mode).await.map(drop)
         })?;
         self.note_outcome("changes of a copy mode", format!("machine {host} gets a {mode} copy"), outcome);
-        Ok(())
-    }
-
-    /// Restarts each node with the newer release, and mostly raises the level.
-    pub(super) fn upgrade(&mut self) -> Result<(), String> {
-        if self.site.understood_level < feature_level::NEWEST {
-            self.site.understood_level = feature_level::NEWEST;
-            for host in self.site.hosts() {
-                let build = self.site.build(host);
-                if !self.deploy_on(host, build)? {
-                    return Err(format!("the unchanged {build:?} does not start on the newer release"));
-                }
-            }
-        }
-        if self.site.random.once_in(4) {
-            return Ok(());
-        }
-
-        let outcome = self.site.try_run(0, |node| async move { node.upgrade_cluster().await.map(drop) })?;
-        self.note_outcome("upgrades", "raise the feature level".to_owned(), outcome);
         Ok(())
     }
 }

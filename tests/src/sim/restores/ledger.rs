@@ -1,4 +1,4 @@
-//! The numbers that clients were given. No restore or recovery resets the ledger, except where the levels below 4 promise nothing.
+//! The numbers that clients were given. No restore or recovery resets the ledger.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,12 +93,5 @@ impl Ledger {
 
     pub(super) fn ended_keys(&self, unix_ms: u64) -> BTreeSet<u64> {
         self.ends_unix_ms.iter().filter(|(_, end_ms)| **end_ms <= unix_ms).map(|(key, _)| *key).collect()
-    }
-
-    /// Below level 4, a new cluster and a second survivor may repeat versions and fencing numbers (rare-failures.md, "Limits of epochs").
-    pub(super) fn forget_versions(&mut self) {
-        self.versions.clear();
-        self.highest_version = 0;
-        self.fencing_numbers.clear();
     }
 }

@@ -17,8 +17,6 @@ use crate::sim::disk::DiskCopy;
 use crate::sim::driver::Simulation as _;
 use crate::sim::network::Host;
 
-/// The first feature level at which every history begins above the earlier ones.
-pub(super) const LEVEL_WITH_EPOCHS: u8 = 4;
 /// How often a read is tried, 50 ms apart, before its build counts as unable to use the table.
 const READS_MAX: usize = 8;
 
@@ -34,7 +32,6 @@ pub(super) struct Seen {
     pub(super) has_stamp_index: bool,
     /// Whether the table is expanded to the version of the migration by a build without the migration.
     pub(super) lacks_migration: bool,
-    pub(super) level: u8,
     pub(super) epoch: u16,
 }
 
@@ -111,16 +108,12 @@ impl Operator {
     /// Lets an hour pass, and prepares the ledger for a history that does not continue the present one.
     ///
     /// Two histories of one epoch are ordered by their clocks, and each election of the earlier one costs 17 seconds.
-    pub(super) fn leave_history(&mut self, keeps_versions: bool) {
+    pub(super) fn leave_history(&mut self) {
         self.site.world.jump(3_600_000);
         let mut outside = self.site.outside.lock();
         outside.is_writing = false;
         // A survivor may not know that these tokens have successors.
         outside.recent_tokens.clear();
-        if !keeps_versions {
-            outside.ledger.forget_versions();
-            self.highest_epoch = 0;
-        }
     }
 
     pub(super) fn authorize(&self, rules: Rules) {
@@ -184,7 +177,7 @@ impl Operator {
         if self.can_use_table(host)? {
             return Ok(true);
         }
-        // Each table holds either euros or cents. At level 1, a build needs exactly the table's version.
+        // Each table holds either euros or cents.
         for build in [LAST_IN_EUROS, NEWEST, LAST_IN_EUROS, NEWEST, CENTS, FIRST] {
             if self.deploy_on(host, build)? && self.can_use_table(host)? {
                 return Ok(false);
@@ -287,7 +280,6 @@ async fn read_all(node: Node, build: Build, cache: Option<Cache>) -> Result<(Rea
         record_version: layout.version(),
         has_stamp_index: table.def.index(STAMP_INDEX).is_some(),
         lacks_migration: false,
-        level: view.system().feature_level(),
         epoch: reading.fresh.position.recoveries(),
     };
     Ok((reading, seen))

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tabularaft::recover::{RecoverError, Survivor};
 use tabularaft::store::os::threads::OsThreads;
 
-use super::operator::{LEVEL_WITH_EPOCHS, Operator, SpareSurvivor};
+use super::operator::{Operator, SpareSurvivor};
 use crate::sim::machine::Machine;
 use crate::sim::network::Host;
 
@@ -24,7 +24,7 @@ impl Operator {
         }
         self.site.world.network.wires().heal();
 
-        self.leave_history(true);
+        self.leave_history();
         self.site.outside.lock().ledger.history.doubt_since_audit();
         self.spare = Some(SpareSurvivor {
             host: spare_host,
@@ -49,7 +49,7 @@ impl Operator {
         self.site.lose_everything();
         self.site.world.machine(spare.host).disk.put_back(&spare.disk);
 
-        self.leave_history(spare.seen.level >= LEVEL_WITH_EPOCHS);
+        self.leave_history();
         self.site.outside.lock().ledger.history = spare.history;
         self.seen = spare.seen;
         self.count("recoveries from a second survivor");

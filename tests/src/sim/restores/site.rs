@@ -31,8 +31,6 @@ pub(super) struct Site {
     pub(super) world: WorldDriver,
     pub(super) random: Random,
     pub(super) outside: Arc<Mutex<Outside>>,
-    /// The newest feature level that nodes understand from their next start on.
-    pub(super) understood_level: u8,
     /// Whether the application starts beside each node. Otherwise the nodes run alone, as under `node run`.
     pub(super) runs_application: bool,
     seats: Vec<Seat>,
@@ -54,12 +52,11 @@ pub(in crate::sim) fn config() -> NodeConfig {
 }
 
 impl Site {
-    pub(super) fn new(seed: u64, machines: usize, understood_level: u8, build: Build) -> Self {
+    pub(super) fn new(seed: u64, machines: usize, build: Build) -> Self {
         Self {
             world: WorldDriver::new(seed, machines, config()),
             random: Random::new(seed, "site"),
             outside: Arc::default(),
-            understood_level,
             runs_application: true,
             seats: (0..machines).map(|_| Seat { build, activity: None }).collect(),
             crash_ms: None,
@@ -93,10 +90,9 @@ impl Site {
 
     /// Starts a node on its machine's disk. On an empty disk the node joins `peer`, or founds a cluster.
     pub(super) fn start(&mut self, host: Host, peer: Option<Host>) {
-        let level = self.understood_level;
         let peer = peer.map(|peer| self.world.machine(peer).address.to_string());
         self.world.machine(host).start(u64::MAX, |builder| {
-            let builder = builder.config(config()).understands_level(level);
+            let builder = builder.config(config());
             match peer {
                 Some(peer) => builder.join(peer).on_local_data(LocalData::Discard),
                 None => builder,
@@ -106,10 +102,7 @@ impl Site {
 
     /// Starts a node that forms a cluster only on a command.
     pub(super) fn start_waiting(&mut self, host: Host) {
-        let level = self.understood_level;
-        self.world
-            .machine(host)
-            .start(u64::MAX, |builder| builder.config(config()).understands_level(level).form(Form::Never));
+        self.world.machine(host).start(u64::MAX, |builder| builder.config(config()).form(Form::Never));
     }
 
     pub(super) fn cut_power(&mut self, host: Host) {

@@ -2,7 +2,6 @@
 
 use tabularaft::OnExisting;
 use tabularaft::simulation::{self, Mutation};
-use tabularaft::store::feature_level::NEWEST;
 
 use super::builds::{Build, ENDING, FIRST, FIRST_BRIEF, FIRST_IN_RAM, LAST_IN_EUROS};
 use super::operator::Operator;
@@ -21,8 +20,8 @@ pub(in crate::sim) const BUGS: [Mutation; 4] = [
 ];
 
 const EVENTS_PER_RUN: usize = 6;
-/// The feature levels at which runs start, each as often as it is listed.
-const FIRST_LEVELS: [u8; 8] = [1, 2, 3, 3, 4, NEWEST, NEWEST, NEWEST];
+/// The builds with which runs start, each as often as it is listed.
+const FIRST_BUILDS: [Build; 6] = [FIRST, FIRST, FIRST_BRIEF, FIRST_IN_RAM, ENDING, LAST_IN_EUROS];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Event {
@@ -35,7 +34,6 @@ enum Event {
     SetTtl,
     ToggleIndex,
     CopyTable,
-    Upgrade,
     Replace,
     Merge,
     OnlyAbsent,
@@ -46,7 +44,7 @@ enum Event {
 }
 
 impl Event {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 16] = [
         Self::Deploy,
         Self::CorrectMistake,
         Self::ForgetMigration,
@@ -57,7 +55,6 @@ impl Event {
         Self::ToggleIndex,
         Self::CopyTable,
         Self::OnlyAbsent,
-        Self::Upgrade,
         Self::Replace,
         Self::Merge,
         Self::NewCluster,
@@ -77,7 +74,7 @@ impl Event {
             Self::Contract | Self::Transform | Self::ContractToRunning => &[Self::Deploy, Self::Replace],
             Self::SetTtl => &[Self::SetTtl, Self::Replace, Self::ContractToRunning],
             Self::ToggleIndex | Self::CopyTable => &[Self::Replace, Self::OnlyAbsent],
-            Self::OnlyAbsent | Self::Upgrade | Self::Replace | Self::Merge => {
+            Self::OnlyAbsent | Self::Replace | Self::Merge => {
                 &[Self::Deploy, Self::Replace, Self::NewCluster, Self::FoundFromBackup]
             }
             Self::NewCluster | Self::FoundFromBackup => {
@@ -95,15 +92,6 @@ impl Event {
     }
 }
 
-/// The builds whose table a cluster of this level can create.
-fn first_builds(level: u8) -> &'static [Build] {
-    match level {
-        1 => &[FIRST, FIRST_BRIEF, FIRST_IN_RAM],
-        2 => &[FIRST, FIRST_BRIEF, FIRST_IN_RAM, LAST_IN_EUROS],
-        _ => &[FIRST, FIRST, FIRST_BRIEF, FIRST_IN_RAM, ENDING, LAST_IN_EUROS],
-    }
-}
-
 pub(in crate::sim) fn run(seed: u64) -> Result<Figures, String> {
     run_with(seed, None)
 }
@@ -111,12 +99,11 @@ pub(in crate::sim) fn run(seed: u64) -> Result<Figures, String> {
 pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, String> {
     let mut random = Random::new(seed, "events");
     let machines = if random.once_in(2) { 1 } else { 3 };
-    let level = *random.pick(&FIRST_LEVELS).expect("there are levels");
-    let build = *random.pick(first_builds(level)).expect("there are builds");
-    let mut operator = Operator::new(Site::new(seed, machines, level, build));
+    let build = *random.pick(&FIRST_BUILDS).expect("there are builds");
+    let mut operator = Operator::new(Site::new(seed, machines, build));
     simulation::mutate(bug);
 
-    operator.site.note(format!("{machines} machines at level {level} start with {build:?}"));
+    operator.site.note(format!("{machines} machines start with {build:?}"));
     operator.authorize(build.rules);
     let outcome = operator.run_events(&mut random);
 
@@ -175,8 +162,6 @@ impl Operator {
             Event::ToggleIndex => self.toggle_index(),
             Event::CopyTable => self.copy_table(),
             Event::OnlyAbsent => self.restore_in_place(OnExisting::OnlyAbsent),
-            Event::Upgrade if self.seen.level < NEWEST => self.upgrade(),
-            Event::Upgrade => self.deploy_any(),
             Event::Replace => self.restore_in_place(OnExisting::Replace),
             Event::Merge => self.restore_in_place(OnExisting::Merge),
             Event::NewCluster => self.restore_into_new_cluster(),
@@ -195,11 +180,10 @@ impl Operator {
     fn note_table(&mut self) {
         let seen = &self.seen;
         self.site.note(format!(
-            "audited: {} records of version {}, {:?}, level {}, epoch {}",
+            "audited: {} records of version {}, {:?}, epoch {}",
             seen.stamps.len(),
             seen.record_version,
             seen.rules,
-            seen.level,
             seen.epoch
         ));
     }
@@ -216,12 +200,6 @@ mod tests {
                 panic!("{why}");
             }
         }
-    }
-
-    /// The backup has record version 1, and the build's migration begins at version 4.
-    #[test]
-    fn a_new_cluster_at_level_2_takes_a_backup_from_before_the_migration() {
-        run(112_000_158).unwrap_or_else(|why| panic!("{why}"));
     }
 
     #[test]

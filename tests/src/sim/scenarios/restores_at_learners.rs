@@ -1,8 +1,8 @@
 //! A restore through a learner that does not hold the table, and so asks the leader for the table's digest.
 
 use tabularaft::Record;
-use tabularaft::admin::protocol::{AdminRequest, TableRef};
-use tabularaft::schema::TableDef;
+use tabularaft::admin::protocol::{AdminRequest, LayoutRequest, TableRef};
+use tabularaft::schema::{Layout, TableDef};
 
 use super::basics::fast;
 use super::dropped_calls::in_time;
@@ -17,7 +17,9 @@ fn the_comparison_ends_when_the_learner_has_no_leader() {
     let mut world = cluster(4, fast());
     let request = in_time(&mut world, LEARNER, |node| async move {
         let def = TableDef { name: "tabularaft_restoring.ram_word".parse().unwrap(), ..RamWord::table_def() };
-        node.administer(&AdminRequest::TableCreateReserved { def: def.clone() }).await.unwrap();
+        let layout = Layout::of_shape(&def.shape).into();
+        let create = LayoutRequest::Create { def: Box::new(def.clone()), layout, restores: true };
+        node.administer(&AdminRequest::Layouts(create)).await.unwrap();
         node.delete_copy(&def.name, &name(LEARNER)).await.unwrap();
 
         let id = node.store_view().unwrap().schema().table(def.name.as_str()).unwrap().id;

@@ -56,6 +56,15 @@ async fn a_body_or_a_query_past_its_limit_is_refused_before_it_is_read() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_client_of_another_protocol_version_learns_both_versions_and_the_steps() {
+    let (_node, writer) = one_node().await;
+    let said = writer.send("POST", "/api/v1/admin", b"\x01\x06status\x00").refused(409);
+    for words in ["node speaks version 2", "client speaks version 1", "stop all nodes"] {
+        assert!(said.contains(words), "{said}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_thousand_streams_and_scrapers_that_never_read_delay_no_write() {
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();

@@ -3,8 +3,8 @@
 mod definitions;
 mod facts;
 mod failed_restores;
-mod legacy_clients;
 mod numbers;
+mod unversioned_puts;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -5,6 +5,7 @@ use axum::body::{Body, Bytes};
 use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
+use tabularaft::admin::AdminError;
 use tabularaft::admin::gateway::{self, Part, Session, Share};
 use tabularaft::admin::protocol::{AdminReply, AdminRequest};
 use tabularaft::remote::tunnel::TunnelRequest;
@@ -22,6 +23,8 @@ pub(super) async fn request(
 ) -> Answer<impl IntoResponse> {
     let session = credentials.session(&shared.node)?;
     let body = body::read(&session, body).await?;
+    // As an HTTP error, since a client of another version could not read the message in a reply.
+    AdminRequest::check_version(&body.bytes).map_err(AdminError::refused)?;
     let (answer, share) = if TunnelRequest::is_in(&body.bytes) {
         of_typed_client(&shared, &session, body).await?
     } else {

@@ -18,7 +18,7 @@ pub struct PodArgs {
     /// Run as a diskless learner that is removed once it is down.
     ///
     /// Use the flag for nodes that come and go, such as the pods of a service that scales. A disposable node
-    /// never votes, and forms no cluster. Its join needs feature level 6.
+    /// never votes, and forms no cluster.
     #[arg(long, value_name = "BOOL", env = "STORE_NODE_DISPOSABLE", value_parser = switch)]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     disposable: Option<Switch>,

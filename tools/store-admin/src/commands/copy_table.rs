@@ -58,11 +58,10 @@ impl CopyCommand<'_> {
         }
 
         // An order whose plan is refused is still sent, so that the node's audit log records the attempt.
-        let is_refused =
-            !planned.as_ref().is_ok_and(|plan| plan.as_ref().is_none_or(|plan| plan.refusal.is_none()));
+        let is_refused = !planned.as_ref().is_ok_and(|plan| plan.refusal.is_none());
         let plan = match planned {
             Err(error) if error.kind == AdminErrorKind::Unreachable => return Err(error.into()),
-            planned => planned.ok().flatten(),
+            planned => planned.ok(),
         };
 
         let ordered_before =
@@ -178,16 +177,13 @@ impl CopyCommand<'_> {
         let to = self.order.target();
         let order = CopyOrder::Copy { table: table.clone(), to: to.clone(), from: None, mode: self.mode };
         match self.client.plan_copy(&order).await {
-            Ok(Some(plan)) => Ok(plan.former_mode),
+            Ok(plan) => Ok(plan.former_mode),
             Err(error) if error.kind == AdminErrorKind::Unreachable => Err(error),
             _ => Ok(mode_on(&self.client.table(table).await?, to)),
         }
     }
 
-    fn show_plan(&self, plan: Option<CopyPlan>) -> Outcome {
-        let mut plan = plan.ok_or_else(|| {
-            Failure::new("--dry-run needs a node of release 0.1.4 or later; name such a node with --node")
-        })?;
+    fn show_plan(&self, mut plan: CopyPlan) -> Outcome {
         plan.warnings.extend(self.review.forecast(&self.order, &self.table.def));
 
         output::show(self.flags.output.json, &plan, |plan| copies::plan_text(plan, self.moved_from()))?;
@@ -245,7 +241,7 @@ pub(super) async fn warn_of_memory(client: &AdminClient, table: &TableName, mode
         info.copies.into_iter().filter(|copy| copy.mode == CopyMode::DiscOnly && copy.mode != mode);
     for copy in changing {
         let order = CopyOrder::Copy { table: table.clone(), to: copy.node, from: None, mode };
-        if let Ok(Some(plan)) = client.plan_copy(&order).await {
+        if let Ok(plan) = client.plan_copy(&order).await {
             warn_of(&plan.warnings);
         }
     }

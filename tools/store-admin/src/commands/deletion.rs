@@ -84,8 +84,10 @@ impl Deletion {
     async fn delete_matches(&mut self) -> Outcome {
         for _ in 0..PASSES_MAX {
             self.has_missed = false;
-            if self.table.sharded.is_some() || !self.delete_slices().await? {
+            if self.table.sharded.is_some() {
                 self.pages().for_each(async |records| self.delete_records(&records).await).await?;
+            } else {
+                self.delete_slices().await?;
             }
 
             self.await_all().await?;
@@ -98,18 +100,17 @@ impl Deletion {
         ))
     }
 
-    /// One pass, for which the node neither sorts nor holds a view. `false` if the node's release has no slices.
-    async fn delete_slices(&mut self) -> Outcome<bool> {
+    /// One pass, for which the node neither sorts nor holds a view.
+    async fn delete_slices(&mut self) -> Outcome {
         let mut after = None;
         loop {
             let slice = self.table.node_records(ReadMode::Linearizable).slice(&self.selection, after).await?;
-            let Some(slice) = slice else { return Ok(false) };
             self.has_missed |= slice.is_interrupted;
             self.delete_records(&slice.records).await?;
 
             after = slice.next;
             if after.is_none() {
-                return Ok(true);
+                return Ok(());
             }
         }
     }

@@ -106,7 +106,7 @@ async fn rebuild(global: &GlobalArgs, args: &RecoverArgs, peer: &str) -> Outcome
         })
     };
 
-    // An older release has not noted whether its address was explicit, so the former address is tried first in any case.
+    // An identity file may not say whether the address was explicit, so the former address is tried first in any case.
     let explicit = args.advertise.clone().or_else(|| damaged.explicit_advertise());
     let former = damaged.advertise().map(str::to_owned);
     let may_move = explicit.is_none() && former.is_some() && args.listen.is_some() && args.listen != former;

@@ -1,14 +1,12 @@
 //! `table set|contract`, and what `table transform` shares with them: each asks the node what it would lose, and the node refuses to lose anything else.
-//!
-//! A node of release 0.1.2 or earlier has no such check. The losses are estimated here then, and the change is sent unchecked.
 
 use std::sync::Arc;
 
 use tabularaft::TableName;
+use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::TableChange;
-use tabularaft::admin::{AdminError, AdminErrorKind};
-use tabularaft::schema::__private::{Definition, Loss, LossKind, losses};
-use tabularaft::schema::{Layout, RecordShape, TableDef};
+use tabularaft::schema::__private::{Loss, LossKind};
+use tabularaft::schema::{Layout, RecordShape};
 
 use super::changed_table::{ChangedTable, Part, shards_text};
 use super::copy_table::{warn_of_few_disks, warn_of_memory};
@@ -41,8 +39,14 @@ pub(super) struct PartPlan<'a> {
     pub(super) part: &'a Part,
     pub(super) change: TableChange,
     pub(super) losses: Vec<Loss>,
-    /// False if the node has no check, so that the losses are estimated.
-    pub(super) is_checked: bool,
+}
+
+impl<'a> PartPlan<'a> {
+    /// Asks the part's node what the change would lose.
+    pub(super) async fn of(part: &'a Part, change: TableChange) -> Result<Self, AdminError> {
+        let losses = part.client.losses_of(&part.table, &change).await?;
+        Ok(Self { part, change, losses })
+    }
 }
 
 /// Says what a change does to all parts: once for each group of shards that lose the same.
@@ -66,7 +70,8 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
     let table = ChangedTable::open(global, name).await?;
     let mut plans = Vec::new();
     for part in &table.parts {
-        plans.push(plan_settings(part, args).await.map_err(|error| part.refusal(error))?);
+        let change = TableChange::Set { options: args.to.options(), copy: args.to.copy };
+        plans.push(PartPlan::of(part, change).await.map_err(|error| part.refusal(error))?);
         if let Some(mode) = args.to.copy {
             warn_of_memory(&part.client, &part.table, mode).await;
         }
@@ -99,34 +104,11 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
     output::print(&format!("changed {name}\n"))
 }
 
-async fn plan_settings<'a>(part: &'a Part, args: &SetArgs) -> Result<PartPlan<'a>, AdminError> {
-    let change = TableChange::Set { options: args.to.options(), copy: args.to.copy };
-    let checked = part.client.check_change(&part.table, &change).await?;
-    let is_checked = checked.is_some();
-    let losses = match checked {
-        Some(losses) => losses,
-        None if args.to.stored_indexes.is_some() => {
-            return Err(AdminError::new(
-                AdminErrorKind::Refused,
-                "the node runs an older release without --stored-indexes: upgrade all members, then run \
-                 `store-admin cluster upgrade`",
-            ));
-        }
-        None => estimate_settings(&part.client.table(&part.table).await?.def, args),
-    };
-    Ok(PartPlan { part, change, losses, is_checked })
-}
-
 async fn set_part(table: &ChangedTable<'_>, plan: PartPlan<'_>, args: &SetArgs) -> Result<(), AdminError> {
     let Part { client, table: name, .. } = plan.part;
-    let options = args.to.options();
-    match plan.is_checked {
-        true => client.make_change(name, plan.change, &plan.losses, |_| {}).await?,
-        false if options.is_empty() => {}
-        false => drop(client.set_table_options(name, options).await?),
-    }
+    client.make_change(name, plan.change, &plan.losses, |_| {}).await?;
 
-    // After a checked change this only waits for the nodes.
+    // This only waits for the nodes.
     if let Some(mode) = args.to.copy {
         table.check_name().await?;
         let title = format!("hold {} as {mode}", args.table);
@@ -159,17 +141,9 @@ async fn deletions_by_ttl(
     }))
 }
 
-fn estimate_settings(live: &TableDef, args: &SetArgs) -> Vec<Loss> {
-    let options = args.to.options().into_iter().fold(live.options.clone(), |all, option| all.with(option));
-    let next = TableDef { options, copy: args.to.copy.unwrap_or(live.copy), ..live.clone() };
-    let layout = &Layout::of_shape(&live.shape);
-    losses(Definition { def: live, layout }, Definition { def: &next, layout }, &[])
-}
-
-/// A part with its definition.
+/// A part with its layout.
 pub(super) struct DefinedPart<'a> {
     pub(super) part: &'a Part,
-    pub(super) def: TableDef,
     pub(super) layout: Arc<Layout>,
 }
 
@@ -184,7 +158,7 @@ pub(super) async fn definitions(parts: &[Part]) -> Outcome<Vec<DefinedPart<'_>>>
     for part in parts {
         let info = part.client.table(&part.table).await.map_err(|error| part.refusal(error))?;
         let layout = part.client.layout(&info).await.map_err(|error| part.refusal(error))?;
-        defined.push(DefinedPart { part, def: info.def, layout });
+        defined.push(DefinedPart { part, layout });
     }
     Ok(defined)
 }
@@ -196,10 +170,10 @@ pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs) -> Outcom
     let newest = parts.iter().map(|part| part.layout.version()).max().expect("a table has a part");
     let version = args.to_version.unwrap_or(newest);
     let mut plans = Vec::new();
-    for DefinedPart { part, layout, .. } in &parts {
+    for DefinedPart { part, layout } in &parts {
         // A shard that lacks the newest version refuses it, and is not contracted to an older one.
         let to_version = args.to_version.or((layout.version() != newest).then_some(newest));
-        let plan = plan_contraction(part, to_version, version).await;
+        let plan = PartPlan::of(part, TableChange::Contract(to_version)).await;
         plans.push(plan.map_err(|error| match table.is_sharded() {
             true => part.refusal(format_args!(
                 "{error}; if only clients have the record type, call `Shards::contract` in one of them"
@@ -216,34 +190,13 @@ pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs) -> Outcom
 
     table.begin().await?;
     let title = format!("contract {name}");
-    for PartPlan { part, change, losses, is_checked } in plans {
+    for PartPlan { part, change, losses } in plans {
         let Part { client, table: stored, .. } = part;
-        let operation = table.operate(part, &title, async |progress| match is_checked {
-            true => client.make_change(stored, change, &losses, progress).await,
-            false if version == newest => client.contract_table(stored, progress).await,
-            false => client.contract_table_to(stored, version, progress).await,
+        let operation = table.operate(part, &title, async |progress| {
+            client.make_change(stored, change, &losses, progress).await
         });
         operation.await.map_err(|cause| table.stopped_at(part, cause))?;
     }
     table.finish().await?;
     output::print(&format!("{name} is contracted to record version {version}\n"))
-}
-
-async fn plan_contraction(
-    part: &Part,
-    to_version: Option<u32>,
-    version: u32,
-) -> Result<PartPlan<'_>, AdminError> {
-    let change = TableChange::Contract(to_version);
-    let checked = part.client.check_change(&part.table, &change).await?;
-    let is_checked = checked.is_some();
-    let losses = match checked {
-        Some(losses) => losses,
-        None => {
-            let unknown = || vec!["drops the fields that this version does not have".to_owned()];
-            let texts = part.client.contraction_losses(&part.table, version).await?.unwrap_or_else(unknown);
-            texts.into_iter().map(|what| Loss::new(LossKind::Other, what)).collect()
-        }
-    };
-    Ok(PartPlan { part, change, losses, is_checked })
 }

@@ -18,7 +18,7 @@ pub(super) async fn run(global: &GlobalArgs, command: TokenCommand) -> Outcome {
             output::print(&format!("{}\n", client.create_scoped_token(&name, role, scope).await?))
         }
         TokenCommand::List(flag) => {
-            output::show(flag.json, client.scoped_tokens().await?.as_slice(), output::tokens_text)
+            output::show(flag.json, client.tokens().await?.as_slice(), output::tokens_text)
         }
         TokenCommand::Revoke { name } => {
             client.revoke_token(&name).await?;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft::TableName;
+use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::TableChange;
-use tabularaft::admin::{AdminClient, AdminError};
-use tabularaft::schema::__private::{Definition, LogicalType, Loss, LossKind, losses};
-use tabularaft::schema::{FieldDef, Layout, RecordShape, TableDef};
+use tabularaft::schema::__private::{LogicalType, Loss, LossKind};
+use tabularaft::schema::{FieldDef, Layout, RecordShape};
 
 use super::changed_table::{ChangedTable, Part};
 use super::reshape::{DefinedPart, PartPlan, definitions, plans_text};
@@ -121,7 +121,7 @@ fn typed_fields(args: &TransformArgs) -> impl Iterator<Item = &FieldArg> {
     given.filter(|field| field.field_type != LogicalType::plain(&field.field_type.stored()))
 }
 
-/// Scripts of releases without logical types give each field by its stored type, so such a field cannot take the given type.
+/// A field that is given by its stored type keeps its logical type, which the operator may not expect.
 fn warn_of_kept_types(reshaped: &Layout, args: &TransformArgs) {
     for FieldArg { name, field_type: given, .. } in &args.shape.fields {
         let Some((_, kept)) = reshaped.field(name) else { continue };
@@ -140,7 +140,7 @@ async fn plan_transformation<'a>(
     shape: &RecordShape,
     args: &TransformArgs,
 ) -> Result<PartPlan<'a>, AdminError> {
-    let DefinedPart { part, def, layout: present } = defined;
+    let DefinedPart { part, layout: present } = defined;
     let typed: Vec<&FieldArg> = typed_fields(args).collect();
     let next = typed
         .iter()
@@ -149,16 +149,10 @@ async fn plan_transformation<'a>(
     let now = args.now && part.shard.is_none();
     let change = match typed.is_empty() {
         true => TableChange::Reshape { shape: shape.clone(), now },
-        false => TableChange::Transform { layout: Arc::new(next.clone()), now },
+        false => TableChange::Transform { layout: Arc::new(next), now },
     };
 
-    let checked = part.client.check_change(&part.table, &change).await?;
-    let is_checked = checked.is_some();
-    let losses = match checked {
-        Some(losses) => losses,
-        None => estimate_layout(&part.client, def, present, &next).await?,
-    };
-    Ok(PartPlan { part, change, losses, is_checked })
+    PartPlan::of(part, change).await
 }
 
 async fn transform_part(
@@ -166,18 +160,11 @@ async fn transform_part(
     plan: PartPlan<'_>,
     name: &TableName,
 ) -> Result<(), AdminError> {
-    let PartPlan { part, change, losses, is_checked } = plan;
+    let PartPlan { part, change, losses } = plan;
     let Part { client, table: stored, .. } = part;
     let title = format!("transform {name}");
-    let operation = table.operate(part, &title, async |progress| match change {
-        TableChange::Reshape { shape, now } if !is_checked => {
-            client.transform_table(stored, shape, now, progress).await
-        }
-        TableChange::Transform { layout, now } if !is_checked => {
-            client.transform_table_to(stored, Layout::clone(&layout), now, progress).await
-        }
-        change => client.make_change(stored, change, &losses, progress).await,
-    });
+    let operation = table
+        .operate(part, &title, async |progress| client.make_change(stored, change, &losses, progress).await);
     operation.await
 }
 
@@ -186,19 +173,6 @@ async fn await_rewritten(part: &Part) -> Result<(), AdminError> {
         tokio::time::sleep(LOOK_EVERY).await;
     }
     Ok(())
-}
-
-async fn estimate_layout(
-    client: &AdminClient,
-    def: &TableDef,
-    present: &Layout,
-    next: &Layout,
-) -> Result<Vec<Loss>, AdminError> {
-    let mut running = Vec::new();
-    for member in client.record_versions(&def.name).await? {
-        running.extend(member.layouts.into_iter().flatten().map(|layout| (member.node.clone(), layout)));
-    }
-    Ok(losses(Definition { def, layout: present }, Definition { def, layout: next }, &running))
 }
 
 fn shape(args: &TransformArgs, present: RecordShape) -> Outcome<RecordShape> {

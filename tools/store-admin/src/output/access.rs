@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use tabularaft::admin::monitoring::Event;
-use tabularaft::admin::protocol::ScopedToken;
+use tabularaft::admin::protocol::TokenInfo;
 
 use super::{Columns, word};
 
@@ -17,16 +17,16 @@ pub(super) fn moment(unix_ms: u64) -> String {
     .to_string()
 }
 
-pub(crate) fn tokens_text(tokens: &[ScopedToken]) -> String {
+pub(crate) fn tokens_text(tokens: &[TokenInfo]) -> String {
     if tokens.is_empty() {
         return "no tokens\n".to_owned();
     }
     let mut lines = Columns::new(["TOKEN", "ROLE", "CREATED", "EXPIRES", "TABLES"]);
-    for ScopedToken { info, scope, .. } in tokens {
+    for TokenInfo { name, role, created_unix_ms, scope, .. } in tokens {
         let expires = scope.expires_unix_ms.map_or_else(|| "never".to_owned(), moment);
         let tables: Vec<_> = scope.tables.iter().map(|table| table.as_str()).collect();
         let tables = if tables.is_empty() { "-".to_owned() } else { tables.join(",") };
-        lines.row([info.name.clone(), info.role.to_string(), moment(info.created_unix_ms), expires, tables]);
+        lines.row([name.clone(), role.to_string(), moment(*created_unix_ms), expires, tables]);
     }
     lines.text()
 }

@@ -1,7 +1,6 @@
 //! What a restore reports.
 
 use tabularaft_engine::write::absent::Insertions;
-use tabularaft_store::feature_level::STORED_INDEXES;
 
 use super::Restore;
 use crate::admin::AdminError;
@@ -16,13 +15,12 @@ impl Restore<'_> {
         let Self { destination, header, .. } = self;
         let settings = self.task.settings;
         let counters = self.overview.counters.as_ref();
-        let mut warnings = warnings::of_cluster(destination, self.epoch);
+        let mut warnings = Vec::from_iter(warnings::of_cluster(destination));
         warnings.extend(warnings::of_sequences(counters, settings.skip_ids, destination.is_origin));
         warnings.extend(self.slot_warnings.iter().cloned());
         for table in self.new_tables.values() {
             warnings.extend(warnings::of_table(table, destination));
         }
-        warnings.extend(self.lost_stored_indexes());
         warnings.extend(self.planned.iter().filter_map(|planned| self.warning_of_no_disk(planned)));
         warnings.extend(self.planned.iter().filter_map(restarted_tables::warning_of_survivor));
         for planned in self.merged() {
@@ -49,21 +47,6 @@ impl Restore<'_> {
             tables: self.planned.iter().filter_map(|planned| self.restored(planned)).collect(),
         };
         RestoreOutcome { report, warnings }
-    }
-
-    /// A warning for each table that is restored without its option `stored_indexes`.
-    fn lost_stored_indexes(&self) -> impl Iterator<Item = String> {
-        let is_refused = self.destination.refuses_stored_indexes();
-        let created = self.planned.iter().filter(|planned| self.new_tables.contains_key(&planned.position));
-
-        created.filter(move |planned| is_refused && planned.layout.stores_indexes()).map(|planned| {
-            let table = &planned.def.name;
-            format!(
-                "table {table}: the option stored_indexes needs feature level {STORED_INDEXES}, so the restored table holds \
-                 its indexes in memory; run `store-admin cluster upgrade` before the restore, or afterwards together with \
-                 `store-admin table set {table} --stored-indexes on`"
-            )
-        })
     }
 
     /// A backup does not say that `copy-table` had put a ram table on disk. A table with records has its modes already.

@@ -54,7 +54,7 @@ impl BackupLocation {
     }
 
     /// The verified backup that was taken last, or the one with the latest time up to `until_unix_ms`. `cluster` is a name, or the
-    /// beginning of an id. A backup without a marker, as from release 0.1.2, is read and verified before it is chosen.
+    /// beginning of an id. A backup without a marker is read and verified before it is chosen.
     ///
     /// # Errors
     /// [`BackupFailure::Setting`] if there is no backup, if the backups are of several clusters, or if the last backup has no

@@ -22,7 +22,7 @@ use super::verification::read_header;
 use crate::admin::backup::BackupFailure;
 
 const MARKER_BYTES_MAX: usize = 64 << 20;
-/// Persistent: the subfolder with the backups of all shards. Release 0.1.2 and scripts that take the newest file do not look into it.
+/// Persistent: the subfolder with the backups of all shards. Scripts that take the newest file do not look into it.
 const SHARDS_FOLDER: &str = "shards";
 
 /// Where [scheduled backups](crate::Node::schedule_backups) are kept. Its methods need a tokio runtime with I/O and timers.

@@ -152,7 +152,7 @@ impl Rotation {
             listing = self.location.listing().await?;
         }
 
-        // Before the retention, so that it sees the backups of release 0.1.2, and those whose markers were damaged.
+        // Before the retention, so that it sees the backups whose markers are missing or damaged.
         let unverifiable = self.verify_unmarked(&mut listing, new).await;
         let (history, _) = self.location.history(&listing, new, &known).await?;
         let failures = self.delete_unkept(&history, new).await?;

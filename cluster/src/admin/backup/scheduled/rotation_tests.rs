@@ -104,7 +104,7 @@ impl Site {
         self.rotation.prune(&new, &[]).await.map(drop)
     }
 
-    /// As release 0.1.2 has stored a backup. Returns its name.
+    /// Stores a backup without a marker. Returns its name.
     fn put_unmarked(&self, header: &BackupHeader, unix_ms: u64, is_damaged: bool) -> String {
         let name = StoredBackup::new(header, unix_ms, 1).name;
         fs::write(self.dir.path().join(&name), file(header, is_damaged)).unwrap();

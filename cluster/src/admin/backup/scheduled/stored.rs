@@ -46,7 +46,7 @@ pub struct StoredBackup {
     pub records: u64,
     /// The size of the file; for a backup of all shards, that of all its files.
     pub bytes: u64,
-    /// Whether a marker says that the backup was read back whole. Release 0.1.2 wrote no markers.
+    /// Whether a marker says that the backup was read back whole.
     pub verified: bool,
     /// The settings that keep this backup, such as `keep_daily`. Only
     /// [`list_with_reasons`](super::BackupLocation::list_with_reasons) fills this list.

@@ -80,7 +80,7 @@ impl RecordWriter {
 
     /// The text of a record, for [`push`](Self::push).
     pub(crate) fn text(&mut self, record: &[u8]) -> Result<String, RecordError> {
-        // The layout also reads the unordered maps of older releases, and names the field that is wrong.
+        // The layout also reads maps that were stored unordered, and names the field that is wrong.
         let by_layout = |_| {
             Ok::<_, RecordError>(self.layout.values(record)?.into_iter().map(FieldValue::Owned).collect())
         };
