@@ -16,7 +16,7 @@ use crate::node::example::example;
 /// # Conditional writes and deletions
 impl<R: Record> Table<R> {
     /// Inserts the record, and fails if its key is taken. In a transaction, use
-    /// [`TxTable::insert_or_fail`](crate::TxTable::insert_or_fail) for that.
+    /// [`TxTable::insert_new`](crate::TxTable::insert_new) for that.
     ///
     #[doc = example!(
         r#"let taken = users.insert_new(&User { id: 1, name: "bob".into(), visits: 0 }).await;"#

@@ -111,8 +111,8 @@ impl<'t, R: Record> TxTable<'t, R> {
         ""
         "let outcome = node.transaction(|tx| {"
         "    let users = tx.table::<User>()?;"
-        r#"    users.insert_or_fail(&User { id: 2, name: "bob".into(), visits: 0 })?;"#
-        r#"    users.insert_or_fail(&User { id: 1, name: "eve".into(), visits: 0 }) // Ann has this id."#
+        r#"    users.insert_new(&User { id: 2, name: "bob".into(), visits: 0 })?;"#
+        r#"    users.insert_new(&User { id: 1, name: "eve".into(), visits: 0 }) // Ann has this id."#
         "})"
         ".await;"
         "assert!(matches!(outcome, Err(TransactionError::Closure(TxError::Refused(Rejection::KeyExists { .. })))));"
@@ -124,12 +124,21 @@ impl<'t, R: Record> TxTable<'t, R> {
     /// [`TxError::Refused`] with [`Rejection::KeyExists`] if the key is taken, also by an earlier write of this
     /// transaction. The rejection has the record's version in the transaction's view, or 0 if the view lacks the
     /// record. Other errors are those of [`TxTable::insert`] and [`ReadTable::get`].
-    pub fn insert_or_fail(&self, record: &R) -> Result<(), TxError> {
+    pub fn insert_new(&self, record: &R) -> Result<(), TxError> {
         let Some(taken) = self.first_storage_key(record.key())? else { return self.insert(record) };
 
         let table = self.copy().def().name.to_string();
         let version = self.read.reading.stored(&taken, |_, version| version)?.unwrap_or(0);
         Err(Rejection::KeyExists { table, version }.into())
+    }
+
+    /// Another name for [`insert_new`](Self::insert_new).
+    ///
+    /// # Errors
+    ///
+    /// As [`TxTable::insert_new`].
+    pub fn insert_or_fail(&self, record: &R) -> Result<(), TxError> {
+        self.insert_new(record)
     }
 
     /// Inserts the record if its key is free, and returns whether it did. A taken key is no error: the existing
@@ -152,17 +161,6 @@ impl<'t, R: Record> TxTable<'t, R> {
             return Ok(false);
         }
         self.insert(record).map(|()| true)
-    }
-
-    /// The former name of [`insert_if_absent`](Self::insert_if_absent). Unlike
-    /// [`Table::insert_new`](crate::Table::insert_new), this method does not fail on a taken key.
-    ///
-    /// # Errors
-    ///
-    /// As [`TxTable::insert_if_absent`].
-    #[deprecated(since = "0.1.3", note = "use `insert_or_fail`, or `insert_if_absent`")]
-    pub fn insert_new(&self, record: &R) -> Result<bool, TxError> {
-        self.insert_if_absent(record)
     }
 
     /// Inserts records in their order, and returns their number.
