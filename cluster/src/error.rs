@@ -22,10 +22,6 @@ pub use crate::membership::recover::RecoverError;
 pub use crate::node::reason::StopCause;
 pub use crate::node::shutdown_hooks::HookFailed;
 
-#[doc(hidden)]
-#[deprecated(since = "0.1.0", note = "use `MembershipError`")]
-pub type LeaveError = MembershipError;
-
 /// Any error of this crate, for callers that do not distinguish them.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]

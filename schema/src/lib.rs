@@ -18,7 +18,6 @@
 
 mod catalog;
 mod error;
-mod former_names;
 mod handles;
 mod index;
 mod json_stream;

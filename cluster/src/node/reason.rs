@@ -34,10 +34,3 @@ pub enum StopCause {
     #[error("the node gave up: {0}")]
     GaveUp(String),
 }
-
-impl Reason {
-    #[doc(hidden)]
-    #[deprecated(since = "0.1.0", note = "use `Rejoin`")]
-    #[expect(non_upper_case_globals, reason = "it stands for a variant")]
-    pub const Heal: Self = Self::Rejoin;
-}

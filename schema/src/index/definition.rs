@@ -3,7 +3,6 @@
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::record::shape::RecordShape;
 
 /// A secondary index: finds records by values other than their key.
 ///
@@ -86,17 +85,6 @@ impl IndexOn {
             Self::Function(_) => &[],
             Self::Fields(paths) => paths,
         }
-    }
-
-    /// Whether records of another shape, which kept the values of all fields that they share with this one, have the
-    /// same values in the index.
-    #[must_use]
-    #[deprecated(since = "0.1.2", note = "the store decides by itself which indexes it rebuilds")]
-    pub fn is_same_in(&self, shape: &RecordShape, other: &RecordShape) -> bool {
-        let type_in = |shape: &RecordShape| {
-            self.field().and_then(|name| shape.field(name)).map(|field| field.field_type.clone())
-        };
-        type_in(shape).is_some_and(|here| type_in(other) == Some(here))
     }
 }
 

@@ -65,7 +65,6 @@ fn typed<R: Record>(record: &Json) -> R {
 }
 
 impl<R: Record<Key = u64>> Program for PhantomData<R> {
-    #[expect(deprecated, reason = "generic code has no handles on fields")]
     fn call<'c>(&self, node: &'c Node, call: Call) -> LocalBoxFuture<'c, Outcome> {
         let table = || node.table_named::<R>(&table_name());
         Box::pin(async move {

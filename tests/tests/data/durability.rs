@@ -1,5 +1,4 @@
 //! Which writes wait for a sync. `cargo xtask sim --trial durability` checks what they survive.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Poll, Wake};

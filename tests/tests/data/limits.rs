@@ -1,5 +1,4 @@
 //! The largest records, keys, requests and answers, and their log entries.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use std::time::Duration;
 

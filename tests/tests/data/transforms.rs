@@ -1,5 +1,4 @@
 //! The records of a table get another shape while it is read and written.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,5 +1,4 @@
 //! Changes of single records that the leader computes, conditional writes, and writes that no caller waits for.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use std::time::Duration;
 

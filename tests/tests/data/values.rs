@@ -1,6 +1,5 @@
 //! Values on every input and output path: what was accepted can be read, scanned, dumped, watched and restored
 //! unchanged.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use std::collections::{BTreeMap, BTreeSet};
 

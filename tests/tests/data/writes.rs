@@ -1,5 +1,4 @@
 //! What writes and reads do, from every node.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use tabularaft::{Node, ReadError, Record, Rejection, Sum, Table, WriteError};
 use tabularaft_tests::clients::workload::{Writers, check_all};

@@ -102,13 +102,6 @@ impl<R: Record> Records<R> {
         self
     }
 
-    /// The former name of [`reverse`](Self::reverse).
-    #[must_use]
-    #[deprecated(since = "0.1.2", note = "use `reverse`")]
-    pub fn reversed(self) -> Self {
-        self.reverse()
-    }
-
     /// The records after the cursor of a page, in the direction of that page.
     ///
     /// # Errors

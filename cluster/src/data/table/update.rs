@@ -230,7 +230,7 @@ impl<R: Record> Table<R> {
 
 /// # Changing a field by its name
 ///
-/// These remain for a field that is chosen at run time, or whose type implements `FieldShape` by hand.
+/// These are for a field that is chosen at run time, or whose type implements `FieldShape` by hand.
 impl<R: Record> Table<R> {
     /// Adds to a numeric field at the leader, so that concurrent additions never conflict. Without a record
     /// under the key, `otherwise` is inserted first. Returns the field's new value as a [`Sum`], which is
@@ -245,7 +245,6 @@ impl<R: Record> Table<R> {
     /// # Cancel safety
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.plus(…)`")]
     pub async fn add(
         &self,
         key: impl KeyFor<R::Key>,
@@ -265,7 +264,6 @@ impl<R: Record> Table<R> {
     /// # Cancel safety
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_most(…)`")]
     pub async fn min(
         &self,
         key: impl KeyFor<R::Key>,
@@ -285,7 +283,6 @@ impl<R: Record> Table<R> {
     /// # Cancel safety
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_least(…)`")]
     pub async fn max(
         &self,
         key: impl KeyFor<R::Key>,
@@ -307,7 +304,6 @@ impl<R: Record> Table<R> {
     /// # Cancel safety
     ///
     /// A write whose future is dropped may or may not happen, but never twice.
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.append(…)`")]
     pub async fn append<I: Serialize>(
         &self,
         key: impl KeyFor<R::Key>,

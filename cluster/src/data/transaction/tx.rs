@@ -121,12 +121,6 @@ impl Tx {
         logical_time(&self.view)
     }
 
-    /// The former name of [`log_index`](Self::log_index).
-    #[deprecated(since = "0.1.2", note = "use `log_index`")]
-    pub fn index(&self) -> LogIndex {
-        self.log_index()
-    }
-
     /// Aborts the transaction: its writes do not happen. The caller gets the reason, a text or an error of the
     /// application, in [`TransactionError::Aborted`](crate::TransactionError::Aborted).
     ///

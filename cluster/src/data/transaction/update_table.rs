@@ -53,7 +53,6 @@ impl<R: Record> TxTable<'_, R> {
     /// # Errors
     ///
     /// As [`TxTable::update`].
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.plus(…)`")]
     pub fn add(
         &self,
         key: impl KeyFor<R::Key>,
@@ -69,7 +68,6 @@ impl<R: Record> TxTable<'_, R> {
     /// # Errors
     ///
     /// As [`TxTable::update`].
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_most(…)`")]
     pub fn min(
         &self,
         key: impl KeyFor<R::Key>,
@@ -85,7 +83,6 @@ impl<R: Record> TxTable<'_, R> {
     /// # Errors
     ///
     /// As [`TxTable::update`].
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.at_least(…)`")]
     pub fn max(
         &self,
         key: impl KeyFor<R::Key>,
@@ -101,7 +98,6 @@ impl<R: Record> TxTable<'_, R> {
     /// # Errors
     ///
     /// As [`TxTable::update`].
-    #[deprecated(since = "0.1.2", note = "use `update` with `R::fields().FIELD.append(…)`")]
     pub fn append<I: Serialize>(
         &self,
         key: impl KeyFor<R::Key>,

@@ -67,12 +67,6 @@ impl ReadView {
     pub fn logical_time(&self) -> u64 {
         logical_time(&self.view)
     }
-
-    /// The former name of [`log_index`](Self::log_index).
-    #[deprecated(since = "0.1.2", note = "use `log_index`")]
-    pub fn index(&self) -> LogIndex {
-        self.log_index()
-    }
 }
 
 /// It never falls below the log index, so it does not go back when the feature level rises.

@@ -1,5 +1,4 @@
 //! Random operations of two versions of a struct, compared with a model by every path.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

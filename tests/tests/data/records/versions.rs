@@ -1,5 +1,4 @@
 //! Programs with different versions of a struct on one table.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use serde_json::json;
 use tabularaft::{Function, Record, Update, register_function};

@@ -1,5 +1,4 @@
 //! No write commits that cannot be read back, and no read decodes bytes as another shape.
-#![expect(deprecated, reason = "released programs change fields by their names")]
 
 use serde::{Deserialize, Serialize};
 use tabularaft::schema::FieldType;
