@@ -154,7 +154,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         }
         Call::Presence => Answer::Presence(presence(node, &replica).await),
         Call::Details => details::answer(node, Some(&replica)),
-        Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &replica, &table),
+        Call::RecordTypes { table } => crate::data::ddl::versions::answer(node, &table),
         Call::Time => Answer::Time { node: replica.node(), unix_ms: unix_ms() },
         Call::TryChange(change) => crate::data::ddl::trial::answer(node, change).await,
         Call::Watch { request, integers } => watch_elsewhere::answer(node, &request, integers).await,

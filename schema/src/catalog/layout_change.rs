@@ -152,7 +152,7 @@ fn as_settled(table: &Table, present: &Layout, change: &LayoutChange) -> Result<
 
 /// Whether the stored records change with the layout.
 fn is_rewritten(change: &LayoutChange, present: &Layout, layout: &Layout) -> Result<bool, SchemaError> {
-    // Below feature level 3 a table is contracted only to its newest version.
+    // Persistent: a logged layout without details contracts a table only to its newest version.
     let is_known =
         layout.version == present.version || (layout.version < present.version && layout.has_details());
     let is_covered = || present.fit(layout).is_ok_and(|fit| fit != Fit::Unexpanded);

@@ -2,8 +2,7 @@
 //!
 //! [`settle`](super::declared::settle) takes settings from remembered declarations, and cannot change. But a remembered
 //! declaration may have been withdrawn, so it authorizes nothing: the plan is that outcome with only the settings that the
-//! running program declares. Feature level 4 logs the plan. Below it, a change is possible only if the two are the same,
-//! except that going back still applies the limits that the running program declares, as release 0.1.2 does.
+//! running program declares. The log gets the plan itself.
 
 use std::sync::Arc;
 
@@ -23,12 +22,10 @@ pub struct PlannedTable {
     pub def: TableDef,
     /// Its layout, with all that the table remembers then.
     pub layout: Layout,
-    /// The settings that forbid the change unless it is logged as planned, as flags of `store-admin table set`.
-    pub withheld: Vec<String>,
 }
 
 impl PlannedTable {
-    /// The change that logs this outcome. It needs feature level 4.
+    /// The change that logs this outcome.
     #[must_use]
     pub fn into_change(self) -> LayoutChange {
         LayoutChange::Planned(Box::new(self.def), Arc::new(self.layout))
@@ -44,11 +41,6 @@ impl PlannedTable {
             }
             now.apply(&mut self.def);
             self.layout.history.note_withheld(wanted, now);
-
-            // A declared limit destroys nothing, so it is no reason to refuse a rollback.
-            if settled != wanted || !settled.is_limit() {
-                self.withheld.push(format!("--{} {}", settled.name(), settled.value()));
-            }
         }
     }
 }
@@ -67,7 +59,6 @@ impl Schema {
         let mut planned = PlannedTable {
             def: TableDef::clone(&after.def),
             layout: layout.reached_from(&present, &migrations),
-            withheld: Vec::new(),
         };
         if let Some(own) = change.layout().history.declared.last() {
             planned.withhold(&table.def, own, change.layout().version < present.version);

@@ -3,7 +3,6 @@
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-
 /// A secondary index: finds records by values other than their key.
 ///
 /// ```
@@ -35,7 +34,7 @@ pub enum IndexOn {
     /// What the registered function of this name makes of a record: any number of values.
     Function(String),
     /// The values of several fields together, in this order, or of one inside a field. Each is named by its path, such
-    /// as `home.city`. It needs feature level 2.
+    /// as `home.city`.
     Fields(Vec<String>),
 }
 

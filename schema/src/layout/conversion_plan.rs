@@ -1,7 +1,7 @@
 //! The conversion of many records from one layout to another, planned once and done on their bytes.
 //!
-//! A plan MUST give exactly the bytes of [`Layout::convert`]. Members of older releases use that function, and digests and
-//! the keys of bags depend on the bytes. So a plan leaves each record that it has a doubt about to that function.
+//! A plan MUST give exactly the bytes of [`Layout::convert`]. Reads use that function too, and digests and the keys of
+//! bags depend on the bytes. So a plan leaves each record that it has a doubt about to that function.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The table option `stored_indexes`. It needs feature level 4.
+//! The table option `stored_indexes`.
 //!
 //! [`TableOptions`](crate::TableOptions) cannot grow, so the option is a part of the layout, which goes wherever a definition
 //! goes: into the log, into backups and to other shards.
@@ -7,8 +7,8 @@ use super::history::{History, StoredIndexes};
 use super::table_layout::Layout;
 use crate::table::definition::TableDef;
 
-/// Persistent, as the next two: an entry of [`History::unexplained`] in the serialised form. Release 0.1.2 refuses a layout
-/// with another field but keeps these entries, so its clients still use such a table, and its nodes still restore it.
+/// Persistent, as the next two: the serialised form has no field for the option, which is an entry of
+/// [`History::unexplained`] there.
 const IS_ON: &str = "stored indexes";
 const IS_DECLARED: &str = "stored indexes are declared";
 /// The layout only stands for a shape. Without the option it would not be stored at all.
@@ -59,7 +59,7 @@ impl Layout {
         let is_declared = history.unexplained.remove(IS_DECLARED);
         let claims_shape = history.unexplained.remove(IS_OF_SHAPE);
 
-        // Release 0.1.2 may have added a declaration since.
+        // A stored layout may have got a declaration and kept this entry.
         let is_of_shape =
             claims_shape && history == History::default() && self.is_only(&self.shape(self.version));
         history.stored_indexes = StoredIndexes { is_on, is_declared };

@@ -197,7 +197,7 @@ impl Layout {
     #[must_use]
     #[inline]
     pub const fn encodes_as(&self, other: &Self) -> bool {
-        // A layout below feature level 3 has plain JSON in the place of each tagged enum.
+        // A layout that was stored without details has plain JSON in the place of each tagged enum.
         self.encoding == other.encoding
             && (self.structure == other.structure || self.structure == 0 || other.structure == 0)
     }
@@ -297,7 +297,7 @@ impl Layout {
         let option = json.as_object_mut().and_then(|object| object.shift_remove(STORED_INDEXES));
         let def: TableDef = serde_json::from_value(json)?;
         let layout = layout.map_or_else(|| Ok(Self::of_shape(&def.shape)), serde_json::from_value)?;
-        // The `store-admin` of release 0.1.2 leaves the option in the layout.
+        // A dump may have the option only in its layout.
         let stores_indexes = option.map_or(Ok(layout.stores_indexes()), serde_json::from_value)?;
         let layout = layout.with_stored_indexes(stores_indexes);
         layout.check_table(&def).map_err(<serde_json::Error as serde::de::Error>::custom)?;

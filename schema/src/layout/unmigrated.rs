@@ -1,15 +1,14 @@
 //! The record versions that a table has passed without a migration.
 //!
 //! An equal version does not prove that a program's migration has run: a build without the migration may have raised the
-//! version first. The versions of an open expansion are known from the layout. Since feature level 4 a table also remembers
-//! those that lie before its last contraction or transformation. What it does not remember proves nothing.
+//! version first. The versions of an open expansion are known from the layout. A table also remembers those that lie before
+//! its last contraction or transformation, unless that was logged without a plan. What it does not remember proves nothing.
 
 use super::table_layout::Layout;
 use crate::lean::sort::LeanSort;
 use crate::record::migration::Migration;
 
 /// Persistent: a span is remembered as `versions 1 to 2` in [`History::unexplained`](super::history::History::unexplained).
-/// Release 0.1.2 refuses a history with another field but keeps these entries, so it still reads layouts and backups.
 const PREFIX: &str = "versions ";
 const SEPARATOR: &str = " to ";
 

@@ -67,18 +67,6 @@ impl Layout {
         tables.any(|table| !Migration::between(table, self.version, program.version).is_empty())
     }
 
-    /// Whether the program has one of these fields under another name.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_renamed_in(&self, program: &Self) -> bool {
-        let is_renamed = |field: &Named| {
-            field
-                .counterpart(program.fields(), self.fields())
-                .is_some_and(|(_, ours)| ours.name != field.name)
-        };
-        program.fields().iter().any(is_renamed)
-    }
-
     /// The layout that holds all that this one holds, and the records of the program too.
     pub(crate) fn expanded(&self, program: &Self) -> Result<Self, String> {
         let (ours, theirs) = (self.version, program.version);

@@ -126,6 +126,6 @@ fn grouped<T, K: Ord>(all: impl IntoIterator<Item = T>, key: impl Fn(&T) -> K) -
 pub(super) fn in_doubt() -> RecordError {
     let problem = "its items have values in fields that this record version does not have, and the write does not \
                    show which item keeps them; mark the fields that identify an item with #[key] in the newest \
-                   version (from feature level 3), or remove and add items in separate writes";
+                   version, or remove and add items in separate writes";
     RecordError::Refused { field: String::new(), problem: problem.to_owned() }
 }

@@ -36,7 +36,7 @@ pub(crate) fn parse_fields(fields: &[Named], object: &Map<String, Json>) -> Resu
 impl Named {
     /// The value of this field in JSON that lacks it.
     pub(crate) fn when_left_out(&self) -> Result<Value, RecordError> {
-        // Release 0.1.1 stored the first result of a default that varies.
+        // A stored layout may hold the first result of a default that varies.
         match (&self.default, &self.of) {
             (Some(json), of) if !self.is(Mark::Varies) => of.parse_json(json),
             (None, LogicalType::Optional(_)) if !self.is(Mark::Varies) => Ok(Value::Null),

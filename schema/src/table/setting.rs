@@ -67,12 +67,6 @@ impl Setting {
         }
     }
 
-    /// Whether it only refuses writes, and so costs no stored record.
-    pub(crate) const fn is_limit(self) -> bool {
-        use TableOption::{BytesMax, ReadOnly, RecordBytesMax, RecordsMax};
-        matches!(self, Self::Option(ReadOnly(_) | RecordBytesMax(_) | RecordsMax(_) | BytesMax(_)))
-    }
-
     /// Whether the table would keep every record, and accept every write, that it does now.
     pub(crate) fn loses_nothing_of(self, def: &TableDef) -> bool {
         let now = &def.options;

@@ -14,7 +14,7 @@ use super::record_version::{
 };
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Op;
-use super::reshape::{check_level, declare, reshape};
+use super::reshape::{declare, reshape};
 use super::size::{KEY_BYTES_MAX, check_schema};
 use super::unique_index::check_index_change;
 use super::update::{Changed, Update};
@@ -219,11 +219,6 @@ fn update(
 fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<OpResult, Rejection> {
     let view = pending.state.view;
     let effect = Effect::Schema(change.clone());
-    let what = match change {
-        SchemaChange::SetOption { .. } => "storing indexes on disk",
-        _ => "an index over several fields or a nested one",
-    };
-    check_level(pending, &effect, what)?;
     check_index_change(pending, change)?;
     super::copy_rules::check(view, change)?;
     match change {

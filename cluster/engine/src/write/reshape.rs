@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use tabularaft_schema::{Layout, TableDef, TableName};
-use tabularaft_store::feature_level::DECLARATIONS;
 use tabularaft_store::{Effect, OpResult};
 
 use super::pending_effects::PendingEffects;
@@ -16,11 +15,6 @@ fn refused(error: impl ToString) -> Rejection {
     Rejection::Schema(error.to_string())
 }
 
-/// Fails for a change that the cluster's feature level does not have.
-pub(super) fn check_level(pending: &PendingEffects, change: &Effect, what: &str) -> Result<(), Rejection> {
-    pending.state.view.system().require_level(change.feature_level(), what).map_err(refused)
-}
-
 /// Creates or expands the table of a record type. Every record fits an expansion, so none is looked at.
 pub(super) fn declare(
     pending: &mut PendingEffects,
@@ -29,8 +23,7 @@ pub(super) fn declare(
 ) -> Result<OpResult, Rejection> {
     let schema = pending.state.view.schema();
     let is_new = schema.table(def.name.as_str()).is_none();
-    let has_details = pending.state.view.system().feature_level() >= DECLARATIONS;
-    if let Some(change) = schema.declare(def, layout, has_details).map_err(refused)? {
+    if let Some(change) = schema.declare(def, layout, true).map_err(refused)? {
         reshape(pending, &def.name, Effect::Layout(change), None)?;
     }
     Ok(OpResult::HadEffect(is_new))
@@ -44,7 +37,6 @@ pub(super) fn reshape(
     change: Effect,
     checked: Option<u64>,
 ) -> Result<OpResult, Rejection> {
-    check_level(pending, &change, "a table with logical types")?;
     let schema = pending.state.view.schema();
     let before = schema.table(table.as_str());
     if before.is_some_and(|table| table.def.is_system()) {

@@ -46,7 +46,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`TableError`] if there is no such table, the option contradicts another one, or it needs a higher feature level.
+    /// [`TableError`] if there is no such table, or the option contradicts another one.
     ///
     /// # Cancel safety
     ///

@@ -75,7 +75,7 @@ impl<'a> CheckedChange<'a> {
         let tried = (basis.table.id, basis.digest(), plan.effects);
         let checked = self.try_records(basis, plan.trial, on_progress).await?;
 
-        // A leader of release 0.1.2 does not compare the definition, so this node does too, as late as it can.
+        // The leader compares only the definition. The members' programs, and so the losses, may have changed too.
         catch_up(self.node).await?;
         let Some((basis, plan)) = self.plan().await? else { return self.unchanged() };
         let (id, digest, effects) = tried;

@@ -9,7 +9,6 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::KnownMember;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::{NodeName, TableName};
-use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{Store, StoreError};
 
 use super::compare::reading_ms;
@@ -34,8 +33,7 @@ pub(crate) struct MemberIndexes {
 pub(crate) async fn collect(replica: &Arc<Replica>, skipped: &[NodeName]) -> Vec<MemberIndexes> {
     let view = replica.store.view();
     let schema = view.schema();
-    let has_option = schema.tables().any(|table| schema.layout(table).stores_indexes());
-    if !has_option || view.system().feature_level() < STORED_INDEXES {
+    if !schema.tables().any(|table| schema.layout(table).stores_indexes()) {
         return Vec::new();
     }
     // The indexes may be as large as their tables.

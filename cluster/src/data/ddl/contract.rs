@@ -8,14 +8,11 @@ use tabularaft_engine::base::text::joined;
 use tabularaft_engine::error::TableError;
 use tabularaft_schema::__private::{Declaration, LayoutChange, Loss};
 use tabularaft_schema::{Layout, Record, TableName};
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::checked::CheckedChange;
-use super::current_schema::refused;
 use super::plan::{Basis, Plan, Planner, Setback};
 use super::trial::own_type;
 use super::versions::{self, MemberVersions};
-use super::wanted::{check_level, has_details};
 use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -152,39 +149,24 @@ impl<'a> Target<'a> {
     }
 
     /// The record version, and its layout if a running program has one.
-    fn resolve(&self, basis: &Basis) -> Result<(u32, Option<Arc<Layout>>), Setback> {
+    fn resolve(&self, basis: &Basis) -> (u32, Option<Arc<Layout>>) {
         match self {
-            Self::Layout(layout, _) => {
-                check_level(&basis.view, basis.name(), layout).map_err(refused)?;
-                let at_level = match has_details(&basis.view) {
-                    true => Arc::clone(layout),
-                    false => Arc::new(layout.without_details()),
-                };
-                Ok((layout.version(), Some(at_level)))
-            }
+            Self::Layout(layout, _) => (layout.version(), Some(Arc::clone(layout))),
             Self::Version(version) => {
                 let version = version.unwrap_or(basis.layout.version());
                 let mildest = builds(basis, version).map(|(_, layout)| layout).min_by_key(|layout| {
                     let broken = basis.members.iter().filter(|member| member.is_broken_by(layout)).count();
                     (broken, harm_of(basis, layout).map_or(usize::MAX, |losses| losses.len()))
                 });
-                Ok((version, mildest.cloned()))
+                (version, mildest.cloned())
             }
         }
     }
 
     /// The layout that the table is to get.
     fn unless_it_breaks_members(&self, basis: &Basis) -> Result<Arc<Layout>, Setback> {
-        let system = basis.view.system();
-        system.require_level(LAYOUTS, "contracting a table").map_err(refused)?;
-        let (version, to) = self.resolve(basis)?;
+        let (version, to) = self.resolve(basis);
         let present = &basis.layout;
-        if version < present.version() {
-            system
-                .require_level(DECLARATIONS, "contracting a table to a former record version")
-                .map_err(refused)?;
-        }
-
         let table = basis.name();
         let obstacles =
             joined(basis.members.iter().filter_map(|member| obstacle(member, to.as_deref())), ", ");
@@ -236,10 +218,7 @@ fn obstacle(member: &MemberVersions, to: Option<&Layout>) -> Option<String> {
 fn builds(basis: &Basis, version: u32) -> impl Iterator<Item = (&MemberVersions, &Arc<Layout>)> {
     let all = basis.members.iter();
     let all = all.flat_map(|member| member.layouts.iter().flatten().map(move |layout| (member, layout)));
-    // A member that has not applied a raised level yet leaves out what the table must keep.
-    all.filter(move |(_, layout)| {
-        layout.version() == version && layout.has_details() == has_details(&basis.view)
-    })
+    all.filter(move |(_, layout)| layout.version() == version)
 }
 
 /// Going back revives no `#[expires]`: records may have passed their ends while the rule was off.

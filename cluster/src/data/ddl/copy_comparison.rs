@@ -6,7 +6,7 @@ use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::text::joined;
 use tabularaft_engine::error::TableError;
 use tabularaft_engine::rpc::client::KnownMember;
-use tabularaft_engine::rpc::message::{Answer, Call, DigestOf};
+use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_schema::NodeName;
 use tabularaft_store::TableDigest;
 
@@ -100,15 +100,7 @@ impl CopyTarget<'_> {
         within_ms: u64,
     ) -> Result<Option<TableDigest>, String> {
         let id = self.table.id;
-        let mut answer =
-            self.long_call(holder, &Call::TableDigests { token, tables: vec![id] }, within_ms).await?;
-        if matches!(answer, Answer::NotUnderstood(_)) {
-            // Releases up to 0.1.3 can only read all their tables.
-            answer =
-                self.long_call(holder, &Call::Digests { token, of: DigestOf::Copies }, within_ms).await?;
-        }
-
-        match answer {
+        match self.long_call(holder, &Call::TableDigests { token, tables: vec![id] }, within_ms).await? {
             Answer::Digests(digests) => {
                 Ok(digests.into_iter().find_map(|(table, digest)| digest.filter(|_| table == id)))
             }

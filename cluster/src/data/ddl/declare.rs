@@ -8,12 +8,11 @@ use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_engine::write::{Op, Rejection};
 use tabularaft_schema::__private::{Declaration, LeanCollect};
 use tabularaft_schema::{IndexDef, IndexFunction, IndexOn, Table};
-use tabularaft_store::feature_level::LAYOUTS;
 
 use super::current_schema::{catch_up, refused, view_of};
 use super::holders::await_holders;
 use super::resolved_table::ResolvedTable;
-use super::wanted::{Attempt, Missing, Wanted, def_in, layout_at};
+use super::wanted::{Attempt, Missing, Wanted, def_in};
 use crate::data::indexes;
 use crate::node::shared::NodeShared;
 
@@ -47,12 +46,10 @@ pub(crate) fn ensure_reserved<'a>(
         let name = &wanted.def.name;
         // First, so that a table which is replaced meanwhile is brought up to date again.
         let attempt = Attempt::at(&*view_of(node)?, name);
-        let has_layouts = view_of(node)?.system().feature_level() >= LAYOUTS;
         let missing = wanted.missing(&*view_of(node)?);
-        match (missing, wanted.own.filter(|_| has_layouts)) {
-            (Ok(Missing::Nothing), _) | (Ok(Missing::Ranges), None) => {}
+        match (missing, wanted.own) {
+            (Ok(Missing::Nothing), _) => {}
             (_, Some(own)) => declare(node, wanted, own).await?,
-            (Err(why), None) if wanted.own.is_some() => return Err(refused(why).into()),
             (_, None) => match node.create(wanted.def.clone()).await {
                 // Another node has created it meanwhile, with other options or indexes.
                 Err(TableError::Write(WriteError::Rejected(Rejection::Schema(_))))
@@ -82,7 +79,7 @@ async fn declare(node: &Arc<NodeShared>, wanted: &Wanted<'_>, own: &Declaration)
         add_indexes(node, wanted, |index| index.unique && !index.on.paths().is_empty()).await?;
     }
     let schema = Arc::clone(view_of(node)?.schema());
-    let layout = layout_at(&*view_of(node)?, own);
+    let layout = Arc::clone(&own.declared);
     let def = Box::new(def_in(&*view_of(node)?, &wanted.def).into_owned());
     node.write_op(Op::Declare { def, layout }).await?;
 

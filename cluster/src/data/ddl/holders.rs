@@ -46,7 +46,7 @@ pub(crate) fn await_holders<'a>(
                         on_phase("copied", whole(&copy));
                         continue;
                     }
-                    // Below feature level 4, a learner gives a new table up shortly after its creation.
+                    // The copy was given up meanwhile, as by a learner whose `hold_only` list lacks the table.
                     Err(_)
                         if table
                             .current(replica)

@@ -6,8 +6,7 @@ use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_engine::write::transform_check::Reshaping;
 use tabularaft_schema::__private::{Definition, LayoutChange, Loss, losses};
-use tabularaft_schema::{FieldType, Layout, RecordShape, Table, TableDef, TableName, Value};
-use tabularaft_store::feature_level::{DECLARATIONS, EPOCHS, LAYOUTS};
+use tabularaft_schema::{Layout, Table, TableDef, TableName, Value};
 use tabularaft_store::{Effect, View};
 
 use super::current_schema::{refused, view_of};
@@ -127,50 +126,16 @@ impl Plan {
     pub(super) fn of_layout(basis: &Basis, change: LayoutChange) -> Result<Option<Self>, Setback> {
         basis.require_migrated(change.layout())?;
         let Some(planned) = basis.view.schema().plan(&change).map_err(refused)? else { return Ok(None) };
-        let table = basis.name();
-        let withheld = planned.withheld.join(" ");
-        let what = format!("changing table {table} without also applying `{withheld}`");
-        let logged = match basis.view.system().require_level(EPOCHS, &what) {
-            _ if simulation::has(Mutation::WithdrawnTtlApplied) => change,
-            Ok(()) => planned.into_change(),
-            Err(_) if withheld.is_empty() => change,
-            Err(too_low) => {
-                return Err(Setback::Unauthorized(format!(
-                    "{too_low}; at this level, deploy the right declaration under a higher record version, or apply \
-                     that setting first with `store-admin table set {table}` if you want it"
-                )));
-            }
-        };
+        let logged =
+            if simulation::has(Mutation::WithdrawnTtlApplied) { change } else { planned.into_change() };
         Self::of_reshaping(basis, Effect::Layout(logged))
     }
 
     /// For an effect that changes the shape or the layout.
     pub(super) fn of_reshaping(basis: &Basis, effect: Effect) -> Result<Option<Self>, Setback> {
         let Some(next) = reshaping(&basis.view, basis.name(), &effect)? else { return Ok(None) };
-        let system = basis.view.system();
-        let before = &basis.table.def.shape;
-        if next.upgrade.is_automatic() && !keeps_types(before, &next.def.shape) {
-            system
-                .require_level(LAYOUTS, "this change of a field's type without a migration")
-                .map_err(refused)?;
-        }
-        if next.upgrade.is_mixed(before.version) {
-            let what = "a migration that does not lead from the table's record version to the program's";
-            system.require_level(DECLARATIONS, what).map_err(refused)?;
-        }
-
         let losses = basis.losses(&next.def, &next.layout);
         let trial = Trial { next, elsewhere: None, default_ends: Vec::new() };
         Ok(Some(Self { effects: vec![effect], losses, trial: Some(trial) }))
     }
-}
-
-/// Whether each field keeps its type or becomes optional. Release 0.1.0 converts no other change without a migration.
-fn keeps_types(present: &RecordShape, next: &RecordShape) -> bool {
-    present.fields.iter().all(|old| {
-        let mut same = next.fields.iter().filter(|new| new.name == old.name);
-        same.all(|new| {
-            new.field_type == old.field_type || new.field_type == FieldType::optional(old.field_type.clone())
-        })
-    })
 }

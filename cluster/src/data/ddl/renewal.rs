@@ -1,5 +1,5 @@
 //! Declares the program's record types again: for the hidden tables of a restore, for tables that have been replaced without
-//! that step, as by an older `store-admin`, and after `cluster upgrade`.
+//! that step, and after the feature level has risen, when a table may be able to remember more of a declaration.
 
 use std::sync::{Arc, Weak};
 

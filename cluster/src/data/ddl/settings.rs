@@ -7,7 +7,6 @@ use tabularaft_engine::error::TableError;
 use tabularaft_engine::write::as_checked::is_redefined;
 use tabularaft_schema::__private::{Loss, LossKind};
 use tabularaft_schema::{CopyMode, Schema, SchemaChange, TableName, TableOption};
-use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{Effect, LogIndex};
 
 use super::checked::CheckedChange;
@@ -53,11 +52,6 @@ impl Planner for Settings {
         let table = basis.name();
         if self.copy.is_some() {
             refuse_waiting(&*node.replica_to_write()?, table)?;
-        }
-        // A leader of an older release could not even read the request.
-        if self.stored_indexes(basis).is_some() {
-            let what = format!("the option stored_indexes of table {table}");
-            basis.view.system().require_level(STORED_INDEXES, &what).map_err(refused)?;
         }
         let changes = self.changes(basis);
         if changes.is_empty() {

@@ -13,7 +13,6 @@ use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::{TableError, WriteError};
 use tabularaft_schema::__private::{Declaration, LayoutChange};
 use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableName};
-use tabularaft_store::feature_level::{EPOCHS, LAYOUTS};
 use tabularaft_store::{Effect, View};
 
 use super::checked::CheckedChange;
@@ -22,7 +21,6 @@ use super::current_schema::{catch_up, refused};
 use super::plan::{Basis, Plan, Planner, Setback};
 use super::sharded::declared_for;
 use super::trial::reshaping;
-use super::wanted::{check_level, has_details};
 use crate::node::shared::NodeShared;
 
 const POLL_MS: u64 = 50;
@@ -127,17 +125,7 @@ impl Planner for Transformation<'_> {
 
     fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
         let present = &basis.layout;
-        check_level(&basis.view, basis.name(), &self.layout).map_err(refused)?;
         let layout = self.layout_for(basis)?;
-        let what = "a record with these types or renamed fields";
-        if let Err(too_low) = basis.view.system().require_level(LAYOUTS, what) {
-            let loses_values = present.is_renamed_in(&layout) && !present.awaits_migration(&layout);
-            if loses_values || !layout.fits_its_shape() {
-                return Err(refused(too_low).into());
-            }
-            return layout.shape(layout.version()).plan(node, basis);
-        }
-
         if layout.version() == present.version() && present.oldest_version() < present.version() {
             return Target::Layout(layout, self.own).plan(node, basis);
         }
@@ -171,7 +159,7 @@ impl Transformation<'_> {
                 layout = Arc::new(next.upgrade.named_in(&layout, basis.table.def.shape.version));
             }
         }
-        Ok(if has_details(&basis.view) { layout } else { Arc::new(layout.without_details()) })
+        Ok(layout)
     }
 }
 
@@ -179,8 +167,7 @@ impl Planner for RecordShape {
     fn plan(&self, _: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
         let table = basis.name().clone();
         // Only a stored layout can remember that the new version was reached without a migration.
-        let remembers = basis.layout.is_declared() && basis.view.system().feature_level() >= EPOCHS;
-        if remembers && basis.table.def.shape != *self {
+        if basis.layout.is_declared() && basis.table.def.shape != *self {
             return Plan::of_layout(
                 basis,
                 LayoutChange::Transform(table, Arc::new(basis.layout.reshaped(self))),

@@ -101,8 +101,6 @@ pub(super) async fn try_elsewhere(
             Ok(Answer::Obstacle(None)) => break,
             Ok(Answer::Obstacle(Some(why))) => why,
             Err(error) => error.to_string(),
-            // Only a cluster below feature level 3 has members that do not know the call.
-            Ok(_) if !change.layout().has_details() => continue,
             Ok(_) => "it is not running".to_owned(),
         };
         return Err(refused(format!("the program of {} has not read every record: {why}", reader.name)));

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::concurrent::join_all;
 use tabularaft_engine::base::runtime::Boxed;
 use tabularaft_engine::error::WriteError;
-use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::{Callee, KnownMember};
 use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::message::{Answer, Call};
@@ -14,7 +13,6 @@ use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{Layout, NodeName, TableName};
 use tabularaft_store::MemberStatus;
 
-use super::wanted::layout_at;
 use crate::node::shared::NodeShared;
 
 /// How long a member may take to answer.
@@ -28,7 +26,7 @@ pub struct MemberVersions {
     /// The member.
     pub node: NodeName,
     /// The layouts of the types that its program has declared, or holds a handle or a subscription of. `None` if it does
-    /// not answer, or runs release 0.1.0.
+    /// not answer.
     pub layouts: Option<Vec<Arc<Layout>>>,
 }
 
@@ -60,7 +58,7 @@ pub(crate) fn of_members<'a>(
             .layout(schema.table(table.as_str()).ok_or_else(|| WriteError::NoSuchTable(table.clone()))?);
         let ask = |KnownMember { id, name, address }| async move {
             let answer = match id == replica.node() {
-                true => Ok(answer(node, replica, table)),
+                true => Ok(answer(node, table)),
                 false => {
                     replica
                         .peers
@@ -100,9 +98,8 @@ pub(crate) fn of_members<'a>(
     })
 }
 
-pub(crate) fn answer(node: &NodeShared, replica: &Replica, table: &TableName) -> Answer {
-    let view = replica.store.view();
+pub(crate) fn answer(node: &NodeShared, table: &TableName) -> Answer {
     Answer::RecordTypes(
-        node.record_types.in_use(table).into_iter().map(|own| layout_at(&view, own)).collect(),
+        node.record_types.in_use(table).into_iter().map(|own| Arc::clone(&own.declared)).collect(),
     )
 }

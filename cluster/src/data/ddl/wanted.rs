@@ -7,7 +7,7 @@ use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Difference, IndexDef, Layout, TableDef, TableId, TableName};
 use tabularaft_store::View;
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS, STORED_INDEXES};
+use tabularaft_store::feature_level::{DECLARATIONS, STORED_INDEXES};
 
 use super::sharded::declared_for;
 
@@ -24,7 +24,7 @@ pub(crate) struct Wanted<'d> {
 pub(crate) enum Missing {
     Nothing,
     Table,
-    /// The program can use the table, which does not know its ranges or its declaration yet.
+    /// The program can use the table, which was made from a plain definition, or stored without its declaration.
     Ranges,
     Expansion,
 }
@@ -129,11 +129,9 @@ pub(crate) fn missing(view: &View, def: &TableDef, layout: Option<&Arc<Layout>>)
             )),
         };
     };
-    check_level(view, &def.name, layout)?;
-    let change =
-        schema.declare(&def_in(view, def), layout, has_details(view)).map_err(|error| error.to_string())?;
+    let change = schema.declare(&def_in(view, def), layout, true).map_err(|error| error.to_string())?;
     let present = table.map(|table| schema.layout(table));
-    let missing = match (&present, change) {
+    Ok(match (&present, change) {
         (_, None) => Missing::Nothing,
         (None, _) => Missing::Table,
         (Some(present), _) if !present.is_declared() && present.fit(layout) == Ok(Fit::Exact) => {
@@ -147,15 +145,7 @@ pub(crate) fn missing(view: &View, def: &TableDef, layout: Option<&Arc<Layout>>)
             Missing::Ranges
         }
         (Some(_), _) => Missing::Expansion,
-    };
-    let what = match missing {
-        Missing::Table if !layout.fits_its_shape() => {
-            format!("table {}, which has fields of logical types,", def.name)
-        }
-        Missing::Expansion => format!("expanding table {} for a changed record type", def.name),
-        _ => return Ok(missing),
-    };
-    view.system().require_level(LAYOUTS, &what).map(|()| missing).map_err(|error| error.to_string())
+    })
 }
 
 /// Why this process must not use a table with a record type: the table has passed a registered migration without running it.
@@ -179,11 +169,6 @@ pub(crate) fn unmigrated_version(
 
 pub(crate) fn has_details(view: &View) -> bool {
     view.system().feature_level() >= DECLARATIONS
-}
-
-/// The layout of a record type with all that the cluster's feature level can store.
-pub(super) fn layout_at(view: &View, own: &Declaration) -> Arc<Layout> {
-    Arc::clone(if has_details(view) { &own.declared } else { &own.bare })
 }
 
 /// Refuses a layout that would mean something else without its details.

@@ -18,11 +18,11 @@ use tabularaft_store::{IndexBounds, StoredRecord, TableView, bag_storage_key, ke
 /// The end of a bag's storage key.
 pub(super) const DIGEST_BYTES: usize = size_of::<u128>();
 
-/// Ends a stamp. A cursor of 0.1.2 has no stamp, and ends with a digest instead.
+/// Ends a stamp. A cursor that an application has kept may have no stamp, and end with a digest instead.
 // Persistent, as is the stamp: a checksum of the shape, flags, and this mark.
 const STAMP_MARK: &[u8] = b"\xffshape\x00\x01";
-/// The digest before the stamp is one less than the record's. A node of 0.1.2 takes the whole cursor as a bound, and would
-/// otherwise return that record again.
+/// The digest before the stamp is one less than the record's, so the whole cursor sorts before that record, as the bound of
+/// a reversed page must.
 const FLAG_REVERSED: u8 = 1;
 /// The page had the last record of its key.
 const FLAG_KEY_COMPLETE: u8 = 2;
@@ -220,11 +220,11 @@ mod tests {
             let (found, stamp) = Stamp::split(&place_after(&bag(), &place(256), None, reverse)).unwrap();
             assert_eq!((found, stamp.is_key_complete), (place(256), false));
         }
-        assert!(Stamp::split(&place(256)).is_none(), "a cursor of 0.1.2 has no stamp");
+        assert!(Stamp::split(&place(256)).is_none(), "a place alone has no stamp");
     }
 
     #[test]
-    fn a_node_that_takes_a_stamped_cursor_as_a_bound_continues_with_the_next_record() {
+    fn a_stamped_cursor_sorts_between_its_record_and_the_next_one() {
         for (reverse, next) in [(false, 257), (true, 255)] {
             let left = IndexBounds::ALL.after(&place_after(&bag(), &place(256), None, reverse), reverse);
             assert!(!left.contain(&place(256)) && left.contain(&place(next)), "reverse: {reverse}");

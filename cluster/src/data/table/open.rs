@@ -34,8 +34,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`TableError`] names the differing fields if the change needs a migration, and `store-admin cluster upgrade` if
-    /// it needs a higher feature level.
+    /// [`TableError`] names the differing fields if the change needs a migration.
     ///
     /// # Cancel safety
     ///

@@ -8,7 +8,6 @@ use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::write::{Committed, Durability, Guard, Rejection, Request};
 use tabularaft_schema::__private::Declaration;
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::write::Target;
 use crate::node::call_span::CallSpan;
@@ -71,26 +70,18 @@ impl<'t> TableSender<'t> {
     ) -> Result<Committed, WriteError> {
         loop {
             if std::mem::take(&mut target.names_layout) {
-                let layout = if self.is_decided_at(DECLARATIONS) { &self.own.layout } else { &self.own.bare };
-                request.guards.insert(0, Guard::Writes { table: target.id, layout: Arc::clone(layout) });
+                let layout = Arc::clone(&self.own.layout);
+                request.guards.insert(0, Guard::Writes { table: target.id, layout });
             }
 
             let is_named = matches!(request.guards.first(), Some(Guard::Writes { .. }));
             match self.node.write_lent(request, deadline).await {
                 // The table was expanded while the request was on its way.
-                Err(WriteError::Rejected(Rejection::RecordVersion { .. }))
-                    if !is_named && self.is_decided_at(LAYOUTS) =>
-                {
+                Err(WriteError::Rejected(Rejection::RecordVersion { .. })) if !is_named => {
                     target.names_layout = true;
                 }
                 outcome => return outcome,
             }
         }
-    }
-
-    /// Whether the node that decides the table's writes understands a feature level.
-    pub(super) fn is_decided_at(&self, needed: u8) -> bool {
-        let level = self.node.replica().map(|replica| replica.store.read().system().feature_level());
-        self.own.def.options.local_content || level >= Some(needed)
     }
 }

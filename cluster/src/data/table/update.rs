@@ -11,7 +11,6 @@ use tabularaft_engine::write::functions::Function;
 use tabularaft_engine::write::{Combine, Delta, Op, Request, Update};
 use tabularaft_schema::{FieldUpdate, KeyFor, Record};
 use tabularaft_store::OpResult;
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::changes::{Checker, append, call, checker, combine, failed_change, returned, typed};
 use super::requests::Encoded;
@@ -210,12 +209,10 @@ impl<R: Record> Table<R> {
 
         match self.lookup().with_table(|_, _, layout| checker(&self.own, layout, &change))? {
             Checker::Table => {}
-            Checker::Layout if self.sender().is_decided_at(LAYOUTS) => target.names_layout = true,
-            Checker::Path if self.sender().is_decided_at(DECLARATIONS) => target.names_layout = true,
-            Checker::Type if self.own.def.options.local_content => target.names_layout = true,
-            Checker::Layout | Checker::Path | Checker::Type => {
+            Checker::Type if !self.own.def.options.local_content => {
                 return Box::pin(self.change_here(key, change)).await.map(Some);
             }
+            Checker::Layout | Checker::Path | Checker::Type => target.names_layout = true,
         }
         let committed = self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
         Ok(committed.results.first().cloned())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{NodeId, NodeName, Record};
-use tabularaft_store::{LogIndex, View, feature_level};
+use tabularaft_store::{LogIndex, View};
 
 use super::read_table::ReadTable;
 use crate::data::table::Table;
@@ -61,19 +61,15 @@ impl ReadView {
         self.view.applied_index()
     }
 
-    /// A number that rises with each write, and is the same on all nodes at one log index. From feature level 4 it also
-    /// rises across a recovery and a restore into another cluster, where log indexes begin again. So records that have it
-    /// in their keys stay in order, as those of a queue must. Below level 4 it is the log index.
+    /// A number that rises with each write, and is the same on all nodes at one log index. It also rises across a recovery
+    /// and a restore into another cluster, where log indexes begin again. So records that have it in their keys stay in
+    /// order, as those of a queue must.
     pub fn logical_time(&self) -> u64 {
         logical_time(&self.view)
     }
 }
 
-/// It never falls below the log index, so it does not go back when the feature level rises.
+/// It never falls below the log index, which is the time in records that were stored below feature level 4.
 pub(super) fn logical_time(view: &View) -> u64 {
-    let index = view.applied_index().0;
-    match view.system().feature_level() >= feature_level::EPOCHS {
-        true => index.max(view.last_version()),
-        false => index,
-    }
+    view.applied_index().0.max(view.last_version())
 }

@@ -100,15 +100,6 @@ impl Upgrade {
         self.ways.get(&version).into_iter().flatten().flat_map(|way| migrations(way)).collect()
     }
 
-    /// Whether a way has migrations and also passes a record version by names, which releases up to 0.1.1 do otherwise.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_mixed(&self, version: u32) -> bool {
-        let Some(Ok(way)) = self.ways.get(&version) else { return false };
-        let passes = |step: &Step| step.migration.is_none() && step.from.version != step.to.version;
-        migrations(way).next().is_some() && way.iter().any(passes)
-    }
-
     /// The record of an earlier version as one of the present version.
     ///
     /// # Errors

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use tabularaft::{CopyMode, Node, Record};
 use tabularaft_tests::{PATIENCE, eventually};
 
-use crate::records::support::{Admin, builder, def_of, node, record, says, warnings};
+use crate::records::support::{Admin, def_of, node, record, says, warnings};
 
 record!(First(table = "cart", copy = "ram", ttl = "1h", records_max = 10) { #[key] id: u64, fax: Option<u64> });
 record!(Unraised(table = "cart", copy = "disc", ttl = "1h", records_max = 10) { #[key] id: u64, fax: Option<u64> });
@@ -108,10 +108,6 @@ async fn the_command_creates_a_table_whose_records_expire() {
     let refused = |node: &Node, rest: &str| {
         Admin::of(node).refused(&Vec::from_iter(create.split(' ').chain(rest.split(' '))))
     };
-    says(
-        refused(&builder().understands_first_level_only().start().await.unwrap(), "end"),
-        &["level 3", "cluster upgrade"],
-    );
     let node = node().await;
     says(refused(&node, "id"), &["use a timestamp"]);
     says(refused(&node, "ends"), &["no --field"]);

@@ -7,7 +7,7 @@ use tabularaft::schema::TableOption;
 use tabularaft::{Node, NodeBuilder, Record as _, RestoreOptions};
 use tabularaft_tests::{PATIENCE, eventually};
 
-use crate::records::support::{Admin, node, node_at_level_3, record, says, warnings};
+use crate::records::support::{Admin, node, record, says, warnings};
 
 record!(Visit(table = "visit", copy = "disc-only", stored_indexes) { #[key] id: u32, #[index] page: u32 });
 record!(PlainVisit(table = "visit", copy = "disc-only") { #[key] id: u32, #[index] page: u32 });
@@ -153,39 +153,7 @@ async fn a_backup_from_before_the_option_takes_it_away_only_with_the_exact_defin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_below_level_4_leaves_the_option_out_and_says_so() {
-    let dir = tempfile::tempdir().unwrap();
-    for is_declared in [false, true] {
-        let file = dir.path().join(format!("{is_declared}.backup")).display().to_string();
-        let source = node().await;
-        match is_declared {
-            true => source.client().create_table::<Visit>().await.unwrap(),
-            false => drop(Admin::of(&source).line(&format!("{CREATE} --stored-indexes"))),
-        }
-        Admin::of(&source).line(&format!("backup {file}"));
-
-        let old = node_at_level_3().await;
-        for flags in [" --dry-run", ""] {
-            let output = Admin::of(&old).run(&words(&format!("restore {file}{flags}")));
-            assert!(output.status.success(), "{output:?}");
-            let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-            says(said, &["stored_indexes needs feature level 4", "table set visit --stored-indexes on"]);
-        }
-        assert!(!has_option(&old, "visit"));
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_option_is_refused_below_level_4_and_for_local_content() {
-    let old = node_at_level_3().await;
-    let admin = Admin::of(&old);
-    let parts = ["stored_indexes", "feature level 4", "cluster upgrade"];
-    says(old.create_table::<Visit>().await.unwrap_err(), &parts);
-    says(admin.refused(&words(&format!("{CREATE} --stored-indexes"))), &parts);
-    old.create_table::<PlainVisit>().await.unwrap();
-    says(admin.refused(&words("table set visit --stored-indexes on")), &parts);
-    admin.line("table set visit --stored-indexes off");
-
+async fn the_option_is_refused_for_local_content() {
     record!(Private(table = "private", local_content) { #[key] id: u8 });
     let node = node().await;
     node.create_table::<Private>().await.unwrap();

@@ -5,7 +5,7 @@ use tabularaft::admin::protocol::TableChange;
 use tabularaft::schema::TableOption;
 use tabularaft::{CopyMode, Node, Rejection, TableError, WriteError};
 
-use crate::records::support::{Admin, def_of, node, node_at_level_3, peer_of, record, says, warnings};
+use crate::records::support::{Admin, def_of, node, peer_of, record, says, warnings};
 
 record!(First(table = "order") { #[key] id: u8, fax: Option<u8> });
 record!(Mistaken(table = "order", version = 2, copy = "ram", ttl = "1s", records_max = 1, read_only) { #[key] id: u8 });
@@ -44,22 +44,6 @@ async fn no_kind_of_contraction_applies_a_withdrawn_setting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn at_level_3_a_withdrawn_setting_refuses_the_contraction_until_a_higher_version_replaces_it() {
-    record!(Third(table = "order", version = 3) { #[key] id: u8 });
-    let node = node_at_level_3().await;
-    deploy_and_correct(&node).await;
-    let parts = ["--ttl 1s", "cluster upgrade", "higher record version"];
-    says(node.contract::<Corrected>().await.unwrap_err(), &parts);
-    says(Admin::of(&node).refused(&["table", "contract", "order", "--dry-run"]), &parts);
-    node.transform::<Corrected>().await.unwrap();
-    assert!(has_first_settings(&node) && is_expanded(&node));
-
-    node.create_table::<Third>().await.unwrap();
-    node.contract::<Third>().await.unwrap();
-    assert!(has_first_settings(&node) && !is_expanded(&node));
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn of_two_running_builds_of_a_version_the_one_that_loses_more_does_not_contract() {
     let node = node().await;
     let peer = peer_of(&node).await;
@@ -72,43 +56,38 @@ async fn of_two_running_builds_of_a_version_the_one_that_loses_more_does_not_con
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn going_back_keeps_a_longer_time_to_live_or_is_refused() {
+async fn going_back_keeps_a_longer_time_to_live() {
     record!(Short(table = "visit", ttl = "1h") { #[key] id: u8 });
     record!(Long(table = "visit", version = 2, ttl = "2h") { #[key] id: u8, note: Option<u8> });
     let go_back = ["table", "contract", "visit", "--to-version", "1", "--yes"];
-    for (node, is_planned) in [(node().await, true), (node_at_level_3().await, false)] {
-        let admin = Admin::of(&node);
-        node.create_table::<Short>().await.unwrap();
-        admin.line("table set visit --ttl 2h");
-        node.create_table::<Long>().await.unwrap();
-        node.create_table::<Short>().await.unwrap();
-        match is_planned {
-            true => drop(admin.done(&go_back)),
-            false => says(admin.refused(&go_back), &["--ttl 1h", "cluster upgrade"]),
-        }
-        assert_eq!(def_of(&node, "visit").options.ttl_ms, Some(7_200_000));
-        says(warnings(&node, "visit").await, &["`store-admin table set visit --ttl 1h`"]);
+    let node = node().await;
+    let admin = Admin::of(&node);
+    node.create_table::<Short>().await.unwrap();
+    admin.line("table set visit --ttl 2h");
+    node.create_table::<Long>().await.unwrap();
+    node.create_table::<Short>().await.unwrap();
+    admin.done(&go_back);
+    assert_eq!(def_of(&node, "visit").options.ttl_ms, Some(7_200_000));
+    says(warnings(&node, "visit").await, &["`store-admin table set visit --ttl 1h`"]);
 
-        admin.line("table set visit --ttl 1h");
-        admin.done(&go_back);
-        assert_eq!(warnings(&node, "visit").await, "");
-    }
+    admin.line("table set visit --ttl 1h");
+    admin.done(&go_back);
+    assert_eq!(warnings(&node, "visit").await, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_declared_limit_refuses_no_going_back_and_returns_only_at_level_3() {
+async fn going_back_tightens_no_limit() {
     record!(Small(table = "seat", records_max = 5) { #[key] id: u8 });
     record!(Large(table = "seat", version = 2, records_max = 9) { #[key] id: u8, note: Option<u8> });
-    for (node, wanted) in [(node().await, 9), (node_at_level_3().await, 5)] {
-        node.create_table::<Small>().await.unwrap();
-        node.create_table::<Large>().await.unwrap();
-        node.create_table::<Small>().await.unwrap();
-        let plan = Admin::of(&node).line("table contract seat --to-version 1 --dry-run");
-        assert_eq!(plan.contains("sets records-max to 5"), wanted == 5, "{plan}");
+    let node = node().await;
+    node.create_table::<Small>().await.unwrap();
+    node.create_table::<Large>().await.unwrap();
+    node.create_table::<Small>().await.unwrap();
+    let plan = Admin::of(&node).line("table contract seat --to-version 1 --dry-run");
+    assert!(!plan.contains("sets records-max to 5"), "{plan}");
 
-        Admin::of(&node).line("table contract seat --to-version 1 --yes");
-        assert_eq!(def_of(&node, "seat").options.records_max, Some(wanted));
-    }
+    Admin::of(&node).line("table contract seat --to-version 1 --yes");
+    assert_eq!(def_of(&node, "seat").options.records_max, Some(9));
 }
 
 #[tokio::test(flavor = "multi_thread")]

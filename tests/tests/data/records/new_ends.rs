@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use tabularaft::Node;
 
-use crate::records::support::{Admin, def_of, node, node_at_level_3, record, says, warnings};
+use crate::records::support::{Admin, def_of, node, record, says, warnings};
 
 fn long_ago() -> SystemTime {
     SystemTime::UNIX_EPOCH
@@ -28,21 +28,19 @@ async fn with_an_endless_ticket(node: Node) -> Node {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_default_in_the_past_holds_the_rule_back_until_no_record_has_it() {
     for is_expanded_first in [true, false] {
-        for node in [node().await, node_at_level_3().await] {
-            let node = with_an_endless_ticket(node).await;
-            if is_expanded_first {
-                node.create_table::<Defaulted>().await.unwrap();
-            }
-            node.transform::<Defaulted>().await.unwrap();
-            says(node.contract::<Defaulted>().await.unwrap_err(), &["1 of them", "default", "in the past"]);
-            says(warnings(&node, "ticket").await, &["expire by the field ends", "table contract ticket"]);
-            assert!(!expires(&node));
-
-            let ends = SystemTime::now() + Duration::from_secs(3_600);
-            node.table().unwrap().insert_existing(&Defaulted { id: 1, ends }).await.unwrap();
-            node.contract::<Defaulted>().await.unwrap();
-            assert!(expires(&node));
+        let node = with_an_endless_ticket(node().await).await;
+        if is_expanded_first {
+            node.create_table::<Defaulted>().await.unwrap();
         }
+        node.transform::<Defaulted>().await.unwrap();
+        says(node.contract::<Defaulted>().await.unwrap_err(), &["1 of them", "default", "in the past"]);
+        says(warnings(&node, "ticket").await, &["expire by the field ends", "table contract ticket"]);
+        assert!(!expires(&node));
+
+        let ends = SystemTime::now() + Duration::from_secs(3_600);
+        node.table().unwrap().insert_existing(&Defaulted { id: 1, ends }).await.unwrap();
+        node.contract::<Defaulted>().await.unwrap();
+        assert!(expires(&node));
     }
 }
 

@@ -5,7 +5,7 @@
 use tabularaft::schema::register_migration;
 use tabularaft::{Node, TableName};
 
-use crate::records::support::{Admin, node, node_at_level_3, record, says};
+use crate::records::support::{Admin, node, record, says};
 
 record!(PlainEuros(table = "plain_fee") { #[key] id: u8, price: u64 });
 record!(PlainCents(table = "plain_fee", version = 2) { #[key] id: u8, price: u64 });
@@ -44,22 +44,21 @@ async fn assert_refused(node: &Node, way_out: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expansion_across_a_migration_refuses_its_program_until_the_table_has_gone_back() {
-    for node in [node().await, node_at_level_3().await] {
-        expand_without_the_migration(&node).await;
-        assert_refused(&node, "--to-version 1").await;
+    let node = node().await;
+    expand_without_the_migration(&node).await;
+    assert_refused(&node, "--to-version 1").await;
 
-        node.create_table::<Euros>().await.unwrap();
-        Admin::of(&node).line("table contract fee --to-version 1 --yes");
-        // Each start of a program calls it, also when the table remembers only a later change.
-        for _ in 0..2 {
-            node.transform::<Cents>().await.unwrap();
-        }
-        node.create_table::<Noted>().await.unwrap();
-        for _ in 0..2 {
-            node.transform::<Noted>().await.unwrap();
-        }
-        assert_eq!(node.table::<Noted>().unwrap().get(1).unwrap().unwrap().price, 1_200);
+    node.create_table::<Euros>().await.unwrap();
+    Admin::of(&node).line("table contract fee --to-version 1 --yes");
+    // Each start of a program calls it, also when the table remembers only a later change.
+    for _ in 0..2 {
+        node.transform::<Cents>().await.unwrap();
     }
+    node.create_table::<Noted>().await.unwrap();
+    for _ in 0..2 {
+        node.transform::<Noted>().await.unwrap();
+    }
+    assert_eq!(node.table::<Noted>().unwrap().get(1).unwrap().unwrap().price, 1_200);
 }
 
 #[tokio::test(flavor = "multi_thread")]

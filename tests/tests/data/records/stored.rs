@@ -1,4 +1,4 @@
-//! Backups and dumps with layouts are read by every build. Release 0.1.1 has format 2, and release 0.1.2 has format 3.
+//! Stored backups and dumps with layouts stay readable: format 2 has layouts, and format 3 their details too.
 
 use std::time::{Duration, SystemTime};
 

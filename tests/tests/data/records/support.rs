@@ -31,11 +31,6 @@ pub(crate) async fn node() -> Node {
     builder().start().await.unwrap()
 }
 
-/// A cluster at the feature level of release 0.1.2, which cannot log a planned definition.
-pub(crate) async fn node_at_level_3() -> Node {
-    builder().understands_level(3).start().await.unwrap()
-}
-
 /// A second member, whose program may have other record types.
 pub(crate) async fn peer_of(node: &Node) -> Node {
     let builder = Node::builder("n2@localhost").diskless().listen("127.0.0.1:0");

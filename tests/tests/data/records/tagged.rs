@@ -3,7 +3,6 @@
 use std::process::Command;
 
 use tabularaft::{Node, Record};
-use tabularaft_tests::{PATIENCE, eventually};
 
 use crate::records::support::{Admin, def_of, node, record, says, shapes};
 use crate::records::tagged_samples::{Entry, Event, Foreign, Reply, samples};
@@ -11,7 +10,7 @@ use crate::records::tagged_samples::{Entry, Event, Foreign, Reply, samples};
 const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/tagged-enums");
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_the_release_stored_keeps_its_json_at_both_levels_and_through_a_deployment() {
+async fn stored_json_stays_as_it_is_when_the_table_learns_its_enums_and_through_a_deployment() {
     record!(Next(table = "log", kind = "ordered-set", version = 2) { #[key] id: u64, event: Event, replies: Vec<Reply<Foreign>> });
     let dir = tempfile::tempdir().unwrap();
     let archive = format!("{FIXTURES}/data-0.1.1.tar.gz");
@@ -45,16 +44,12 @@ async fn what_the_release_stored_keeps_its_json_at_both_levels_and_through_a_dep
         }
         assert_eq!(admin.line("scan log"), printed);
     };
-    let stored = schema();
-    node.create_table::<Entry>().await.unwrap();
+    let describes_enums = || schema().layout(schema().table("log").unwrap()).has_details();
     is_same().await;
-    assert_eq!(schema(), stored);
+    assert!(!describes_enums());
 
-    node.upgrade_cluster().await.unwrap();
-    eventually("the table describes the enums", PATIENCE, || {
-        schema().layout(schema().table("log").unwrap()).has_details()
-    })
-    .await;
+    node.create_table::<Entry>().await.unwrap();
+    assert!(describes_enums());
     assert_eq!(def_of(&node, "log").shape.version, 1);
     is_same().await;
     node.create_table::<Next>().await.unwrap();

@@ -131,22 +131,6 @@ async fn a_node_that_was_down_during_expansion_and_contraction_catches_up() {
 }
 
 #[tokio::test]
-async fn below_the_feature_level_a_change_is_refused_with_the_command_that_raises_it() {
-    record!(First(table = "plain") { #[key] id: u8 });
-    record!(Second(table = "plain", version = 2) { #[key] id: u8, note: Option<String> });
-    let node = builder().understands_first_level_only().start().await.unwrap();
-    node.create_table::<First>().await.unwrap();
-    says(node.create_table::<Second>().await.unwrap_err(), &["cluster upgrade"]);
-    says(node.create_table::<Old>().await.unwrap_err(), &["cluster upgrade"]);
-    node.transform::<Second>().await.unwrap();
-
-    record!(Listed(table = "listed") { #[key] id: u8, items: Vec<u64> });
-    record!(Optional(table = "listed", version = 2) { #[key] id: u8, items: Vec<Option<u64>> });
-    node.create_table::<Listed>().await.unwrap();
-    says(node.transform::<Optional>().await.unwrap_err(), &["cluster upgrade"]);
-}
-
-#[tokio::test]
 async fn an_item_of_a_list_keeps_its_unknown_fields_and_no_other_item_gets_them() {
     let node = node().await;
     node.create_table::<Old>().await.unwrap();

@@ -4,15 +4,18 @@ use serde::{Deserialize, Serialize};
 use tabularaft::schema::FieldType;
 use tabularaft::{FieldShape, Record, TxError};
 
-use crate::records::support::{Admin, builder, node, record, says};
+use crate::records::support::{Admin, node, record, says};
 
 record!(Meter(table = "meter", copy = "ram") { #[key] id: u64, count: u32, port: u16, ids: Vec<u64> });
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_of_a_field_is_by_value_and_within_its_range_at_every_feature_level() {
-    for builder in [builder(), builder().understands_first_level_only()] {
-        let node = builder.start().await.unwrap();
-        node.create_table::<Meter>().await.unwrap();
+async fn a_change_of_a_field_is_by_value_and_within_its_range_also_in_a_table_without_a_layout() {
+    for is_declared in [true, false] {
+        let node = node().await;
+        match is_declared {
+            true => node.create_table::<Meter>().await.unwrap(),
+            false => assert!(node.create(Meter::table_def()).await.unwrap()),
+        }
         let (meters, meter) =
             (node.table::<Meter>().unwrap(), Meter { id: 1, count: u32::MAX - 1, port: 0, ids: vec![] });
         meters.insert(&meter).await.unwrap();
@@ -30,12 +33,10 @@ async fn a_change_of_a_field_is_by_value_and_within_its_range_at_every_feature_l
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_of_the_first_level_gets_its_ranges_at_the_upgrade_and_an_error_names_table_key_and_field() {
+async fn a_table_without_a_layout_gets_its_ranges_from_its_program_and_an_error_names_table_key_and_field() {
     record!(Meter(table = "meter") { #[key] id: u64, count: u32, port: u16, ids: Vec<u64> });
-    let mut cluster = tabularaft_tests::TestCluster::builder(0).idle();
-    cluster.add("n1@localhost");
-    cluster.start_with(0, |builder| builder.understands_first_level_only()).await.unwrap();
-    cluster.create::<Meter>().await;
+    let mut cluster = tabularaft_tests::TestCluster::start(1).await;
+    cluster[0].node().create(Meter::table_def()).await.unwrap();
     let put = |id: u64| format!(r#"{{"id":{id},"count":0,"port":70000,"ids":[]}}"#);
     Admin(cluster[0].address()).done(&["put", "meter", &put(77)]);
     says(cluster[0].node().table::<Meter>().unwrap().get(77).unwrap_err(), &["meter", "77", "port"]);
@@ -43,11 +44,8 @@ async fn a_table_of_the_first_level_gets_its_ranges_at_the_upgrade_and_an_error_
     cluster.stop(0).await;
     cluster.restart(0).await;
     cluster.create::<Meter>().await;
-    cluster[0].node().upgrade_cluster().await.unwrap();
     let admin = Admin(cluster[0].address());
-    tabularaft_tests::wait_for_blocking("the table has its ranges", tabularaft_tests::PATIENCE, || {
-        admin.line("table info meter").contains("u16")
-    });
+    says(admin.line("table info meter"), &["u16"]);
     says(admin.refused(&["put", "meter", &put(78)]), &["port", "65535"]);
 
     // The record that is out of range does not stop an expansion, and can be repaired.

@@ -125,10 +125,7 @@ async fn insert_if_absent_skips_a_taken_key_and_the_rest_commits() {
     let counts = table_with(&node, &count("a", 1)).await;
     let local = node.transaction(|tx| {
         let counts = tx.open(&counts)?;
-        Ok([
-            counts.insert_if_absent(&count("a", 2))?,
-            counts.insert_if_absent(&count("b", 1))?,
-        ])
+        Ok([counts.insert_if_absent(&count("a", 2))?, counts.insert_if_absent(&count("b", 1))?])
     });
     assert_eq!(local.await.unwrap(), [false, true]);
 
@@ -136,10 +133,7 @@ async fn insert_if_absent_skips_a_taken_key_and_the_rest_commits() {
     let remote_counts = client.table::<DiscCount>().await.unwrap();
     let remote = client.transaction(async |tx| {
         let counts = tx.open(&remote_counts)?;
-        Ok([
-            counts.insert_if_absent(&count("a", 2)).await?,
-            counts.insert_if_absent(&count("c", 1)).await?,
-        ])
+        Ok([counts.insert_if_absent(&count("a", 2)).await?, counts.insert_if_absent(&count("c", 1)).await?])
     });
     assert_eq!(remote.await.unwrap(), [false, true]);
     assert_eq!(all(&counts), ["a", "b", "c"].map(|key| count(key, 1)));
