@@ -12,7 +12,7 @@ use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscWord, RamWord};
 use tabularaft_tests::{NodeDir, PATIENCE, TestCluster, eventually, retry};
 
 /// The first bytes of every dialer; the layout never changes.
-const PREAMBLE: &[u8] = b"TABRAFT\n\x01\0\0\0";
+const PREAMBLE: &[u8] = b"TABRAFT\n\x02\0\0\0";
 
 /// Sends bytes to a node, and returns what it answers until it closes the connection.
 async fn say(address: String, bytes: Vec<u8>) -> Vec<u8> {

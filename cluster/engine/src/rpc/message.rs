@@ -128,7 +128,7 @@ pub enum Call {
 }
 
 /// Version of the bytes of a call.
-const CALL_VERSION: u8 = 1;
+const CALL_VERSION: u8 = 2;
 const CALL_NAME: &str = "call";
 
 impl Call {

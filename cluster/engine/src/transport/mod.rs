@@ -37,7 +37,7 @@ pub use dial::wanted::Wanted;
 pub use error::{Closed, ConnectError, RequestError, TransportError};
 pub use handshake::admission::Admission;
 pub use handshake::hello::{Hello, Lane, PeerIdentity, Role};
-pub use handshake::refusal::Refusal;
+pub use handshake::refusal::{Refusal, UPGRADE_STEPS};
 pub use handshake::secret::{Secret, SecretError, SharedSecret};
 pub use handshake::witness::{CurrentWitness, RolledBack, Witness};
 pub use listen::listener::Listener;

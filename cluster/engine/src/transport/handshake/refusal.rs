@@ -6,6 +6,11 @@ use thiserror::Error;
 
 use crate::base::portable_limit;
 
+/// The way out for a program that meets another version of a protocol.
+pub const UPGRADE_STEPS: &str = "releases 0.1 and 0.2 cannot talk to each other, so the upgrade is one full stop: back up the \
+     ram tables, stop all nodes, start them with 0.2, restore the ram tables, and rebuild the clients and store-admin; \
+     \"Before you upgrade\" in the changelog has the commands, and the way back";
+
 /// Why a listener refuses a connection. It is sent to the dialer, so that both sides report the same reason.
 ///
 /// Persistent: add at the end, never change or reuse.
@@ -14,8 +19,7 @@ use crate::base::portable_limit;
 pub enum Refusal {
     /// The two programs speak different versions of the protocol.
     #[error(
-        "the listening node speaks protocol version {acceptor}, the dialing side version {dialer}; \
-         run versions of Tabularaft that share a protocol version"
+        "the listening node speaks protocol version {acceptor}, the dialing side version {dialer}; {UPGRADE_STEPS}"
     )]
     ProtocolVersion {
         /// The version of the listening node.
@@ -26,11 +30,8 @@ pub enum Refusal {
     /// What arrived is not this protocol at all.
     #[error("what arrived is not the Tabularaft protocol")]
     NotOurProtocol,
-    /// Both sides have a secret, and they differ. A build before release 0.1.0 has another cipher, which looks the same.
-    #[error(
-        "the cluster secrets of the two sides differ, or one side is a build before release 0.1.0; give both the same \
-         secret file, or convert the older side's data with `store-admin migrate`"
-    )]
+    /// Both sides have a secret, and they differ.
+    #[error("the cluster secrets of the two sides differ; give both the same secret file")]
     WrongSecret,
     /// The listening node has a secret, the dialing side has none.
     #[error(

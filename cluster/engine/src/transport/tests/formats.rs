@@ -11,7 +11,7 @@ use crate::transport::wire::record::{Opener, Protection, Sealer};
 #[test]
 fn the_preamble_keeps_its_bytes() {
     assert_eq!(&Preamble { version: 0x0102, has_secret: true }.encode(), b"TABRAFT\n\x02\x01\x01\x00");
-    assert_eq!(&Preamble::ours(false).encode(), b"TABRAFT\n\x01\x00\x00\x00");
+    assert_eq!(&Preamble::ours(false).encode(), b"TABRAFT\n\x02\x00\x00\x00");
     let unknown_flags = *b"TABRAFT\n\x09\x00\xfe\xff";
     assert_eq!(Preamble::decode(unknown_flags), Some(Preamble { version: 9, has_secret: false }));
 }

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 /// The version of everything that follows the preamble. It changes only when old and new cannot talk at all;
 /// smaller changes are covered by the feature level of the hello.
-pub(crate) const PROTOCOL_VERSION: u16 = 1;
+pub(crate) const PROTOCOL_VERSION: u16 = 2;
 
 const MAGIC: [u8; 8] = *b"TABRAFT\n";
 const HAS_SECRET: u16 = 1;
