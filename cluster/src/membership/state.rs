@@ -29,8 +29,6 @@ pub(crate) struct MembershipState {
     pub(crate) rejoins: Mutex<Rejoins>,
     /// The node runs only for `recover --from-cluster`. It reports that it is stopping, so that no leader gives it a vote.
     pub(crate) is_rebuild: bool,
-    /// See [`NodeBuilder::disposable`](crate::NodeBuilder::disposable).
-    pub(crate) is_disposable: bool,
     /// From [`Node::prepare_stop`](crate::Node::prepare_stop) until the end of the drain.
     pub(crate) prepares_stop: AtomicBool,
     /// Whether the start has ignored its `--join`, because this node is the last member of its cluster.
@@ -80,7 +78,6 @@ impl MembershipState {
             holds_lease: AtomicBool::new(false),
             rejoins: Mutex::default(),
             is_rebuild: false,
-            is_disposable: false,
             prepares_stop: AtomicBool::new(false),
             has_ignored_join: AtomicBool::new(false),
             has_had_replica: AtomicBool::new(false),

@@ -11,7 +11,6 @@ use tabularaft_store::{DataDir, Retired};
 use super::shared::NodeShared;
 use super::storage::NodeStorage;
 
-pub(crate) const KEEP_DAYS_DEFAULT: u32 = 7;
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// A volume can fill within seconds.
 const SWEEP_EVERY: Duration = Duration::from_secs(1);
@@ -30,7 +29,7 @@ impl NodeStorage {
     pub(crate) fn sweep_discarded(&self) {
         let Some(dir) = self.dir() else { return };
         let Ok(mut folders) = dir.discarded() else { return };
-        let keep_ms = u64::from(self.keep_discarded_days) * DAY_MS;
+        let keep_ms = u64::from(self.config.keep_discarded_days) * DAY_MS;
 
         folders.retain(|unix_ms, folder| {
             let has_expired = runtime::unix_ms().saturating_sub(*unix_ms) >= keep_ms;

@@ -36,7 +36,6 @@ pub(crate) struct NodeStorage {
     dir: ArcSwapOption<DataDir>,
     pub(crate) seams: StorageSeams,
     boot_id: String,
-    pub(crate) keep_discarded_days: u32,
     /// As of the last sweep; see `discarded_data`.
     pub(crate) discarded_folders: watch::Sender<Vec<PathBuf>>,
     pub(super) identity: IdentityCell,
@@ -111,7 +110,6 @@ impl NodeStorage {
             identity,
             retained,
             compaction: Mutex::default(),
-            keep_discarded_days: u32::MAX,
             discarded_folders: watch::Sender::default(),
         })
     }

@@ -34,7 +34,7 @@ impl NodeBuilder {
                 inner.membership.formation.has_served.store(false, Ordering::Relaxed);
                 Ok(())
             }
-            (None, None) if self.is_disposable => Err(StartError::Configuration(
+            (None, None) if self.config.disposable => Err(StartError::Configuration(
                 "a disposable node forms no cluster; give the node a discovery, or a member to join"
                     .to_owned(),
             )),

@@ -12,7 +12,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::config::downing::DowningStrategy;
 use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::StartError;
-use tabularaft_engine::transport::{CLIENTS_MAX_DEFAULT, Seats, Secret, SharedSecret, TransportConfig};
+use tabularaft_engine::transport::{Seats, Secret, SharedSecret, TransportConfig};
 use tabularaft_schema::{NodeName, TableName};
 use tracing::Instrument;
 
@@ -32,6 +32,7 @@ use crate::node::shared::NodeShared;
 use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPlan};
 use crate::node::storage::{NodeStorage, StorageSeams};
 use crate::server::advertise;
+use crate::server::overrides::Overrides;
 
 /// A node that is being started. If it is dropped before it is up, it shuts the node down: a join under way holds
 /// the data directory and the listener.
@@ -51,13 +52,11 @@ pub struct NodeBuilder {
     name: String,
     data_dir: Option<PathBuf>,
     diskless: bool,
-    pub(super) is_disposable: bool,
     pub(super) listen: String,
     pub(super) advertise: Option<String>,
     pub(super) config: NodeConfig,
     pub(super) join: Option<String>,
     pub(super) local_data: LocalData,
-    keep_discarded_days: u32,
     pub(super) is_rebuild: bool,
     expected_modules: Vec<&'static str>,
     pub(super) lifecycle: LifecycleHub,
@@ -66,7 +65,7 @@ pub struct NodeBuilder {
     pub(super) discovery: Option<Arc<dyn Discovery>>,
     pub(super) join_checks: Vec<JoinCheck>,
     pub(super) held_tables: Option<BTreeSet<TableName>>,
-    form: Option<Form>,
+    overrides: Overrides,
     pub(super) lease: Option<Arc<dyn Lease>>,
     shutdown_hooks: Vec<ShutdownHook>,
     app_ready: Mutex<Option<AppReady>>,
@@ -78,24 +77,16 @@ pub struct NodeBuilder {
 impl_debug!(NodeBuilder, name);
 
 impl NodeBuilder {
-    /// The default of [`clients_max`](Self::clients_max).
-    pub const CLIENTS_MAX_DEFAULT: u32 = CLIENTS_MAX_DEFAULT;
-
-    /// The default of [`keep_discarded_days`](Self::keep_discarded_days).
-    pub const KEEP_DISCARDED_DAYS_DEFAULT: u32 = discarded_data::KEEP_DAYS_DEFAULT;
-
     pub(crate) fn new(name: String) -> Self {
         Self {
             name,
             data_dir: None,
             diskless: false,
-            is_disposable: false,
             listen: "127.0.0.1:7100".to_owned(),
             advertise: None,
             config: NodeConfig::default(),
             join: None,
             local_data: LocalData::Refuse,
-            keep_discarded_days: Self::KEEP_DISCARDED_DAYS_DEFAULT,
             is_rebuild: false,
             expected_modules: Vec::new(),
             lifecycle: LifecycleHub::new(),
@@ -104,7 +95,7 @@ impl NodeBuilder {
             discovery: None,
             join_checks: Vec::new(),
             held_tables: None,
-            form: None,
+            overrides: Overrides::default(),
             lease: None,
             shutdown_hooks: Vec::new(),
             app_ready: Mutex::default(),
@@ -143,7 +134,7 @@ impl NodeBuilder {
 
     /// The node is a [`diskless`](Self::diskless) learner that may come and go, as the pods of a service that scales do. The node
     /// never votes, and forms no cluster. Once the node is down, the leader removes it. If the node still runs then, it joins
-    /// again by itself. The join needs feature level 6.
+    /// again by itself.
     ///
     #[doc = example!(
         r#"let edge = Node::builder("edge@localhost").disposable().listen("127.0.0.1:0");"#
@@ -151,8 +142,8 @@ impl NodeBuilder {
         "edge.shutdown().await;"
     )]
     pub fn disposable(mut self) -> Self {
-        self.is_disposable = true;
-        self.diskless()
+        self.overrides.disposable = true;
+        self
     }
 
     /// The address to listen on, `IP:PORT`; port 0 takes a free one. Default `127.0.0.1:7100`.
@@ -174,7 +165,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Settings other than the defaults.
+    /// Settings other than the defaults. A method for a single setting, such as [`clients_max`](Self::clients_max), wins over
+    /// these settings, whichever is called first.
     ///
     #[doc = example!(
         "let config = tabularaft::NodeConfig { write_timeout_ms: 2_000, ..Default::default() };"
@@ -223,7 +215,7 @@ impl NodeBuilder {
     /// Each connection takes a file descriptor. The node also refuses clients before they use up the process's limit on open
     /// files, so raise that limit too.
     pub fn clients_max(mut self, clients: u32) -> Self {
-        self.transport.seats = Arc::new(Seats::new(clients));
+        self.overrides.clients_max = Some(clients);
         self
     }
 
@@ -236,7 +228,7 @@ impl NodeBuilder {
     /// For how many days the node keeps the files of records that a join has discarded. Default 7; with 0 the join deletes
     /// the files. `store-admin backup --data-dir` reads the files.
     pub fn keep_discarded_days(mut self, days: u32) -> Self {
-        self.keep_discarded_days = days;
+        self.overrides.keep_discarded_days = Some(days);
         self
     }
 
@@ -294,7 +286,7 @@ impl NodeBuilder {
 
     /// When this node forms a cluster, in place of the rule in [`NodeConfig::discovery`].
     pub fn form(mut self, form: Form) -> Self {
-        self.form = Some(form);
+        self.overrides.form = Some(form);
         self
     }
 
@@ -352,6 +344,10 @@ impl NodeBuilder {
     /// The body of an `async fn` is compiled again in each crate that awaits it, and this one reaches the whole
     /// node. Behind a box it is compiled once; see decision 0030.
     fn start_boxed(mut self) -> BoxFuture<'static, Result<Node, StartError>> {
+        self.overrides.apply_to(&mut self.config);
+        self.config.voter &= self.held_tables.is_none() && !self.config.disposable;
+        self.diskless |= self.config.disposable;
+        self.transport.seats = Arc::new(Seats::new(self.config.clients_max));
         if let Some(dir) = self.data_dir.as_ref().filter(|_| self.diskless) {
             tracing::warn!(dir = %dir.display(), "the node is diskless, so it keeps nothing in its `data_dir`");
         }
@@ -374,8 +370,6 @@ impl NodeBuilder {
     }
 
     async fn open(mut self) -> Result<Starting, StartError> {
-        self.config.discovery.form = self.form.or(self.config.discovery.form);
-        self.config.voter &= self.held_tables.is_none() && !self.is_disposable;
         self.config.validate()?;
 
         if self.lease.is_none() && self.config.downing.strategy == DowningStrategy::LeaseMajority {
@@ -402,10 +396,8 @@ impl NodeBuilder {
         }
         let dir = self.data_dir.clone().filter(|_| !self.diskless);
         let (owner, config, seams) = (name.clone(), self.config.clone(), self.seams.clone());
-        let keep_days = self.keep_discarded_days;
         let opened = runtime::blocking(move || {
-            let mut storage = NodeStorage::open(owner, config, dir.as_deref(), seams)?;
-            storage.keep_discarded_days = keep_days;
+            let storage = NodeStorage::open(owner, config, dir.as_deref(), seams)?;
             // Before the log is opened, which may need the room.
             storage.sweep_discarded();
             Ok::<_, StartError>(storage)

@@ -69,7 +69,6 @@ pub(crate) async fn listen(
         wiring: &WIRING,
         membership: MembershipState {
             is_rebuild: builder.is_rebuild,
-            is_disposable: builder.is_disposable,
             ..MembershipState::new(formation, join_checks, builder.held_tables.clone())
         },
         coordination,

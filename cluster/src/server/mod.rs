@@ -12,6 +12,7 @@ mod contained;
 #[doc(hidden)]
 pub mod decoders;
 pub(crate) mod listen;
+mod overrides;
 pub(crate) mod rpc;
 pub(crate) mod stop;
 mod stored_role;

@@ -11,6 +11,7 @@ use crate::config::downing::DowningConfig;
 use crate::config::failure_detector::FailureDetectorConfig;
 use crate::config::membership::{MembershipConfig, check_labels, check_roles};
 use crate::error::StartError;
+use crate::transport::CLIENTS_MAX_DEFAULT;
 
 /// Settings of a node, all with defaults. Times in milliseconds, sizes in bytes.
 ///
@@ -25,6 +26,9 @@ pub struct NodeConfig {
     pub cluster_name: String,
     /// False: this node never votes (a learner), and may hold only some of the tables. Default true.
     pub voter: bool,
+    /// True: this node is a diskless learner that may come and go, as
+    /// [`NodeBuilder::disposable`](struct.NodeBuilder.html#method.disposable) describes. Default false.
+    pub disposable: bool,
     /// How many voters a cluster gets at most; later nodes are learners. Default 5, range 1 to 9. Must be the same on
     /// all nodes.
     pub voters_max: u32,
@@ -58,6 +62,12 @@ pub struct NodeConfig {
     pub lock_lease_ms: Option<u64>,
     /// How many names, components and singletons this node may register. Default 1,000,000.
     pub registrations_max: u32,
+    /// How many connections of typed clients and of service clients the node serves at once. Members and administrative
+    /// requests do not count. Default 10,000.
+    pub clients_max: u32,
+    /// For how many days the node keeps the files of records that a join has discarded. Default 7; with 0 the join deletes
+    /// the files.
+    pub keep_discarded_days: u32,
     /// How many bytes of changes are kept in memory for subscribers of tables: one that falls further behind has to
     /// take a new view. 0 keeps none, so this node accepts no subscriptions. Default 16 MiB, at most 16 GiB.
     pub history_bytes: u64,
@@ -89,6 +99,7 @@ impl Default for NodeConfig {
         Self {
             cluster_name: "tabularaft".to_owned(),
             voter: true,
+            disposable: false,
             voters_max: 5,
             heartbeat_ms: 300,
             election_ms: ELECTION_MS_DEFAULT,
@@ -100,6 +111,8 @@ impl Default for NodeConfig {
             owner_grace_ms: 60_000,
             lock_lease_ms: None,
             registrations_max: 1_000_000,
+            clients_max: CLIENTS_MAX_DEFAULT,
+            keep_discarded_days: 7,
             history_bytes: 16 * 1024 * 1024,
             transaction_attempts_max: 64,
             transaction_records_max: 50_000,

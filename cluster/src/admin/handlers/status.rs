@@ -174,7 +174,7 @@ fn voters(replica: &Replica, view: &View) -> Voters {
 fn without_cluster(node: &NodeShared) -> ClusterStatus {
     let mut why = node.why_no_replica();
     let formation = &node.membership.formation;
-    if !formation.has_met_cluster() && !formation.has_advice() && !node.membership.is_disposable {
+    if !formation.has_met_cluster() && !formation.has_advice() && !node.config.disposable {
         why += "; if you are sure that there is no cluster, `cluster form` makes one, with `--from` from a backup";
     }
     let not_ready = NotReadyStatus { why, need: 0, have: 0, missing: Vec::new(), tables: Vec::new() };

@@ -20,7 +20,7 @@ use crate::node::shared::NodeShared;
 /// Refuses the join of a disposable node to a cluster that cannot store the mark. The node tries again, so that an upgrade
 /// of the cluster is enough.
 pub(super) async fn check_level(node: &NodeShared, peer: &str) -> Result<(), JoinError> {
-    if !node.membership.is_disposable {
+    if !node.config.disposable {
         return Ok(());
     }
 

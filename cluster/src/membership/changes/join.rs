@@ -383,7 +383,7 @@ async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<(Answ
         name: node.name.clone(),
         address: node.advertise(),
         may_vote: node.config.voter,
-        is_disposable: node.membership.is_disposable,
+        is_disposable: node.config.disposable,
         copies: joining.copies.at_admission.clone().into_iter().collect(),
         hold_only: joining.copies.hold_only.clone(),
     };

@@ -31,7 +31,7 @@ const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Leaves the cluster: the leader removes this node, which then founds a new, empty cluster of its own.
 pub(crate) fn leave(node: &Arc<NodeShared>) -> BoxFuture<'_, Result<(), MembershipError>> {
     Box::pin(async move {
-        if node.membership.is_disposable {
+        if node.config.disposable {
             let why =
                 "a disposable node founds no cluster of its own; stop the node, which ends its membership";
             return Err(MembershipError::Refused(why.to_owned()));

@@ -132,7 +132,7 @@ pub(crate) fn check_founder(node: &NodeShared) -> Result<(), String> {
     if !node.storage.is_new() {
         return Err("this node is or was a member of a cluster, and forms no other one".to_owned());
     }
-    if node.membership.is_disposable {
+    if node.config.disposable {
         return Err("this node is disposable, and forms no cluster".to_owned());
     }
     if !node.config.voter {

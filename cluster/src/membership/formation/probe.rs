@@ -145,7 +145,7 @@ fn state(node: &NodeShared) -> ProbedState {
     }
     // A join and a founding hold the lock until the node has its identity.
     if node.storage.is_new() && node.cycle.try_lock().is_ok() && node.storage.is_new() {
-        if node.membership.is_disposable {
+        if node.config.disposable {
             return ProbedState::Disposable;
         }
         let may_form = match node.membership.formation.form {

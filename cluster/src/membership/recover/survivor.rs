@@ -74,7 +74,9 @@ impl Survivor {
         config: NodeConfig,
         seams: StorageSeams,
     ) -> Result<Self, RecoverError> {
-        let config = NodeConfig { cluster_name: identity.cluster.clone(), ..config };
+        // The node's own setting is not known here, so no discarded records expire.
+        let config =
+            NodeConfig { cluster_name: identity.cluster.clone(), keep_discarded_days: u32::MAX, ..config };
         let storage = NodeStorage::open(identity.node.clone(), config, Some(data_dir), seams)?;
         // Each start changes the identity, so this shows a node that has run since the identity was read.
         if storage.identity().as_ref() != Some(&identity) {

@@ -74,7 +74,7 @@ fn settings(file: &Path, name: Option<String>, pod: &PodArgs) -> Result<Config, 
     if let Some(name) = name.filter(|name| !name.is_empty()) {
         config.node.name = Some(name.parse::<NodeName>().map_err(|error| error.to_string())?);
     }
-    config.node.disposable = pod.is_disposable(config.node.disposable);
+    config.store.disposable |= config.node.disposable;
     pod.apply_to(&mut config.store);
     Ok(config)
 }

@@ -116,10 +116,10 @@ fn warn_if_nobody_can_connect(broker: &Broker) {
 }
 
 fn node_builder(config: &Config) -> Result<tabularaft::NodeBuilder, Box<dyn Error>> {
-    let NodeSettings { data_dir, disposable, listen, advertise, secret_file, .. } = &config.node;
+    let NodeSettings { data_dir, listen, advertise, secret_file, .. } = &config.node;
     let mut builder = Node::builder(config.node.name()?.as_str()).listen(listen).config(config.store.clone());
     builder = match data_dir {
-        _ if *disposable => builder.disposable(),
+        _ if config.store.disposable => builder,
         Some(dir) => builder.data_dir(dir),
         None => return Err("the broker has no data directory: set `data_dir` under [node]".into()),
     };

@@ -38,14 +38,9 @@ fn switch(text: &str) -> Result<Switch, &'static str> {
 }
 
 impl PodArgs {
-    /// Whether the node is disposable, if its settings file says `in_file`.
-    #[must_use]
-    pub fn is_disposable(&self, in_file: bool) -> bool {
-        self.disposable.and_then(|switch| switch.0).unwrap_or(in_file)
-    }
-
     /// Overrides the settings. An empty value counts as absent, as the variable for a label that a pod lacks is empty.
     pub fn apply_to(&self, config: &mut NodeConfig) {
+        config.disposable = self.disposable.and_then(|switch| switch.0).unwrap_or(config.disposable);
         if let Some(zone) = self.zone.as_ref().filter(|zone| !zone.is_empty()) {
             config.zone = Some(zone.clone());
         }

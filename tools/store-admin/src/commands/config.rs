@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use tabularaft::{BackupSchedule, NodeBuilder};
+use tabularaft::BackupSchedule;
 
 use crate::args::{ConfigCommand, SettingsArgs};
 use crate::failure::{Context, Failure, Outcome};
@@ -40,7 +40,9 @@ fn read(file: Option<&Path>) -> Outcome<NodeFile> {
 }
 
 fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
-    let NodeFile { mut config, clients_max, keep_discarded_days, disposable, mut backup } = file;
+    let NodeFile { mut config, mut backup } = file;
+    config.clients_max = flags.clients_max.unwrap_or(config.clients_max);
+    config.keep_discarded_days = flags.keep_discarded_days.unwrap_or(config.keep_discarded_days);
     flags.pod.apply_to(&mut config);
     if let Some(flag) = &flags.discovery {
         config.discovery.set_strategy(flag).map_err(Failure::usage)?;
@@ -58,13 +60,7 @@ fn with_flags(file: NodeFile, flags: &SettingsArgs) -> Outcome<NodeFile> {
         backup.guard_forming |= flags.backup_guard_forming;
         backup.instance_credentials |= flags.s3.instance_credentials;
     }
-    Ok(NodeFile {
-        config,
-        clients_max: flags.clients_max.or(clients_max),
-        keep_discarded_days: flags.keep_discarded_days.or(keep_discarded_days),
-        disposable: flags.pod.is_disposable(disposable),
-        backup,
-    })
+    Ok(NodeFile { config, backup })
 }
 
 pub(super) fn run(command: &ConfigCommand) -> Outcome {
@@ -83,7 +79,7 @@ pub(super) fn run(command: &ConfigCommand) -> Outcome {
 }
 
 fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String, Setting>> {
-    let NodeFile { config, clients_max, keep_discarded_days, disposable, backup } = of(file, flags)?;
+    let NodeFile { config, backup } = of(file, flags)?;
     config.validate().map_err(|error| Failure::of(&error))?;
     let text = file.map(text_file::read).transpose()?.unwrap_or_default();
     let written = flattened(toml::from_str(&text).map_err(Failure::new)?);
@@ -103,10 +99,7 @@ fn sources(file: Option<&Path>, flags: &SettingsArgs) -> Outcome<BTreeMap<String
         };
         (key, Setting { value, source })
     };
-    let clients_max = clients_max.or(Some(NodeBuilder::CLIENTS_MAX_DEFAULT));
-    let keep_discarded_days = keep_discarded_days.or(Some(NodeBuilder::KEEP_DISCARDED_DAYS_DEFAULT));
-    let effective =
-        NodeFile { config: config.effective(), clients_max, keep_discarded_days, disposable, backup };
+    let effective = NodeFile { config: config.effective(), backup };
     Ok(flattened(json!(effective)).into_iter().map(setting).collect())
 }
 

@@ -34,7 +34,7 @@ pub(super) async fn run(global: &GlobalArgs, args: RunArgs) -> Outcome {
         return Err(Failure::usage("--join names this node itself: leave it out where a cluster begins"));
     }
     let settings = config::of(args.config.as_deref(), &args.settings)?;
-    check_storage(&args, settings.disposable)?;
+    check_storage(&args, settings.config.disposable)?;
     check_backups(settings.backup.as_ref())?;
     system::raise_open_files_limit();
     let hangups = system::hangups()?;
@@ -148,13 +148,10 @@ fn builder(global: &GlobalArgs, args: &RunArgs, settings: &NodeFile) -> Outcome<
     let mut builder = Node::builder(args.name.as_str())
         .listen(&args.listen)
         .config(settings.config.clone())
-        .clients_max(settings.clients_max.unwrap_or(NodeBuilder::CLIENTS_MAX_DEFAULT))
-        .keep_discarded_days(settings.keep_discarded_days.unwrap_or(NodeBuilder::KEEP_DISCARDED_DAYS_DEFAULT))
         .wait_for_indexes(false)
         .on_local_data(args.on_local_data.into());
     builder = match &args.data_dir {
         Some(dir) => builder.data_dir(dir),
-        None if settings.disposable => builder.disposable(),
         None => builder.diskless(),
     };
     if let Some(backup) = &settings.backup {

@@ -1,7 +1,7 @@
 //! The settings file of `node run --config`.
 //!
-//! Its keys are `clients_max`, `keep_discarded_days`, `disposable`, the table `[backup]` and the fields of [`NodeConfig`], so the one
-//! table of defaults serves programs and this command.
+//! Its keys are the table `[backup]` and the fields of [`NodeConfig`], so the one table of defaults serves programs and this
+//! command.
 //! An unknown key is an error: a setting that is misspelt and silently ignored is worse than a node that does
 //! not start.
 
@@ -19,9 +19,6 @@ use crate::files::text_file;
 pub(crate) struct NodeFile {
     #[serde(flatten)]
     pub(crate) config: NodeConfig,
-    pub(crate) clients_max: Option<u32>,
-    pub(crate) keep_discarded_days: Option<u32>,
-    pub(crate) disposable: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<BackupSchedule>,
 }
@@ -42,21 +39,13 @@ pub(crate) fn parse(text: &str) -> Result<NodeFile, String> {
     Ok(file)
 }
 
-/// `NodeConfig` cannot grow, and refuses other keys. The parts keep their places in the text, for the errors.
+/// `NodeConfig` refuses the key `backup`. The parts keep their places in the text, for the errors.
 fn split(text: &str) -> Result<NodeFile, toml::de::Error> {
     let mut table = DeTable::parse(text)?;
     let backup =
         table.get_mut().remove("backup").map(|it| BackupSchedule::deserialize(it.into_deserializer()));
-    let clients_max = take_number(table.get_mut(), "clients_max")?;
-    let keep_discarded_days = take_number(table.get_mut(), "keep_discarded_days")?;
-    let disposable = table.get_mut().remove("disposable").map(|it| bool::deserialize(it.into_deserializer()));
-    let disposable = disposable.transpose()?.unwrap_or(false);
     let config = NodeConfig::deserialize(table.into_deserializer())?;
-    Ok(NodeFile { config, clients_max, keep_discarded_days, disposable, backup: backup.transpose()? })
-}
-
-fn take_number(table: &mut DeTable<'_>, key: &str) -> Result<Option<u32>, toml::de::Error> {
-    table.remove(key).map(|value| u32::deserialize(value.into_deserializer())).transpose()
+    Ok(NodeFile { config, backup: backup.transpose()? })
 }
 
 fn line_of(text: &str, at: usize) -> usize {
@@ -77,8 +66,9 @@ mod tests {
 
     #[test]
     fn the_limit_on_clients_is_a_key_beside_the_others() {
-        assert_eq!(parse("voter = true\nclients_max = 20\n").unwrap().clients_max, Some(20));
+        assert_eq!(parse("voter = true\nclients_max = 20\n").unwrap().config.clients_max, 20);
         assert!(parse("voter = true\nclients_max = -1\n").unwrap_err().contains("line 2"));
+        assert!(parse("client_max = 20\n").unwrap_err().contains("`clients_max`"));
     }
 
     #[test]
