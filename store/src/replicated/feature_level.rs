@@ -3,9 +3,11 @@
 //! A level is also a format version. A log entry carries the lowest level that can read it; the replicated state and
 //! the identity file carry the level of their cluster. So a build refuses by name what it does not understand.
 //!
+//! Only this crate knows the levels below [`OLDEST_SERVED`], because a log's tail and a lagging member still bring their entries.
+//!
 //! Persistent: add, never change or reuse a level. Levels stay below the tags of Raft's own entries, `0xF0`.
 
-/// The level of release 0.1.0.
+/// The level of a state that no entry has raised.
 pub const FIRST: u8 = 1;
 
 /// Tables have layouts, and indexes may be over several fields or nested ones.
@@ -26,19 +28,15 @@ pub const HOLD_ONLY: u8 = EPOCHS;
 pub const STORED_INDEXES: u8 = EPOCHS;
 
 /// The state keeps the former starts of each member, and members compare their histories.
-///
-/// Release 0.1.5 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const FORMER_STARTS: u8 = 5;
-
-/// The leader keeps the order of each client's writes. This came with the same level as [`FORMER_STARTS`].
-pub const WRITE_ORDER: u8 = FORMER_STARTS;
 
 /// Members may be disposable.
 pub const DISPOSABLE_MEMBERS: u8 = 6;
 
-/// The leader notes single writes that a client has given up, without a log entry. This came with the same level as
-/// [`DISPOSABLE_MEMBERS`].
-pub const GIVEN_UP_WRITES: u8 = DISPOSABLE_MEMBERS;
+/// The oldest level at which a cluster serves. A leader raises a cluster that was stored at a lower level before any other work.
+///
+/// Release 0.1.6 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
+pub const OLDEST_SERVED: u8 = DISPOSABLE_MEMBERS;
 
 /// The newest level that this build understands. New clusters start at it.
 pub const NEWEST: u8 = DISPOSABLE_MEMBERS;

@@ -234,6 +234,25 @@ impl SystemState {
         if level >= needed { Ok(()) } else { Err(LevelTooLow { what: what.to_owned(), needed, level }) }
     }
 
+    /// The change that raises a founded cluster to [`OLDEST_SERVED`](feature_level::OLDEST_SERVED), if its level is lower. No member
+    /// is asked, since the handshake admits only programs that understand that level.
+    ///
+    /// The change applies to this state, also after any of the `pending` changes.
+    pub fn raise_to_oldest_served(&self, pending: &[MemberChange]) -> Option<MemberChange> {
+        let level = feature_level::OLDEST_SERVED;
+        if self.cluster.is_none() || self.feature_level() >= level {
+            return None;
+        }
+
+        let present = self.members.iter().map(|(&node, member)| Incarnation { node, start: member.start });
+        let coming = pending.iter().filter_map(|change| match *change {
+            MemberChange::Admit { node, .. } => Some(Incarnation { node, start: 0 }),
+            MemberChange::Started { node, start, .. } => Some(Incarnation { node, start }),
+            _ => None,
+        });
+        Some(MemberChange::RaiseLevel { level, understood_by: present.chain(coming).collect() })
+    }
+
     fn raise_level(&mut self, level: u8, understood_by: &[Incarnation]) -> Result<(), MemberError> {
         if level <= self.feature_level() {
             return Ok(());

@@ -11,7 +11,7 @@ use openraft::EntryPayload;
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::log::RaftLog;
-use tabularaft_store::{Batch, Effect, LogIndex, Position, Store};
+use tabularaft_store::{Batch, Effect, LogIndex, MemberChange, Position, Store};
 
 use super::codec;
 use super::state_machine::{applied_state, apply_entry};
@@ -121,6 +121,26 @@ pub(crate) fn read_batches(
         }
     }
     Ok(batches)
+}
+
+/// The changes of the members in the entries that the store has not applied. Blocks.
+pub fn unapplied_member_changes(store: &Store, log: &RaftLog) -> io::Result<Vec<MemberChange>> {
+    let end = log.bounds().last.map_or(0, |last| last.index + 1);
+    let mut next = store.view().applied().map_or(0, |applied| applied.index + 1);
+    let mut changes = Vec::new();
+    while next < end {
+        let read = read_batches(log, next..end, READ_BYTES_MAX)?;
+        let Some((last, _)) = read.last() else { break };
+        next = last.index + 1;
+        for payload in read.into_iter().filter_map(|(_, payload)| payload) {
+            for effect in Batch::decode(&payload).map_err(io::Error::other)?.effects {
+                if let Effect::Member(change) = effect {
+                    changes.push(change);
+                }
+            }
+        }
+    }
+    Ok(changes)
 }
 
 /// For each table, the first index from which on this log shows no change of its records up to the given index.

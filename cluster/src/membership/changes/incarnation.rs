@@ -166,9 +166,11 @@ pub(crate) fn found(node: &Arc<NodeShared>, left_at: Option<u8>) -> Boxed<'_, Re
             let peer = Peer { name: node.name.clone(), address: node.advertise() };
             raft.bootstrap(FIRST_NODE, peer).await.map_err(|error| failed(&error))?;
         }
-        let level = node.storage.feature_level();
-        let raise = MemberChange::RaiseLevel { level, understood_by: Vec::new() };
+        // The identity of an interrupted founding may have been stored at any level.
+        let level = node.storage.feature_level().max(feature_level::OLDEST_SERVED);
+        // The level comes first, so that the entry `Bootstrap` lets the versions begin at its time.
         let founding = [
+            MemberChange::RaiseLevel { level, understood_by: Vec::new() },
             MemberChange::Bootstrap {
                 cluster_id,
                 cluster_name: node.config.cluster_name.clone(),
@@ -181,8 +183,7 @@ pub(crate) fn found(node: &Arc<NodeShared>, left_at: Option<u8>) -> Boxed<'_, Re
                 may_vote: true,
             },
         ];
-        // The level comes first: at level 4, the entry `Bootstrap` lets the versions begin at its time.
-        for change in (level > feature_level::FIRST).then_some(raise).into_iter().chain(founding) {
+        for change in founding {
             node.write_op(Op::Member(change)).await.map_err(|error| failed(&error))?;
         }
         node.storage.end_founding()

@@ -9,7 +9,7 @@ use tabularaft_engine::system::read;
 use tabularaft_engine::system::token_record::TokenRecord;
 use tabularaft_engine::transfer::copies_on_disk;
 use tabularaft_schema::TableName;
-use tabularaft_store::{View, feature_level};
+use tabularaft_store::{SystemState, View};
 
 /// What holds in a recovered cluster, beside its records. An operator reads it, printed, after the
 /// [`Plan`](crate::recover::Plan).
@@ -18,7 +18,7 @@ use tabularaft_store::{View, feature_level};
 pub struct Consequences {
     /// The [epoch](crate::Node::epoch) of the recovered cluster.
     pub epoch: u16,
-    /// Its feature level. Below level 4, a recovery of another survivor would assign the same versions.
+    /// Its feature level.
     pub feature_level: u32,
     /// The names of its access tokens. They include those whose revocation the survivor has missed.
     pub tokens: Vec<String>,
@@ -29,8 +29,8 @@ pub struct Consequences {
 }
 
 impl Consequences {
-    /// Those of continuing from this view, in this epoch.
-    pub(super) fn of(view: &View, epoch: u16, last_term: u64) -> Result<Self, ReadError> {
+    /// Those of continuing from this view, with this recovered state.
+    pub(super) fn of(view: &View, recovered: &SystemState, last_term: u64) -> Result<Self, ReadError> {
         let tokens = match read::all::<TokenRecord>(view) {
             // The tokens that only the lost members had are lost too.
             Err(ReadError::NoCopy(_) | ReadError::Loading(_)) => Vec::new(),
@@ -43,8 +43,8 @@ impl Consequences {
         Ok(Self {
             last_term,
             empty_tables: names.filter(|name| name.check_not_reserved().is_ok()).collect(),
-            epoch,
-            feature_level: view.system().feature_level().into(),
+            epoch: recovered.epoch(),
+            feature_level: recovered.feature_level().into(),
             tokens: tokens.into_iter().map(|row| row.record.name).collect(),
         })
     }
@@ -72,14 +72,6 @@ impl fmt::Display for Consequences {
             "  - the epoch is {}: versions and fencing numbers jump, and subscribers have to resync",
             self.epoch
         )?;
-        if self.feature_level < feature_level::EPOCHS.into() {
-            writeln!(
-                f,
-                "  - at feature level {}, recovering another survivor or the same snapshot again would repeat these \
-                 versions and fencing numbers; `store-admin cluster upgrade` prevents that for later data",
-                self.feature_level
-            )?;
-        }
 
         if self.tokens.is_empty() {
             return writeln!(f, "  - there is no access token");

@@ -4,8 +4,8 @@ use futures::future::BoxFuture;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::error::{ReadError, WriteError};
-use tabularaft_engine::write::{Op, Rejection};
-use tabularaft_store::{MemberChange, feature_level};
+use tabularaft_engine::write::Op;
+use tabularaft_store::MemberChange;
 
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -39,7 +39,7 @@ impl Node {
 }
 
 /// Raises the epoch to `at_least`, unless it is higher, and returns it. Versions jump to the present time in any case, or
-/// to `not_before_unix_ms` if that is later. Rejected below feature level 4.
+/// to `not_before_unix_ms` if that is later.
 pub(crate) fn raise(
     node: &NodeShared,
     at_least: u16,
@@ -47,10 +47,6 @@ pub(crate) fn raise(
 ) -> BoxFuture<'_, Result<u16, WriteError>> {
     Box::pin(async move {
         let replica = node.replica_to_write()?;
-        // Checked here too, since a leader of an older release could not decode the request.
-        let allowed = replica.store.view().system().require_level(feature_level::EPOCHS, "raising the epoch");
-        allowed.map_err(Rejection::bad_member_change)?;
-
         let at_unix_ms = clock_unix_ms().max(not_before_unix_ms);
         node.write_op(Op::Member(MemberChange::RaiseEpoch { at_least, at_unix_ms })).await?;
         Ok(replica.store.view().system().epoch())

@@ -12,7 +12,7 @@ use tabularaft_engine::raft::{self, Peer};
 use tabularaft_engine::replica::Opened;
 use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange};
 use tabularaft_store::os::files::Opening;
-use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery};
+use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery, SystemState};
 
 use super::plan::{Draft, Known};
 use super::{Consequences, FormerMember, Plan, RecoverError, epoch};
@@ -153,10 +153,12 @@ impl Survivor {
     /// [`RecoverError`] if the cluster has no versions left, or its access tokens cannot be read.
     pub fn consequences(&self) -> Result<Consequences, RecoverError> {
         let view = self.opened.store.view();
-        let change = self.change(runtime::random_u128());
-        let recovered = view.system().apply(&change, view.applied_index()).map_err(RecoverError::State)?;
+        let mut recovered = SystemState::clone(view.system());
+        for change in self.changes(runtime::random_u128(), &[]) {
+            recovered = recovered.apply(&change, view.applied_index()).map_err(RecoverError::State)?;
+        }
         let last_term = self.opened.log.bounds().last.max(view.applied()).map_or(0, |last| last.term);
-        Consequences::of(&view, recovered.epoch(), last_term).map_err(RecoverError::Tokens)
+        Consequences::of(&view, &recovered, last_term).map_err(RecoverError::Tokens)
     }
 
     /// Makes this node the only member of a cluster with a new id, and leaves a record of the recovery in the data
@@ -186,14 +188,16 @@ impl Survivor {
         let peer = Peer { name: self.identity.node.clone(), address: self.address() };
         let others = plan.lost.iter().map(|lost| &lost.name).chain(&plan.rebuild);
         let forgotten = others.map(|name| Effect::Schema(SchemaChange::ForgetNode(name.clone())));
-        let effects = std::iter::once(Effect::Member(self.change(cluster_id))).chain(forgotten).collect();
+        // The forced entry also commits the tail of the log.
+        let tail = raft::unapplied_member_changes(store, log).map_err(RecoverError::Log)?;
+        let effects = self.changes(cluster_id, &tail).map(Effect::Member).chain(forgotten).collect();
         raft::force(log, self.identity.node_id, peer, effects).map_err(RecoverError::Log)?;
         raft::replay(store, log).map_err(RecoverError::Log)?;
 
         let view = store.view();
         let record =
             view.system().recoveries.last().filter(|record| record.cluster_id == cluster_id).cloned();
-        let consequences = Consequences::of(&view, view.system().epoch(), last_term);
+        let consequences = Consequences::of(&view, view.system(), last_term);
         drop(view);
         let record =
             record.ok_or_else(|| after_the_fact("applying it", "the log was not applied completely"))?;
@@ -223,8 +227,11 @@ impl Survivor {
         member.map(|member| member.address.clone()).unwrap_or_default()
     }
 
-    fn change(&self, cluster_id: u128) -> MemberChange {
-        MemberChange::Recover { node: self.identity.node_id, cluster_id, at_unix_ms: epoch::clock_unix_ms() }
+    /// The raise comes first, because the versions of a recovered cluster begin at its time only from feature level 4.
+    fn changes(&self, cluster_id: u128, tail: &[MemberChange]) -> impl Iterator<Item = MemberChange> {
+        let raise = self.opened.store.view().system().raise_to_oldest_served(tail);
+        let (node, at_unix_ms) = (self.identity.node_id, epoch::clock_unix_ms());
+        raise.into_iter().chain([MemberChange::Recover { node, cluster_id, at_unix_ms }])
     }
 
     /// Writes a record for operators into the data directory: what was done, when, and which members were given up.

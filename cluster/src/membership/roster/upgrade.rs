@@ -7,7 +7,7 @@ use tabularaft_engine::base::text::joined;
 use tabularaft_engine::error::{MembershipError, ReadError};
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
-use tabularaft_store::{MemberChange, feature_level};
+use tabularaft_store::MemberChange;
 
 use super::details::{self, Reported};
 use crate::node::handle::Node;
@@ -60,19 +60,9 @@ fn raise(node: &NodeShared) -> BoxFuture<'_, Result<u8, MembershipError>> {
             )));
         }
         let understood_by = members.iter().filter_map(|member| member.of).collect();
-        let mut changes = vec![MemberChange::RaiseLevel { level, understood_by }];
-        if present < feature_level::HOLD_ONLY && level >= feature_level::HOLD_ONLY {
-            changes.extend(members.iter().filter_map(stored_list));
-        }
-        replica.change_members(changes).await?;
+        replica.change_members(vec![MemberChange::RaiseLevel { level, understood_by }]).await?;
         Ok(level)
     })
-}
-
-/// Stores a learner's `hold_only` list in the entry that raises the level, so that the list applies to the next command.
-fn stored_list(member: &Reported) -> Option<MemberChange> {
-    let tables = member.hold_only.clone()?;
-    Some(MemberChange::HoldOnly { node: member.of?.node, tables: Some(tables) })
 }
 
 /// Why the level cannot rise with this member.
