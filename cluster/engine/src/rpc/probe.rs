@@ -36,7 +36,6 @@ pub enum ProbedState {
         formed_at_unix_ms: u64,
         incarnation: Incarnation,
     },
-    /// It is in no cluster, and takes no part in forming a cluster. Releases up to 0.1.5 cannot read this state, and so do not
-    /// count the node either.
+    /// It is in no cluster, and takes no part in forming a cluster.
     Disposable,
 }

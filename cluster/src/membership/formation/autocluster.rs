@@ -149,6 +149,7 @@ pub(crate) async fn check_no_peer_has_cluster(node: &NodeShared) -> Result<(), S
     };
 
     let round = probe::round(node, listed).await;
+    round.check_protocols()?;
     let mut peers = round.others();
     match peers.find(|(_, peer)| matches!(peer.state, ProbedState::Member { .. } | ProbedState::Unavailable))
     {

@@ -8,7 +8,19 @@ use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
 
 /// What the probe of one address found, or why it found no node of ours.
-pub(super) type Contact = Result<NodeProbe, String>;
+pub(super) type Contact = Result<NodeProbe, NoContact>;
+
+pub(super) struct NoContact {
+    pub(super) why: String,
+    /// A node of another protocol version runs there. It cannot say whether it is in a cluster.
+    pub(super) is_other_protocol: bool,
+}
+
+impl From<String> for NoContact {
+    fn from(why: String) -> Self {
+        Self { why, is_other_protocol: false }
+    }
+}
 
 /// What a node without a cluster knows after one round of probes.
 pub(super) struct Round {
@@ -28,8 +40,6 @@ pub(super) struct Known {
     /// Whether its last round found it listed first.
     pub(super) is_first_seed: bool,
     pub(super) has_met_cluster: bool,
-    /// Whether a node could not read a probe of the present round, as an older release cannot read a disposable node's.
-    pub(super) was_not_understood: bool,
 }
 
 impl Round {
@@ -72,6 +82,7 @@ impl Round {
     ///
     /// What it waits for.
     pub(super) fn may_form(&self, form: Form, known: &Known) -> Result<(), String> {
+        self.check_protocols()?;
         let mut unformed = BTreeSet::new();
         for (address, NodeProbe { name, state, .. }) in self.others() {
             match state {
@@ -84,12 +95,7 @@ impl Round {
             }
         }
         if self.own.state == ProbedState::Disposable {
-            return Err(match known.was_not_understood {
-                true => "the setting `disposable` needs feature level 6, and a node of an older release has answered: upgrade \
-                         all members, then run `store-admin cluster upgrade`",
-                false => "no cluster was found, and a disposable node forms no cluster",
-            }
-            .to_owned());
+            return Err("no cluster was found, and a disposable node forms no cluster".to_owned());
         }
         match form {
             Form::Alone => return Ok(()),
@@ -117,6 +123,15 @@ impl Round {
             Some((name, address)) => {
                 Err(format!("{name} at {address} has not answered, and may be in a cluster"))
             }
+            None => Ok(()),
+        }
+    }
+
+    /// Fails if a peer speaks another version of the protocol, as in a rolling upgrade that needs a full stop.
+    pub(super) fn check_protocols(&self) -> Result<(), String> {
+        let mut failed = self.contacts.values().filter_map(|contact| contact.as_ref().err());
+        match failed.find(|failed| failed.is_other_protocol) {
+            Some(NoContact { why, .. }) => Err(format!("a peer may be in a cluster, and {why}")),
             None => Ok(()),
         }
     }
@@ -156,6 +171,27 @@ pub(super) fn ordinal(name: &NodeName) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_rule_forms_a_cluster_beside_a_node_of_another_protocol() {
+        let round = |is_other_protocol| {
+            let own = NodeProbe {
+                name: "n0@host".parse().unwrap(),
+                address: "host:1".to_owned(),
+                instance: 1,
+                feature_level: 6,
+                state: ProbedState::NoCluster { is_candidate: true },
+                peers: BTreeMap::new(),
+            };
+            let other = Err(NoContact { why: "it refuses".to_owned(), is_other_protocol });
+            let contacts = [("host:1".to_owned(), Ok(own.clone())), ("host:2".to_owned(), other)].into();
+            Round { own, listed: vec!["host:1".to_owned()], contacts }
+        };
+        for form in [Form::Alone, Form::Expect(1), Form::FirstSeed, Form::Ordinal] {
+            assert_eq!(round(false).may_form(form, &Known::default()), Ok(()), "{form:?}");
+            assert!(round(true).may_form(form, &Known::default()).unwrap_err().contains("it refuses"));
+        }
+    }
 
     #[test]
     fn the_ordinal_comes_from_the_name_or_the_host_and_never_from_an_ip_address() {

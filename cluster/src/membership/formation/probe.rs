@@ -9,15 +9,16 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::Peers;
 use tabularaft_engine::rpc::dial_log::has_said_goodbye;
+use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
-use tabularaft_engine::transport::{Hello, Lane, check_address, has_host_name};
+use tabularaft_engine::transport::{Hello, Lane, Refusal, check_address, has_host_name};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
 use tabularaft_store::SystemState;
 
-use super::decision::{Contact, Known, Round, ordinal};
+use super::decision::{Contact, Known, NoContact, Round, ordinal};
 use super::state::{KNOWN_MAX, OtherClusterWarning};
 use crate::node::shared::NodeShared;
 
@@ -63,9 +64,8 @@ pub(super) async fn round(node: &NodeShared, listed: Vec<String>) -> Round {
     addresses.extend(node.membership.formation.known.lock().nodes.values().cloned());
     node.membership.formation.status.send_modify(|status| status.probes += addresses.len() as u64);
     node.membership.formation.known.lock().lower_candidate = None;
-    node.membership.formation.known.lock().was_not_understood = false;
     let (own, peers) = (describe(node), node.peers_without_id(None));
-    let probes: Vec<_> = addresses.iter().map(|address| contact(node, &peers, &own, address)).collect();
+    let probes: Vec<_> = addresses.iter().map(|address| contact(&peers, &own, address)).collect();
     let contacts = join_all(probes).await;
     let round = Round { own, listed, contacts: addresses.into_iter().zip(contacts).lean_collect() };
     node.membership.formation.known.lock().is_first_seed = round.is_first_seed();
@@ -84,7 +84,7 @@ fn shortened(address: &str) -> String {
     address.escape_default().take(300).collect()
 }
 
-async fn contact(node: &NodeShared, peers: &Peers, own: &NodeProbe, address: &str) -> Contact {
+async fn contact(peers: &Peers, own: &NodeProbe, address: &str) -> Contact {
     check_address(address)?;
     // Behind a NAT a node may not reach its own address.
     if address == own.address {
@@ -92,17 +92,20 @@ async fn contact(node: &NodeShared, peers: &Peers, own: &NodeProbe, address: &st
     }
     match peers.call_within(address, &Call::FindCluster(Box::new(own.clone())), ANSWER_MS).await {
         Ok(Answer::FindCluster(theirs)) => Ok(*theirs),
-        Ok(_) => {
-            node.membership.formation.known.lock().was_not_understood = true;
-            Err("it does not understand the probe; does it run another version?".to_owned())
+        Ok(other) => Err(format!("it answered {other:?}").into()),
+        Err(error) => {
+            let is_other_protocol = matches!(
+                &error,
+                PeerError::Connect(error) if matches!(error.refusal(), Some(Refusal::ProtocolVersion { .. }))
+            );
+            Err(NoContact { why: error.to_string(), is_other_protocol })
         }
-        Err(error) => Err(error.to_string()),
     }
 }
 
 fn summary(own: &NodeProbe, contact: &Contact) -> String {
     match contact {
-        Err(why) => why.clone(),
+        Err(NoContact { why, .. }) => why.clone(),
         Ok(theirs) if theirs.instance == own.instance => "this node".to_owned(),
         Ok(NodeProbe { name, state, peers, feature_level, .. }) => match state {
             ProbedState::NoCluster { .. } => format!("{name}, in no cluster"),
