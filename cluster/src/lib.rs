@@ -163,7 +163,3 @@ pub use transport::Secret;
 // Released programs find the other names at the root too. Hidden names would escape the compatibility check.
 #[doc(no_inline)]
 pub use {backup::*, config::*, error::*, events::*, lifecycle::*, membership::*, table::*, transaction::*};
-
-#[doc(hidden)]
-#[deprecated(since = "0.1.0", note = "use `Progress`")]
-pub type IndexProgress = Progress;

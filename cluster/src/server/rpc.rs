@@ -142,9 +142,7 @@ async fn answer(node: &Arc<NodeShared>, cluster_id: Option<u128>, from: u64, cal
         Call::BeginLeave(of) => as_leader(changes::begin_leave(&replica, of, node.is_stopping()).await),
         Call::TransferLeader { term, to } => leadership::answer(&replica, term, to).await,
         Call::Reach { name, address } => changes::presence::answer_reach(&replica, &name, &address).await,
-        Call::JoinAdmit { .. } | Call::JoinAdmitHolding { .. } | Call::JoinAdmitDisposable { .. } => {
-            as_leader(changes::admit(&replica, call).await)
-        }
+        Call::JoinAdmit(applicant) => as_leader(changes::admit(&replica, *applicant).await),
         Call::JoinFinish { node } => as_leader(changes::finish(&replica, node).await),
         Call::JoinVote { node } => as_leader(changes::consider(&replica, node).await),
         Call::MayVote { node, may_vote } => as_leader(changes::set_may_vote(&replica, node, may_vote).await),
@@ -205,9 +203,7 @@ fn answer_without_replica(node: &NodeShared, call: &Call) -> Answer {
         Call::FindCluster(theirs) => crate::membership::formation::probe::answer(node, theirs),
         Call::Details => details::answer(node, None),
         // These calls are for the leader: the caller continues with the next node.
-        Call::JoinAdmit { .. }
-        | Call::JoinAdmitHolding { .. }
-        | Call::JoinAdmitDisposable { .. }
+        Call::JoinAdmit(_)
         | Call::JoinFinish { .. }
         | Call::JoinVote { .. }
         | Call::MayVote { .. }

@@ -1,5 +1,4 @@
 //! The file `advertise`, which tells an address that an operator has chosen from one that follows the listen address.
-//! Releases up to 0.1.5 ignore the file.
 
 use super::{DataDir, DataDirError};
 use crate::os::atomic_file::SmallFile;

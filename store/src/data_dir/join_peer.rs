@@ -1,4 +1,4 @@
-//! The file `join-peer`, which tells a leftover `--join` from a new one. Releases up to 0.1.3 ignore the file.
+//! The file `join-peer`, which tells a leftover `--join` from a new one.
 
 use super::{DataDir, DataDirError};
 use crate::os::atomic_file::SmallFile;

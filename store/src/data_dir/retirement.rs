@@ -46,7 +46,7 @@ struct Note {
     step: Step,
     /// Which of [`ITEMS`] there were.
     items: Vec<String>,
-    /// The name under which a discard keeps the folder. Releases up to 0.1.3 ignore the field, and delete the folder.
+    /// The name under which a discard keeps the folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     kept_as: Option<String>,
 }

@@ -57,7 +57,7 @@ pub enum Effect<B = Bytes> {
     /// The schema changes.
     ///
     /// The activation of an active index changes no schema. Before a migration in the same entry, it confirms that the
-    /// migration keeps the index's values. Releases up to 0.1.3 ignore that, and build the index again.
+    /// migration keeps the index's values.
     Schema(SchemaChange),
     /// The membership of the cluster changes, as far as the store keeps it.
     Member(MemberChange),

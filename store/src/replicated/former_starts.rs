@@ -20,8 +20,13 @@ impl SystemState {
         starts
     }
 
+    /// Whether the feature level lets this state keep more than the newest start.
+    pub fn keeps_former_starts(&self) -> bool {
+        self.feature_level() >= FORMER_STARTS
+    }
+
     pub(super) fn note_former_start(&mut self, node: NodeId, start: u64) {
-        if start == 0 || self.feature_level() < FORMER_STARTS {
+        if start == 0 || !self.keeps_former_starts() {
             return;
         }
 

@@ -35,8 +35,8 @@ fn builder(name: &str) -> NodeBuilder {
     Node::builder(format!("{name}@localhost")).listen("127.0.0.1:0")
 }
 
-async fn voter_at(level: u8) -> Node {
-    builder("n1").diskless().understands_level(level).start().await.unwrap()
+async fn start_voter() -> Node {
+    builder("n1").diskless().start().await.unwrap()
 }
 
 fn learner_of(voter: &Node, list: &[&str]) -> NodeBuilder {
@@ -73,7 +73,7 @@ async fn create_hidden(voter: &Node, def: TableDef) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_entry_that_names_a_table_decides_the_learners_copy() {
-    let voter = voter_at(4).await;
+    let voter = start_voter().await;
     fill(&voter, "before").await;
     let learner = learner_of(&voter, &["item"]).diskless().start().await.unwrap();
     assert!(!is_placed(&voter, "before"));
@@ -93,29 +93,27 @@ async fn the_entry_that_names_a_table_decides_the_learners_copy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn at_each_level_a_learner_joins_beside_local_content_and_follows_renames_and_copy_modes() {
-    for level in [3, 4] {
-        let voter = voter_at(level).await;
-        voter.create_table::<Note>().await.unwrap();
-        fill(&voter, "next").await;
-        let learner = learner_of(&voter, &["item"]).diskless().start().await.unwrap();
-        learner.table::<Note>().unwrap().insert(&Note { id: 1 }).await.unwrap();
-        assert!(!is_placed(&voter, "next"));
+async fn a_learner_joins_beside_local_content_and_follows_renames_and_copy_modes() {
+    let voter = start_voter().await;
+    voter.create_table::<Note>().await.unwrap();
+    fill(&voter, "next").await;
+    let learner = learner_of(&voter, &["item"]).diskless().start().await.unwrap();
+    learner.table::<Note>().unwrap().insert(&Note { id: 1 }).await.unwrap();
+    assert!(!is_placed(&voter, "next"));
 
-        voter.create(def("new")).await.unwrap();
-        voter.set_copy_mode(&name("new"), CopyMode::Disc).await.unwrap();
-        eventually("the learner has decided", PATIENCE, || !is_placed(&voter, "new")).await;
+    voter.create(def("new")).await.unwrap();
+    voter.set_copy_mode(&name("new"), CopyMode::Disc).await.unwrap();
+    eventually("the learner has decided", PATIENCE, || !is_placed(&voter, "new")).await;
 
-        voter.rename_table(&name("next"), &name("item")).await.unwrap();
-        await_record(&learner, "item").await;
-        voter.rename_table(&name("item"), &name("former")).await.unwrap();
-        eventually("the learner gives the table up", PATIENCE, || !is_placed(&voter, "former")).await;
-    }
+    voter.rename_table(&name("next"), &name("item")).await.unwrap();
+    await_record(&learner, "item").await;
+    voter.rename_table(&name("item"), &name("former")).await.unwrap();
+    eventually("the learner gives the table up", PATIENCE, || !is_placed(&voter, "former")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_restores_a_table_that_it_does_not_hold() {
-    let voter = voter_at(4).await;
+    let voter = start_voter().await;
     fill(&voter, "item").await;
     fill(&voter, "big").await;
     let learner = learner_of(&voter, &["item"]).diskless().start().await.unwrap();
@@ -137,7 +135,7 @@ async fn a_learner_restores_a_table_that_it_does_not_hold() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_copy_on_a_disk_survives_a_rename_and_a_restore() {
     let dir = tempfile::tempdir().unwrap();
-    let voter = voter_at(4).await;
+    let voter = start_voter().await;
     let learner = learner_of(&voter, &["item"]).data_dir(dir.path().join("n2")).start().await.unwrap();
     voter.create(TableDef { copy: CopyMode::Disc, ..def("item") }).await.unwrap();
     voter.table::<Item>().unwrap().insert(&Item { id: 1 }).await.unwrap();
@@ -158,7 +156,7 @@ async fn the_last_copy_on_a_disk_survives_a_rename_and_a_restore() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_only_disk_of_a_cluster_keeps_a_disc_table_through_a_rename_and_gets_no_new_one() {
     let dir = tempfile::tempdir().unwrap();
-    let voter = voter_at(4).await;
+    let voter = start_voter().await;
     let learner = learner_of(&voter, &["item"]).data_dir(dir.path().join("n2")).start().await.unwrap();
     voter.create(TableDef { copy: CopyMode::Disc, ..def("item") }).await.unwrap();
 
@@ -178,7 +176,7 @@ async fn a_restart_applies_another_list_or_none() {
             let builder = if has_disk { builder.data_dir(dir.path()) } else { builder.diskless() };
             builder.start().await.unwrap()
         };
-        let voter = voter_at(4).await;
+        let voter = start_voter().await;
         fill(&voter, "first").await;
         fill(&voter, "second").await;
         start(learner_of(&voter, &["first"])).await.shutdown().await;
@@ -198,22 +196,8 @@ async fn a_restart_applies_another_list_or_none() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_list_applies_as_soon_as_the_cluster_is_upgraded() {
-    let dir = tempfile::tempdir().unwrap();
-    builder("n1").data_dir(dir.path()).understands_level(3).start().await.unwrap().shutdown().await;
-    let voter = builder("n1").data_dir(dir.path()).start().await.unwrap();
-    let learner = learner_of(&voter, &["item"]).diskless().start().await.unwrap();
-    assert_eq!(voter.feature_level(), Ok(3));
-
-    voter.upgrade_cluster().await.unwrap();
-    assert!(!is_placed(&voter, &create_hidden(&voter, def("big")).await));
-    learner.shutdown().await;
-    voter.shutdown().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn the_status_warns_of_a_listed_name_until_a_table_has_it() {
-    let voter = voter_at(4).await;
+    let voter = start_voter().await;
     fill(&voter, "item").await;
     let learner = learner_of(&voter, &["item", "itme"]).diskless().start().await.unwrap();
     let warnings = async || learner.status().await.unwrap().warnings.join("\n");
@@ -226,7 +210,7 @@ async fn the_status_warns_of_a_listed_name_until_a_table_has_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_that_lacks_a_table_says_how_to_back_up_its_other_tables() {
-    let voter = voter_at(4).await;
+    let voter = start_voter().await;
     fill(&voter, "item").await;
     fill(&voter, "unlisted").await;
     let learner = learner_of(&voter, &["item"]).diskless().start().await.unwrap();

@@ -9,15 +9,12 @@
 //!
 //! | value | disguise | where |
 //! |---|---|---|
-//! | the digest of a table's definition | a record version, under a table id with [`DIGEST_BIT`] | `engine/write/as_checked.rs` |
+//! | the digest of a table's definition | a record version, under a table id with a high bit | `engine/write/as_checked.rs` |
 //! | `Durability::Written` | `Op::Nothing` as the last operation of a request | `engine/write/durability.rs` |
 //! | the option `stored_indexes` | the texts "stored indexes" and "stored indexes are declared" in `History::unexplained` | `schema/src/layout/` |
 //! | an index that a migration keeps | the activation of an active index | `engine/write/kept_indexes.rs` |
 
 use std::fmt;
-
-/// With this bit in a table's id, the number beside the id is the digest of the table's definition.
-pub(crate) const DIGEST_BIT: u64 = 1 << 63;
 
 /// A cause that a message tells only by its words. It is displayed as these words. Not public API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

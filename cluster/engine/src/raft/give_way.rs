@@ -94,7 +94,7 @@ impl RaftHandle {
             return can_work;
         }
 
-        // Releases up to 0.1.2 do not know the question. They answer no heartbeat while their disk hangs.
+        // The answer may be lost, while a recent heartbeat shows that the voter runs.
         let last_contact = self.last_contacts().get(&voter).copied().flatten();
         last_contact.is_some_and(|at| runtime::now() < at + limit)
     }

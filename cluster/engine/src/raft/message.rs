@@ -57,8 +57,8 @@ impl From<open::AppendEntriesRequest<TypeConfig>> for AppendRequest {
 impl From<AppendRequest> for open::AppendEntriesRequest<TypeConfig> {
     fn from(AppendRequest { vote, previous, entries, committed }: AppendRequest) -> Self {
         let vote = types::Vote::from(vote);
-        // A leader of a release up to 0.1.2 that is deposed while it builds a request may put its successor's commit
-        // index into it. The follower would then commit entries of the former leader that the successor has replaced.
+        // The sender checks this too. If a leader that is deposed while it builds a request sent its successor's commit
+        // index, the follower would commit entries of the former leader that the successor has replaced.
         let committed = committed.filter(|committed| committed.term <= vote.leader_id.term);
         Self {
             vote,

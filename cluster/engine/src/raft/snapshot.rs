@@ -80,8 +80,8 @@ pub(super) async fn offer(
     }
 }
 
-/// Whether the follower may have a table on disk that the view lacks. It checks that itself too, but releases up to
-/// 0.1.1 do not.
+/// Whether the follower may have a table on disk that the view lacks. It checks that itself too: the loss of a last copy
+/// is worth two checks.
 async fn would_lose_copy(peers: &Peers, view: &View, target: NodeId) -> bool {
     let Some(member) = view.system().members.get(&target) else { return false };
     let on_its_disk =

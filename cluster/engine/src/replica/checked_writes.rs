@@ -6,7 +6,7 @@ use super::handle::Replica;
 use crate::base::progress_deadline::ProgressDeadline;
 use crate::base::runtime::{self, Boxed};
 use crate::error::WriteError;
-use crate::write::{Committed, Rejection, Request, as_checked};
+use crate::write::{Committed, Rejection, Request};
 
 /// The pause before the request is sent again doubles within these limits. Writes wait while the leader checks the records that
 /// were written during the last pause.
@@ -31,8 +31,6 @@ impl Replica {
 
                 runtime::sleep(pause).await;
                 pause = PAUSE_MAX.min(2 * pause);
-                // The next leader may be of release 0.1.2, which does not compare the definition.
-                as_checked::check(self.store.view().schema(), &request)?;
             }
         })
     }

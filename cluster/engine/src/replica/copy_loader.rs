@@ -8,7 +8,7 @@ use std::time::Instant;
 use litemap::LiteMap;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_schema::{NodeId, Table, TableId, TableName};
-use tabularaft_store::{CopyState, LogIndex, MemberStatus, NoRoom, TableSize, View, feature_level};
+use tabularaft_store::{CopyState, LogIndex, MemberStatus, NoRoom, TableSize, View};
 
 use super::copy_run::{Task, Wanted, copy};
 use super::copy_sources::{Source, why_waiting};
@@ -148,7 +148,7 @@ impl CopyLoader {
                 &member.address,
                 needed,
                 replica.term(),
-                tables,
+                Some(tables),
             )
             .await;
             let opened = async { source_history::check(replica, opened?).await }.await;
@@ -168,7 +168,13 @@ impl CopyLoader {
             }
             if let Some(failed) = run.front().filter(|_| {
                 is_open
-                    && matches!(error, CopyError::Failed { .. } | CopyError::Store(_) | CopyError::NoRoom(_))
+                    && matches!(
+                        error,
+                        CopyError::Failed { .. }
+                            | CopyError::Busy { .. }
+                            | CopyError::Store(_)
+                            | CopyError::NoRoom(_)
+                    )
             }) {
                 replica.loading.note_failure(failed.wanted.table.id, error.to_string());
             }
@@ -321,9 +327,7 @@ fn lack_of_room(replica: &Replica, no_room: &NoRoom) -> Obstacle {
 /// schema gives the learner the tables of its former list.
 fn unannounced_list<'a>(replica: &'a Replica, view: &View) -> Option<&'a BTreeSet<TableName>> {
     let list = replica.loading.hold_only.get()?;
-    let system = view.system();
-    let will_be_stored =
-        system.feature_level() >= feature_level::HOLD_ONLY && system.hold_only(replica.node()) != Some(list);
+    let will_be_stored = view.system().hold_only(replica.node()) != Some(list);
 
     (will_be_stored && !replica.electorate().has(replica.node())).then_some(list)
 }

@@ -10,7 +10,7 @@ use crate::base::progress::Progress;
 use crate::base::runtime::Boxed;
 use crate::base::{memory_limit, runtime, simulation, system};
 use crate::rpc::client::KnownMember;
-use crate::rpc::message::{Answer, Call, DescribedTable, ReportedState};
+use crate::rpc::message::{Answer, Call};
 use crate::transfer::room::unsaved_text;
 
 const ANSWER_MS: u64 = 2_000;
@@ -27,8 +27,8 @@ pub struct CopyReport {
     pub disk_reserve_bytes: u64,
     /// Whether the disk has failed or hangs.
     pub has_disk_fault: bool,
-    /// Changes as long as a checkpoint makes progress. `None` from releases up to 0.1.4.
-    pub checkpoint_steps: Option<u64>,
+    /// Changes as long as a checkpoint makes progress.
+    pub checkpoint_steps: u64,
     pub resident_bytes: Option<u64>,
     pub memory_limit_bytes: Option<u64>,
 }
@@ -83,7 +83,7 @@ impl CopyReport {
                     .map(|copy| coming_bytes(replica, copy))
                     .sum::<u64>(),
             has_disk_fault: replica.disk_failure().is_some() || replica.disk_hung_for().is_some(),
-            checkpoint_steps: Some(replica.store.checkpoint_steps()),
+            checkpoint_steps: replica.store.checkpoint_steps(),
             // It would differ between two runs of a seed.
             resident_bytes: if simulation::is_running() { None } else { system::resident_bytes() },
             memory_limit_bytes: memory_limit::limit_bytes(),
@@ -99,7 +99,6 @@ impl CopyReport {
         runtime::boxed(async move {
             match call(replica, member, &Call::CopyReport { table }).await? {
                 Answer::Json(json) => serde_json::from_str(&json).map_err(|error| error.to_string()),
-                Answer::NotUnderstood(_) => Self::of_older_release(replica, member, table).await,
                 Answer::Failed(why) => Err(why),
                 other => Err(format!("it answered {other:?}")),
             }
@@ -109,30 +108,6 @@ impl CopyReport {
     /// The room of the member's volume; `None` if the member has no disk, or does not tell.
     pub fn room(&self) -> Option<Room> {
         Some(Room::new(self.disk_free_bytes?, self.disk_reserve_bytes))
-    }
-
-    async fn of_older_release(
-        replica: &Replica,
-        member: &KnownMember,
-        table: TableId,
-    ) -> Result<Self, String> {
-        let description = match call(replica, member, &Call::Describe).await? {
-            Answer::Describe(description) => description,
-            Answer::Failed(why) => return Err(why),
-            other => return Err(format!("it answered {other:?}")),
-        };
-        // The details have the fields about the volume and the memory under the same names.
-        let mut report = match call(replica, member, &Call::Details).await? {
-            Answer::Details { json, .. } => serde_json::from_str(&json).unwrap_or_default(),
-            _ => Self::default(),
-        };
-
-        report.applied = description.applied;
-        if let Some(held) = description.tables.iter().find(|held| held.id == table) {
-            let indexing = indexing_of_older_release(replica, member, table).await?;
-            report.copy = Some(ReportedCopy { indexing, ..ReportedCopy::described(held) });
-        }
-        Ok(report)
     }
 }
 
@@ -177,19 +152,6 @@ impl ReportedCopy {
             snapshots: replica.peers.counters().snapshots_installed.get(),
         }
     }
-
-    fn described(held: &DescribedTable) -> Self {
-        Self {
-            mode: Some(held.mode),
-            is_loaded: !held.loading,
-            is_read_from_disk: held.mode == CopyMode::DiscOnly,
-            records: held.records,
-            payload_bytes: held.payload_bytes(),
-            held_bytes: held.bytes,
-            transfer: held.progress,
-            ..Self::default()
-        }
-    }
 }
 
 /// About what a copy that is under way has yet to write.
@@ -208,7 +170,7 @@ pub async fn tree_bytes(replica: &Replica, table: TableId) -> Option<u64> {
     runtime::blocking(move || copy.tree_bytes()).await.ok()
 }
 
-/// The same of a member; also `None` from a release up to 0.1.4.
+/// The same of a member; also `None` if the member does not answer.
 pub async fn tree_bytes_at(replica: &Replica, member: &KnownMember, table: TableId) -> Option<u64> {
     let Ok(Answer::Json(json)) = call(replica, member, &Call::TreeBytes { table }).await else { return None };
     serde_json::from_str(&json).ok()
@@ -225,28 +187,6 @@ fn build_progress(index: &IndexView) -> Option<Progress> {
         _ => index.rebuild_progress()?,
     };
     Some(Progress::of_records(records, records_total))
-}
-
-/// An index that the answer lacks is not built yet.
-async fn indexing_of_older_release(
-    replica: &Replica,
-    member: &KnownMember,
-    id: TableId,
-) -> Result<Option<Progress>, String> {
-    let Answer::Indexes(reports) = call(replica, member, &Call::Indexes { table: id }).await? else {
-        return Err("it does not report its indexes".to_owned());
-    };
-
-    let view = replica.store.view();
-    let Some(table) = view.schema().table_by_id(id) else { return Ok(None) };
-    let mut active = table.def.indexes.iter().filter(|index| !table.building.contains(&index.name));
-    Ok(active.find_map(|index| {
-        match reports.iter().find(|report| report.name == index.name).map(|report| &report.state) {
-            Some(ReportedState::Ready | ReportedState::Unavailable { .. }) => None,
-            Some(ReportedState::Building(progress)) => Some(*progress),
-            None => Some(Progress::default()),
-        }
-    }))
 }
 
 async fn call(replica: &Replica, member: &KnownMember, call: &Call) -> Result<Answer, String> {

@@ -19,7 +19,6 @@ pub(super) async fn check(replica: &Replica, source: OpenedCopy) -> Result<Opene
                 "its last entry, {} of term {}, is not in this node's log: its data may differ from that of the voters",
                 applied.index, applied.term
             ),
-            cause: None,
         },
         Ok(_) => return Ok(source),
         Err(error) => error.into(),

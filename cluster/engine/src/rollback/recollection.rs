@@ -11,7 +11,7 @@ use super::proof::Proof;
 /// As many as the cluster remembers of one member.
 const STARTS_MAX: usize = 17;
 
-/// Travels behind the messages of the handshake, where releases up to 0.1.5 do not look.
+/// Travels behind the messages of the handshake.
 ///
 /// Persistent: fields are only ever added at the end; never change or reuse a field.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -332,8 +332,7 @@ pub fn is_current(view: &View, peer: &PeerIdentity) -> bool {
         || simulation::has(Mutation::CopiesTrusted)
 }
 
-/// Refuses a node that does not understand the cluster's feature level, whichever side has dialed: release 0.1.0
-/// compares no levels itself. The refusal is text, which every release can show.
+/// Refuses a node that does not understand the cluster's feature level, whichever side has dialed.
 pub fn check_level(system: &SystemState, peer: &PeerIdentity, understood: u32) -> Result<(), Refusal> {
     let level = system.feature_level();
     if understood >= level.into() {

@@ -1,9 +1,9 @@
-//! The messages of the first step of a join; `membership::compatibility` answers them.
+//! The messages of the first steps of a join; `compatibility` and `admit` in `membership/changes/` answer them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{NodeId, NodeName};
+use tabularaft_schema::{CopyMode, NodeId, NodeName, TableName};
 
 use crate::error::Mismatch;
 
@@ -66,4 +66,16 @@ pub enum NotReached {
     Unresolved(String),
     #[error("{0}")]
     Other(String),
+}
+
+/// A node that asks for its admission.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Applicant {
+    pub name: NodeName,
+    pub address: String,
+    pub may_vote: bool,
+    pub is_disposable: bool,
+    /// What the copy hooks of its program say. `None`: no copy.
+    pub copies: Vec<(TableName, Option<CopyMode>)>,
+    pub hold_only: Option<BTreeSet<TableName>>,
 }

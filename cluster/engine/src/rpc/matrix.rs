@@ -19,8 +19,7 @@ pub(crate) const SUBJECTS: usize = 9;
 pub struct ObserverReport {
     /// The observer's start, and a count of its changes in that incarnation.
     version: (u64, u64),
-    /// Whether each subject answers. An observer that is not fit lists itself as answering, which means nothing to
-    /// releases up to 0.1.1.
+    /// Whether each subject answers. An observer that is not fit lists itself as answering.
     pub links: BTreeMap<NodeId, bool>,
 }
 

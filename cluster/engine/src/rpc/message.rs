@@ -9,7 +9,7 @@ use tabularaft_schema::__private::{Integers, LayoutChange};
 use tabularaft_schema::{CopyMode, Layout, NodeId, NodeName, TableId, TableName};
 use tabularaft_store::{Incarnation, LogIndex, OpResult, Position, RemovalReason, TableDigest};
 
-use super::join_check::CheckAnswer;
+use super::join_check::{Applicant, CheckAnswer};
 use crate::base::progress::Progress;
 use crate::rpc::error::PeerError;
 use crate::rpc::join_check::CheckRequest;
@@ -34,7 +34,7 @@ pub enum Call {
     /// The first step of a join; changes nothing.
     JoinCheck(Box<CheckRequest>),
     /// Gives a joining node its id. Forwarded to the leader.
-    JoinAdmit { name: NodeName, address: String, may_vote: bool, copies: Vec<(TableName, Option<CopyMode>)> },
+    JoinAdmit(Box<Applicant>),
     /// The joiner has copied everything: add it to the Raft group, without a vote. Forwarded to the leader.
     JoinFinish { node: NodeId },
     /// The joiner is a permanent member, and may become a voter. Forwarded to the leader.
@@ -83,48 +83,34 @@ pub enum Call {
     TransferLeader { term: u64, to: Option<NodeId> },
     /// Whether the node of this name answers at this address.
     Reach { name: NodeName, address: String },
-    /// What this node reports beyond [`Call::Describe`]. Release 0.1.0 answers [`Answer::NotUnderstood`].
+    /// What this node reports beyond [`Call::Describe`].
     Details,
-    /// The layouts of the record types with which this node uses a table. Release 0.1.0 answers [`Answer::NotUnderstood`].
+    /// The layouts of the record types with which this node uses a table.
     RecordTypes { table: TableName },
-    /// This node's audit events, as [`Answer::Json`]. Release 0.1.0 answers [`Answer::NotUnderstood`], also to the next one.
+    /// This node's audit events, as [`Answer::Json`].
     AuditEvents,
     /// This node's metrics, health, settings and events, as [`Answer::Json`].
     Report,
-    /// This node's time of day. Releases up to 0.1.1 answer [`Answer::NotUnderstood`], also to the next one.
+    /// This node's time of day.
     Time,
     /// Whether this node's record type can read every record after this change.
     TryChange(LayoutChange),
-    /// An encoded administrative watch, for a member whose own history does not reach back far enough. Since release 0.1.2.
+    /// An encoded administrative watch, for a member whose own history does not reach back far enough.
     Watch { request: Bytes, integers: Integers },
-    /// A probe with only the changed reports. [`Answer::Done`] unless the receiver's matrix then has another digest. Since release 0.1.2.
+    /// A probe with only the changed reports. [`Answer::Done`] unless the receiver's matrix then has another digest.
     ShortProbe { news: Matrix, digest: Option<u64> },
-    /// An encoded request of a remote table, from a member or a client. Since release 0.1.2.
+    /// An encoded request of a remote table, from a member or a client.
     Remote(Bytes),
-    /// As [`Call::JoinAdmit`], for a learner with a `hold_only` list. Since feature level 4.
-    JoinAdmitHolding {
-        name: NodeName,
-        address: String,
-        copies: Vec<(TableName, Option<CopyMode>)>,
-        hold_only: BTreeSet<TableName>,
-    },
-    /// This node's stored indexes that differ from their tables, as [`Answer::Json`]. Since feature level 4.
+    /// This node's stored indexes that differ from their tables, as [`Answer::Json`].
     CompareIndexes,
-    /// This node's copy of a table and its room for it, as [`Answer::Json`]. Since release 0.1.4, as is the next one.
+    /// This node's copy of a table and its room for it, as [`Answer::Json`].
     CopyReport { table: TableId },
-    /// As [`Call::Digests`], for these tables. It fails with [`Answer::Obstacle`], since release 0.1.4 takes any [`Answer::Failed`] for an older release.
+    /// As [`Call::Digests`], for these tables. It fails with [`Answer::Obstacle`].
     TableDigests { token: u64, tables: Vec<TableId> },
-    /// A summary of this node's history, as [`Answer::Json`]. Nodes that understand feature level 5 answer it.
+    /// A summary of this node's history, as [`Answer::Json`].
     History,
-    /// What a new copy of this node's table takes on disk, as [`Answer::Json`]. Since release 0.1.5.
+    /// What a new copy of this node's table takes on disk, as [`Answer::Json`].
     TreeBytes { table: TableId },
-    /// As [`Call::JoinAdmit`], for a disposable member. Since feature level 6.
-    JoinAdmitDisposable {
-        name: NodeName,
-        address: String,
-        copies: Vec<(TableName, Option<CopyMode>)>,
-        hold_only: Option<BTreeSet<TableName>>,
-    },
 }
 
 /// Version of the bytes of a call.
@@ -152,9 +138,8 @@ impl Call {
     }
 }
 
-/// The answer to a [`Call`]. `answer_format.rs` has its bytes.
+/// The answer to a [`Call`].
 #[derive(Debug, Serialize, Deserialize)]
-#[serde(remote = "Self")]
 pub enum Answer {
     /// One outcome per request, in the batch's order. Requests whose outcomes are missing at the end did not fit,
     /// were not decided, or are not known to be: they are sent to the leader again, under the same ids.
@@ -209,11 +194,9 @@ pub enum Answer {
     /// Of [`Call::TryChange`] and [`Call::TableDigests`]: what is in its way.
     Obstacle(Option<String>),
     Remote(Bytes),
-    /// A change of the members was proposed, and may still happen. Releases up to 0.1.2 cannot read this answer, so they
-    /// repeat their request as if the answer were lost.
+    /// A change of the members was proposed, and may still happen.
     Unknown(String),
-    /// The node cannot decode the call, so the node runs an older release. This variant has no tag, and MUST stay the last.
-    #[serde(skip)]
+    /// The node cannot decode the call, as if the sender ran a later release.
     NotUnderstood(String),
 }
 
@@ -413,8 +396,8 @@ mod tests {
 
     #[test]
     fn each_call_and_answer_is_encoded_as_in_its_fixture() {
-        check_fixtures::<Call>("rpc-v1", "calls");
-        check_fixtures::<Answer>("rpc-v1", "answers");
+        check_fixtures::<Call>("rpc-v2", "calls");
+        check_fixtures::<Answer>("rpc-v2", "answers");
     }
 
     #[test]

@@ -6,7 +6,6 @@
 //! and the address of the newest incarnation counts (`learned_addresses.rs`,
 //! `membership/changes/address_exchange.rs`).
 
-mod answer_format;
 mod callee;
 pub mod client;
 pub mod dial_log;

@@ -9,7 +9,7 @@ use super::records::SingletonRecord;
 
 /// The name of their periodic job.
 pub const BACKUP_JOB: &str = "tabularaft-backup";
-/// The job in a home cluster that backs up all shards. Release 0.1.2 does not run it.
+/// The job in a home cluster that backs up all shards.
 pub const SHARDS_BACKUP_JOB: &str = "tabularaft-shards-backup";
 
 /// Persistent: the order of the fields is the format.
@@ -50,7 +50,7 @@ impl BackupRecord {
     }
 }
 
-/// The key of a second record, whose `problem` is about a table that has become empty. Release 0.1.2 does not read it.
+/// The key of a second record, whose `problem` is about a table that has become empty.
 fn emptied_key(job: &str) -> String {
     format!("{job}/emptied")
 }

@@ -1,7 +1,7 @@
 //! What the cluster remembers about tables for a later restore.
 //!
 //! A fact is written beside the change that it describes, and not in the same log entry. So a fact may be missing, as after
-//! a crash or under an older release, and its reader must be safe without the fact.
+//! a crash or in data that an older release has stored, and its reader must be safe without the fact.
 
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Record, TableName};

@@ -16,8 +16,8 @@ use crate::rpc::message::Plain;
 pub enum BulkCall {
     /// Holds a view that has applied at least this index, to be copied from. `term` is the newest term in which
     /// the receiver knows a leader, or 0: a source that is not a voter must have an entry of that term or a later
-    /// one.
-    Open { group: u32, at_least: LogIndex, term: u64 },
+    /// one. With `only`, the view has just these tables, so that the source keeps no former records of others.
+    Open { group: u32, at_least: LogIndex, term: u64, only: Option<BTreeSet<TableId>> },
     /// The next records of a table.
     Chunk { token: u64, table: TableId, cursor: Option<Bytes>, bytes_max: u32 },
     /// The digest of a table in the held view.
@@ -26,10 +26,8 @@ pub enum BulkCall {
     Close { token: u64 },
     /// From the leader: this follower is so far behind that the log no longer has the entries it needs.
     Snapshot { group: u32, offer: Box<SnapshotOffer> },
-    /// The seed of a set's hashes, which gives the order of its records. Older releases answer [`BulkAnswer::Failed`].
+    /// The seed of a set's hashes, which gives the order of its records.
     Seed { token: u64, table: TableId },
-    /// As [`BulkCall::Open`], for a view of only these tables. Releases up to 0.1.3 answer [`BulkAnswer::Failed`].
-    OpenTables { group: u32, at_least: LogIndex, term: u64, tables: BTreeSet<TableId> },
 }
 
 /// The answer to a [`BulkCall`].
@@ -53,6 +51,8 @@ pub enum BulkAnswer {
     UnknownView,
     Failed(String),
     Seed(Option<u64>),
+    /// The source holds as many views as it may.
+    Busy,
 }
 
 impl Plain for BulkCall {}

@@ -9,7 +9,7 @@ use tabularaft_store::{TableSize, View};
 pub struct OfferedTable {
     pub(crate) id: TableId,
     pub(crate) records: u64,
-    /// Keys and values together. Releases up to 0.1.2 send the heap of a copy in memory.
+    /// Keys and values together.
     pub(crate) bytes: u64,
 }
 

@@ -22,7 +22,6 @@ use super::stride::Stride;
 use super::view_leases::IDLE;
 use crate::base::concurrent::join_all;
 use crate::base::progress::{OnProgress, Progress};
-use crate::base::released_texts::Cause;
 use crate::base::runtime::{self, Boxed};
 use crate::base::simulation::{self, Mutation};
 use crate::base::task::OwnedTask;
@@ -50,7 +49,11 @@ pub enum CopyError {
     #[error("the source {address} no longer holds the view that was being copied")]
     ViewGone { address: String },
     #[error("the source {address} failed: {why}")]
-    Failed { address: String, why: String, cause: Option<Cause> },
+    Failed { address: String, why: String },
+    #[error(
+        "the source {address} failed: too many concurrent copies are being made from this node; try again later"
+    )]
+    Busy { address: String },
     #[error("{address} has not loaded table {table}, so this node keeps its own copy on disk")]
     WouldLoseCopy { address: String, table: TableName },
     #[error("the tables do not fit on this node: {0}")]
@@ -90,33 +93,18 @@ impl OpenedCopy {
         at_least: LogIndex,
         term: u64,
     ) -> Boxed<'_, Result<Self, CopyError>> {
-        runtime::boxed(async move {
-            Self::open_by(peers, address, BulkCall::Open { group: GROUP, at_least, term }).await
-        })
+        runtime::boxed(async move { Self::open_tables(peers, address, at_least, term, None).await })
     }
 
-    /// As [`open`](Self::open), so that the source keeps no former records of other tables.
+    /// As [`open`](Self::open), perhaps for `only` some tables, so that the source keeps no former records of the others.
     pub(crate) async fn open_tables(
         peers: Arc<Peers>,
         address: &str,
         at_least: LogIndex,
         term: u64,
-        tables: BTreeSet<TableId>,
+        only: Option<BTreeSet<TableId>>,
     ) -> Result<Self, CopyError> {
-        match Self::open_by(
-            Arc::clone(&peers),
-            address,
-            BulkCall::OpenTables { group: GROUP, at_least, term, tables },
-        )
-        .await
-        {
-            // It may be an older release.
-            Err(CopyError::Failed { .. }) => Self::open(peers, address, at_least, term).await,
-            opened => opened,
-        }
-    }
-
-    async fn open_by(peers: Arc<Peers>, address: &str, call: BulkCall) -> Result<Self, CopyError> {
+        let call = BulkCall::Open { group: GROUP, at_least, term, only };
         let address = address.to_owned();
         let answer = runtime::retry_until(runtime::after(OPENING_PATIENCE), RETRY_PAUSE, may_repeat, || {
             once(&peers, &address, &call, SLOW_CALL)
@@ -384,7 +372,7 @@ pub fn copies_on_disk(view: &View) -> BTreeSet<TableId> {
         .lean_collect()
 }
 
-/// Any use of a view renews it, and asking for a seed is the cheapest use that older releases know.
+/// Any use of a view renews it, and asking for a seed is the cheapest use.
 async fn keep_renewing(peers: Arc<Peers>, address: String, token: u64) {
     let call = BulkCall::Seed { token, table: TableId(0) };
     loop {
@@ -423,10 +411,9 @@ fn unexpected(address: &str, answer: BulkAnswer) -> CopyError {
     let address = address.to_owned();
     match answer {
         BulkAnswer::UnknownView => CopyError::ViewGone { address },
-        BulkAnswer::Failed(why) => {
-            CopyError::Failed { address, cause: Cause::told_by(&why, &[Cause::BusySource]), why }
-        }
-        other => CopyError::Failed { address, why: format!("it answered {other:?}"), cause: None },
+        BulkAnswer::Busy => CopyError::Busy { address },
+        BulkAnswer::Failed(why) => CopyError::Failed { address, why },
+        other => CopyError::Failed { address, why: format!("it answered {other:?}") },
     }
 }
 
@@ -436,8 +423,6 @@ pub(crate) async fn blocking<T: Send + 'static>(
 ) -> Result<T, CopyError> {
     match runtime::blocking(work).await {
         Ok(done) => Ok(done?),
-        Err(error) => {
-            Err(CopyError::Failed { address: "this node".to_owned(), why: error.to_string(), cause: None })
-        }
+        Err(error) => Err(CopyError::Failed { address: "this node".to_owned(), why: error.to_string() }),
     }
 }

@@ -11,7 +11,6 @@ use super::message::{BulkAnswer, BulkCall};
 use super::offered_table::OfferedTable;
 use super::stride::STRIDE_BYTES_MAX;
 use crate::base::executor::Executor;
-use crate::base::released_texts::Cause;
 use crate::base::{runtime, simulation};
 use crate::replica::Replica;
 use crate::rpc::message::{self, GROUP};
@@ -48,17 +47,10 @@ impl Session for BulkSession {
 
 async fn answer(replica: Arc<Replica>, call: BulkCall) -> BulkAnswer {
     match call {
-        BulkCall::Open { group, .. }
-        | BulkCall::OpenTables { group, .. }
-        | BulkCall::Snapshot { group, .. }
-            if group != GROUP =>
-        {
+        BulkCall::Open { group, .. } | BulkCall::Snapshot { group, .. } if group != GROUP => {
             BulkAnswer::Failed(format!("this node has no raft group {group}"))
         }
-        BulkCall::Open { at_least, term, .. } => open(&replica, at_least, term, None).await,
-        BulkCall::OpenTables { at_least, term, tables, .. } => {
-            open(&replica, at_least, term, Some(tables)).await
-        }
+        BulkCall::Open { at_least, term, only, .. } => open(&replica, at_least, term, only).await,
         BulkCall::Chunk { token, table, cursor, bytes_max } => {
             let (view, node) = (replica.sources.get(token), replica.node());
             let chunk = move |copy: &Arc<TableView>| {
@@ -108,7 +100,7 @@ async fn open(
     }
     let view = replica.store.lease_of(|copy| only.as_ref().is_none_or(|tables| tables.contains(&copy.id())));
     let Some(token) = replica.sources.hold(Arc::clone(&view)) else {
-        return BulkAnswer::Failed(Cause::BusySource.to_string());
+        return BulkAnswer::Busy;
     };
     BulkAnswer::Opened {
         token,

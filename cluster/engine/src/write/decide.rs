@@ -88,7 +88,6 @@ impl Decider {
         request: &Request,
         effects: &mut Vec<Effect>,
     ) -> Result<Vec<OpResult>, Rejection> {
-        super::as_checked::check(view.schema(), request)?;
         let state = DecidedState { view, overlay: &self.overlay, next_version: self.next_version };
         self.bags.follow(view.schema().version());
         let mut pending =
@@ -100,7 +99,7 @@ impl Decider {
             note_step();
             check(guard, &pending, &mut self.recent)?;
         }
-        let (ops, _) = request.ops_and_durability();
+        let ops = &request.ops;
         let mut results =
             if request.silent { Vec::new() } else { self.spare_results.pop().unwrap_or_default() };
         results.reserve_exact(if request.silent { 0 } else { ops.len() });

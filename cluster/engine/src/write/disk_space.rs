@@ -6,7 +6,6 @@ use tabularaft_schema::TableDef;
 use tabularaft_store::{Effect, Store, View, Volume};
 
 use super::rejection::{Rejection, not_applicable};
-use crate::base::released_texts::Cause;
 
 /// Each node keeps the entries of a request in memory until its next checkpoint. A long key is repeated in the entry of
 /// each item of a list, so a small record may have very large entries.
@@ -110,7 +109,8 @@ const TOO_MANY_ENTRIES: &str = "the change needs more than 256 MiB of entries in
                                 repeats the record's key; write fewer records at once, or use shorter keys or lists";
 
 fn disk_full(def: &TableDef, how: &str) -> Rejection {
-    not_applicable(def, format!("{}that hold it are {how}", Cause::DiskFull))
+    let why = format!("the volumes that hold it are {how}");
+    Rejection::NotApplicable { table: def.name.to_string(), why, is_disk_full: true }
 }
 
 const ONLY_DELETIONS: &str = "nearly full, so only deletions are accepted; free some space, \

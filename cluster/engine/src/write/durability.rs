@@ -3,6 +3,7 @@
 use std::pin::Pin;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use tabularaft_schema::{Schema, TableId};
 use tabularaft_store::Effect;
 use tokio::time::Sleep;
@@ -15,7 +16,7 @@ const SYNC_AFTER: Duration = Duration::from_millis(200);
 
 /// What a write to a table with a disc copy waits for. Writes to ram tables never wait for a sync, and those to tables with
 /// local content always do.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Durability {
     /// A majority of the voters has synced it to disk. It survives a power loss of all nodes, and so does every write to a
@@ -29,22 +30,9 @@ pub enum Durability {
 }
 
 impl Request {
-    /// Wire format: [`Op::Nothing`] after other operations asks for [`Durability::Written`]. A leader of an older release
-    /// carries it out, and syncs.
     #[must_use]
-    pub fn with_durability(mut self, durability: Durability) -> Self {
-        if durability == Durability::Written && !self.ops.is_empty() {
-            self.ops.push(Op::Nothing);
-        }
-        self
-    }
-
-    /// The operations without the mark of [`with_durability`](Self::with_durability), and the durability that it asks for.
-    pub(super) fn ops_and_durability(&self) -> (&[Op], Durability) {
-        match self.ops.split_last() {
-            Some((Op::Nothing, others)) if !others.is_empty() => (others, Durability::Written),
-            _ => (&self.ops, Durability::Synced),
-        }
+    pub fn with_durability(self, durability: Durability) -> Self {
+        Self { durability, ..self }
     }
 }
 

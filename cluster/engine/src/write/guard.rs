@@ -37,12 +37,14 @@ pub enum Guard {
     /// This is the token of the present holder of its lock.
     Token(FencingToken),
     /// The request's records and fields of this table are in the layout of the program that sends it, and the table
-    /// can hold them. The leader converts them. Since feature level 2.
+    /// can hold them. The leader converts them.
     Writes { table: TableId, layout: Arc<Layout> },
-    /// The client that has seen this position has not given the write up and gone on. Since feature level 5.
+    /// The client that has seen this position has not given the write up and gone on.
     InOrder { seen: Position, stamp: WriteStamp },
-    /// The leader refuses these writes of a client from now on. This always holds. Since feature level 6.
+    /// The leader refuses these writes of a client from now on. This always holds.
     GivenUp(GivenUpNumbers),
+    /// The table exists, and its definition has this [digest](tabularaft_schema::Schema::digest).
+    Defined { table: TableId, digest: u32 },
 }
 
 /// Which order of keys the bounds of a range are in.
@@ -73,7 +75,7 @@ impl Guard {
             Guard::Present { key, .. } => 16 + key.len(),
             Guard::Value { key, record, .. } => 16 + key.len() + record.len(),
             Guard::Content { key, record, .. } => 16 + key.len() + record.as_ref().map_or(0, Bytes::len),
-            Guard::Empty { .. } | Guard::Term(_) => 12,
+            Guard::Empty { .. } | Guard::Term(_) | Guard::Defined { .. } => 12,
             Guard::InOrder { .. } => 48,
             Guard::GivenUp(numbers) => 24 + 10 * numbers.above_floor.len(),
             Guard::Writes { layout, .. } => 64 * (1 + layout.fields().len()),

@@ -7,6 +7,7 @@ use tabularaft_schema::{IndexValues, TableId};
 use tabularaft_store::TableView;
 use tabularaft_store::os::activity::note_step;
 
+use super::as_checked;
 use super::guard::{Guard, Space};
 use super::index_changes::gather;
 use super::pending_effects::PendingEffects;
@@ -59,11 +60,12 @@ pub(super) fn check(
         // A leader decides only after it has applied an entry of its own term.
         Guard::Term(term) => match pending.state.view.applied().is_some_and(|at| at.term == *term) {
             true => Ok(()),
-            false => Err(Rejection::leader_replaced(*term)),
+            false => Err(Rejection::Overtaken),
         },
         // The sequencer has checked it against the floors, which outlast a session.
         Guard::InOrder { .. } | Guard::GivenUp(_) => Ok(()),
         Guard::Writes { table, layout } => check_layout(pending.table(*table)?, layout),
+        Guard::Defined { table, digest } => as_checked::check(pending.state.view.schema(), *table, *digest),
         Guard::Token(token) => super::system_ops::check_token(pending, token),
         Guard::Empty { table } => match pending.table(*table)? {
             copy if copy.is_empty() => Ok(()),

@@ -4,14 +4,13 @@ use tabularaft_store::{Incarnation, LogIndex, Store, StoreError, View};
 
 use super::decide::Decider;
 use super::pending_effects::Rules;
-use super::request::{Committed, Op, Request};
+use super::request::{Committed, Request};
 use crate::error::WriteError;
 
 /// Whether all that the request changes is private to this node.
 pub(crate) fn is_local(view: &View, request: &Request) -> bool {
     let local = |table| view.table(table).is_some_and(|copy| copy.def().options.local_content);
-    let mut ops = request.ops.iter().filter(|op| !matches!(op, Op::Nothing)).peekable();
-    ops.peek().is_some() && ops.all(|op| op.table().is_some_and(local))
+    !request.ops.is_empty() && request.ops.iter().all(|op| op.table().is_some_and(local))
 }
 
 /// Decides and applies under the writer's lock, so that nothing comes between. Blocks: a disc copy is synced.

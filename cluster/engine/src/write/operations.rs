@@ -243,7 +243,7 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
 fn change_members(pending: &mut PendingEffects, change: &MemberChange) -> Result<OpResult, Rejection> {
     // The index only dates the change, so any will do for the check.
     let system = pending.system.as_ref().unwrap_or(pending.state.view.system());
-    let changed = system.apply(change, LogIndex(0)).map_err(Rejection::bad_member_change)?;
+    let changed = system.apply(change, LogIndex(0)).map_err(|error| Rejection::Member(error.to_string()))?;
 
     // The applier jumps with this change. It would take a write below the jump for a rewrite, and hide it from subscribers.
     pending.next_version = pending.next_version.max(changed.versions_begin() + 1);

@@ -4,8 +4,6 @@ use serde::{Deserialize, Serialize};
 use tabularaft_schema::{NodeName, TableDef};
 use tabularaft_store::TableView;
 
-use crate::base::released_texts::Cause;
-
 /// Why a request did not and will not happen. Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -70,13 +68,15 @@ pub enum Rejection {
         /// The limit in bytes.
         limit: u64,
     },
-    /// The operation does not fit the table's kind or the field's type.
+    /// The operation does not fit the table's kind, the field's type, or the free space of the volumes.
     #[error("table {table}: {why}")]
     NotApplicable {
         /// The table's name.
         table: String,
         /// What does not fit.
         why: String,
+        /// See [`Rejection::is_disk_full`].
+        is_disk_full: bool,
     },
     /// The leader has no loaded copy of the table yet.
     #[error(
@@ -89,8 +89,7 @@ pub enum Rejection {
     /// A change of the schema does not apply.
     #[error("{0}")]
     Schema(String),
-    /// A change of the members does not apply. The variant also carries the rejection of a write that a failover or a later
-    /// write of its client has overtaken.
+    /// A change of the members does not apply.
     #[error("{0}")]
     Member(String),
     /// What a transaction has read has changed since, so it is to be run again.
@@ -267,6 +266,15 @@ pub enum Rejection {
         /// The table's name.
         table: String,
     },
+    /// The table has another definition than the one for which the request was checked.
+    #[error("the table was changed, replaced or dropped after it was checked; try again")]
+    Redefined,
+    /// The leader's program lacks a migration. The node that has sent the change reports this as [`Rejection::Schema`].
+    #[error("{0}")]
+    NoMigration(String),
+    /// A failover or a later write of the same client has overtaken the write. A client repeats such a write by itself.
+    #[error("a failover or a later write of the same client has overtaken the write")]
+    Overtaken,
 }
 
 pub(super) fn name(copy: &TableView) -> String {
@@ -274,7 +282,7 @@ pub(super) fn name(copy: &TableView) -> String {
 }
 
 pub fn not_applicable(def: &TableDef, why: impl ToString) -> Rejection {
-    Rejection::NotApplicable { table: def.name.to_string(), why: why.to_string() }
+    Rejection::NotApplicable { table: def.name.to_string(), why: why.to_string(), is_disk_full: false }
 }
 
 /// What a table may hold only so much of. Wire format: add, never change or reuse a variant.
@@ -331,28 +339,6 @@ impl Rejection {
         Self::NotExpanded { table }
     }
 
-    /// A change of the members that does not apply.
-    #[doc(hidden)]
-    pub fn bad_member_change(why: impl ToString) -> Self {
-        Self::Member(why.to_string())
-    }
-
-    /// The write was bound to the term of an earlier leader.
-    pub(super) fn leader_replaced(term: u64) -> Self {
-        Self::Member(format!("the leader of term {term}{}", Cause::LeaderReplaced))
-    }
-
-    /// A later write of the same client has come first.
-    pub(super) fn late_write() -> Self {
-        Self::Member(Cause::LateWrite.to_string())
-    }
-
-    /// Whether a failover or a later write of the same client has overtaken the write.
-    #[doc(hidden)]
-    pub fn is_overtaken(&self) -> bool {
-        matches!(self.told_cause(), Some(Cause::LeaderReplaced | Cause::LateWrite))
-    }
-
     /// Whether the same request may succeed a little later.
     pub fn is_retryable(&self) -> bool {
         self.is_leader_preparing()
@@ -370,30 +356,6 @@ impl Rejection {
 
     /// Whether the write was refused because the volumes that hold its table are full, or nearly so.
     pub fn is_disk_full(&self) -> bool {
-        // Older nodes could not decode a variant of its own, and programs match `NotApplicable` for this.
-        self.told_cause() == Some(Cause::DiskFull)
-    }
-
-    /// What the text tells beyond the variant.
-    #[doc(hidden)]
-    pub fn told_cause(&self) -> Option<Cause> {
-        match self {
-            Rejection::NotApplicable { why, .. } => Cause::told_by(why, &[Cause::DiskFull]),
-            Rejection::Schema(why) => Cause::told_by(why, &[Cause::Redefined, Cause::NoMigration]),
-            Rejection::Member(why) => Cause::told_by(why, &[Cause::LeaderReplaced, Cause::LateWrite]),
-            _ => None,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_overtaken_write_is_told_from_a_bad_change_of_the_members() {
-        assert_eq!(Rejection::leader_replaced(7).to_string(), "the leader of term 7 has been replaced");
-        assert!(Rejection::leader_replaced(7).is_overtaken() && Rejection::late_write().is_overtaken());
-        assert!(!Rejection::bad_member_change("node id 3 is not a member").is_overtaken());
+        matches!(self, Rejection::NotApplicable { is_disk_full: true, .. })
     }
 }

@@ -9,6 +9,7 @@ use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, Ta
 use tabularaft_store::{LogIndex, MemberChange, OpResult, OpResults, Position};
 
 use super::client_order::{GivenUpNumbers, WriteStamp};
+use super::durability::Durability;
 use super::guard::Guard;
 use super::hot::row_lock_table::LockId;
 use super::update::Update;
@@ -29,12 +30,13 @@ pub struct Request {
     pub guards: Vec<Guard>,
     pub ops: Vec<Op>,
     /// The record versions of what it writes, by table; version 1 is left out. The leader converts the records to
-    /// the version that the table has by then. It also carries the conditions of [`Request::if_defined_as`].
+    /// the version that the table has by then.
     pub record_versions: Vec<(TableId, u32)>,
     /// The caller does not need the results of the single operations, so the log does not keep them.
     pub silent: bool,
     /// A lock that is released as soon as this request is decided, whatever the outcome.
     pub releases: Option<LockId>,
+    pub durability: Durability,
 }
 
 impl Request {
@@ -48,7 +50,14 @@ impl Request {
 
     /// A whole transaction.
     pub fn transaction(guards: Vec<Guard>, ops: Vec<Op>, releases: Option<LockId>) -> Self {
-        Self { guards, ops, record_versions: Vec::new(), silent: true, releases }
+        Self {
+            guards,
+            ops,
+            record_versions: Vec::new(),
+            silent: true,
+            releases,
+            durability: Durability::Synced,
+        }
     }
 
     /// Says that the records it writes to a table are of this record version.
@@ -193,8 +202,7 @@ pub enum Op {
     },
     /// Changes a system table.
     System(SystemOp),
-    /// Creates the table of a record type, or expands it for that type. Has an effect if the table is new. Since feature
-    /// level 2, as the next one.
+    /// Creates the table of a record type, or expands it for that type. Has an effect if the table is new.
     Declare {
         def: Box<TableDef>,
         layout: Arc<Layout>,

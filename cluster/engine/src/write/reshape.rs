@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::{Layout, TableDef, TableName};
+use tabularaft_schema::{Layout, MigrationError, TableDef, TableName};
 use tabularaft_store::{Effect, OpResult};
 
 use super::pending_effects::PendingEffects;
@@ -50,7 +50,10 @@ pub(super) fn reshape(
         (None, _) => check_functions(&reshaping.def)?,
         (Some(before), Some(checked)) => {
             if before.def.shape != reshaping.def.shape {
-                reshaping.upgrade.check().map_err(refused)?;
+                reshaping.upgrade.check().map_err(|error| match error {
+                    MigrationError::Missing { .. } => Rejection::NoMigration(error.to_string()),
+                    _ => refused(error),
+                })?;
             }
             pending.require_check(pending.table(before.id)?, &change, checked)?;
         }

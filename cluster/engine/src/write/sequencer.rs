@@ -134,7 +134,11 @@ impl Sequencer {
 
     /// Raises a cluster that was stored at a low feature level, before any work is decided. Each start of a node is announced
     /// through the sequencer, so no node becomes ready below that level.
-    async fn propose_raise(&mut self, session: &mut Session<'_>, raise: MemberChange) -> Result<(), SessionOver> {
+    async fn propose_raise(
+        &mut self,
+        session: &mut Session<'_>,
+        raise: MemberChange,
+    ) -> Result<(), SessionOver> {
         let mut entry = OpenEntry { needs_sync: true, ..session.open_entry(self.store.view()) };
         entry.payload.effects.push(Effect::Member(raise));
         self.propose(session, entry).await?;
@@ -297,7 +301,7 @@ impl Sequencer {
         completed_below: u64,
         request: &Request,
     ) -> PendingOutcome {
-        let (ops, durability) = request.ops_and_durability();
+        let (ops, durability) = (&request.ops, request.durability);
         // The view lacks only entries that are still in flight, and their requests do not come this far.
         let seen = match simulation::has(Mutation::RequestsForgotten) {
             true => Seen::No,
@@ -316,7 +320,7 @@ impl Sequencer {
         // After the look for duplicates: the client repeats a refused write, which must not have been applied.
         let order = request.client_order();
         if order.is_some_and(|(seen, stamp)| !session.term.floors.admit(seen, stamp)) {
-            return PendingOutcome::Final(RequestOutcome::Rejected(Rejection::late_write()));
+            return PendingOutcome::Final(RequestOutcome::Rejected(Rejection::Overtaken));
         }
         if let Some(given_up) = request.given_up() {
             let last_index = || self.log.bounds().last.map_or(0, |last| last.index);

@@ -7,10 +7,9 @@ use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
 use tabularaft_engine::base::progress::OnProgress;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::text::joined;
 use tabularaft_engine::error::{TableError, WriteError};
-use tabularaft_engine::write::as_checked::{is_redefined, redefined};
+use tabularaft_engine::write::as_checked::is_redefined;
 use tabularaft_engine::write::{Op, Rejection, Request};
 use tabularaft_schema::__private::Loss;
 use tabularaft_schema::{Layout, SchemaChange, TableId, TableName};
@@ -80,7 +79,7 @@ impl<'a> CheckedChange<'a> {
         let Some((basis, plan)) = self.plan().await? else { return self.unchanged() };
         let (id, digest, effects) = tried;
         if (id, digest, &effects) != (basis.table.id, basis.digest(), &plan.effects) {
-            return Err(WriteError::Rejected(redefined()).into());
+            return Err(WriteError::Rejected(Rejection::Redefined).into());
         }
         drop(basis.view);
 
@@ -185,7 +184,7 @@ fn op_for(effect: Effect, checked: u64) -> Op {
 
 /// If the leader lacks a migration that this node has, the error names the members that still run a former program.
 fn naming_former_programs(error: WriteError, members: &[MemberVersions], present: &Layout) -> WriteError {
-    let WriteError::Rejected(rejection @ Rejection::Schema(why)) = &error else { return error };
+    let WriteError::Rejected(Rejection::NoMigration(why)) = &error else { return error };
     let is_former = |member: &&MemberVersions| {
         member
             .versions()
@@ -193,8 +192,8 @@ fn naming_former_programs(error: WriteError, members: &[MemberVersions], present
             .is_some_and(|it| it <= present.version())
     };
     let former = joined(members.iter().filter(is_former).map(|member| &member.node), ", ");
-    if former.is_empty() || rejection.told_cause() != Some(Cause::NoMigration) {
-        return error;
+    if former.is_empty() {
+        return refused(why);
     }
     refused(format!("{why}; these members still run a program of the former record version: {former}"))
 }

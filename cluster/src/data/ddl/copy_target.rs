@@ -234,7 +234,7 @@ impl<'a> CopyTarget<'a> {
         while runtime::now() < stalls_at {
             runtime::sleep(runtime::ms(PROBE_EVERY_MS)).await;
             let report = CopyReport::ask(self.replica, &self.member, self.table.id).await;
-            let steps = report.ok().and_then(|report| report.checkpoint_steps);
+            let steps = report.ok().map(|report| report.checkpoint_steps);
             if std::mem::replace(&mut last_steps, steps) != steps || steps.is_none() {
                 stalls_at = runtime::after(patience);
             }

@@ -82,6 +82,7 @@ impl Tx {
     fn check_replicated(copy: &TableView) -> Result<(), TxError> {
         if copy.def().options.local_content {
             return Err(TxError::Refused(Rejection::NotApplicable {
+ is_disk_full: false,
                 table: copy.def().name.to_string(),
                 why: "its content is local to each node, so it cannot be used in transactions; read and write it \
                       through its own handle"

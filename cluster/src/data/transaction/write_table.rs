@@ -79,7 +79,7 @@ impl<'t, R: Record> TxTable<'t, R> {
             let why = "the records of a bag cannot be read for update; read them with get_all: the transaction runs \
                        again if they have changed"
                 .to_owned();
-            return Err(TxError::Refused(Rejection::NotApplicable { table, why }));
+            return Err(TxError::Refused(Rejection::NotApplicable { table, why, is_disk_full: false }));
         }
         self.want(key);
         Ok(self.stored(key)?)

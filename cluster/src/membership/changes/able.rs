@@ -13,7 +13,7 @@ use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::{Member, View};
 
 use super::presence::presence_of;
-use crate::membership::roster::details::{self, Reported};
+use crate::membership::roster::details;
 use crate::membership::roster::placement;
 use crate::membership::rules::voting::Candidate;
 
@@ -42,34 +42,13 @@ impl Able {
     }
 }
 
-/// What a member would do as the leader of two nodes, of which just one has a disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum PairRule {
-    OnlyDiskVotes,
-    /// Releases up to 0.1.2.
-    BothVote,
-    /// The member does not answer, so it may run any release.
-    Unknown,
-}
-
-impl PairRule {
-    fn of(reported: &Reported) -> Self {
-        match (&reported.details.version, &reported.functions) {
-            (None, _) => Self::Unknown,
-            // The release that brought the rule was also the first to report its functions.
-            (Some(_), None) => Self::BothVote,
-            (Some(_), Some(_)) => Self::OnlyDiskVotes,
-        }
-    }
-}
-
-/// Whether one of these members may, as the next leader, keep this leader's vote and hand the leadership back.
-pub(super) async fn may_hand_back(replica: &Replica, nodes: &BTreeSet<NodeId>) -> bool {
+/// Whether one of these members does not say which program it runs. It would be no fit successor of this leader.
+pub(super) async fn is_any_silent(replica: &Replica, nodes: &BTreeSet<NodeId>) -> bool {
     let members = replica.peers.members().into_iter().filter(|member| nodes.contains(&member.id));
     let asked =
         members.map(|member| details::of_other(replica, member, replica.config.patience_ms(ANSWER_MS)));
 
-    join_all(asked).await.iter().any(|reported| PairRule::of(reported) != PairRule::OnlyDiskVotes)
+    join_all(asked).await.iter().any(|reported| reported.functions.is_none())
 }
 
 /// Whether the log allows this learner a vote.

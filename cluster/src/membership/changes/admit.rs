@@ -1,13 +1,12 @@
 //! The leader's side of a join.
 
-use std::collections::BTreeSet;
-
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::raft::{Peer, RaftError, RaftHandle};
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::rpc::message::{Answer, Call};
+use tabularaft_engine::rpc::join_check::Applicant;
+use tabularaft_engine::rpc::message::Answer;
 use tabularaft_engine::write::Op;
-use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange, TableName};
+use tabularaft_schema::{NodeId, NodeName, SchemaChange, TableName};
 use tabularaft_store::{LabelOverride, MemberChange, RemovalReason};
 
 use super::leader_answer::{leading, write, write_in_term};
@@ -18,48 +17,6 @@ use super::vote_changes::{VoteOutcome, take_vote};
 const CATCH_UP_MS: u64 = 120_000;
 /// How long the leader tries to reach a joiner.
 const REACH_MS: u64 = 3_000;
-
-/// A node that asks for its admission.
-pub(super) struct Applicant {
-    pub(super) name: NodeName,
-    pub(super) address: String,
-    pub(super) may_vote: bool,
-    pub(super) is_disposable: bool,
-    pub(super) copies: Vec<(TableName, Option<CopyMode>)>,
-    pub(super) hold_only: Option<BTreeSet<TableName>>,
-}
-
-impl Applicant {
-    fn of(call: Call) -> Option<Self> {
-        Some(match call {
-            Call::JoinAdmit { name, address, may_vote, copies } => {
-                Self { name, address, may_vote, is_disposable: false, copies, hold_only: None }
-            }
-            Call::JoinAdmitHolding { name, address, copies, hold_only } => Self {
-                name,
-                address,
-                may_vote: false,
-                is_disposable: false,
-                copies,
-                hold_only: Some(hold_only),
-            },
-            Call::JoinAdmitDisposable { name, address, copies, hold_only } => {
-                Self { name, address, may_vote: false, is_disposable: true, copies, hold_only }
-            }
-            _ => return None,
-        })
-    }
-
-    /// The oldest call that says it all, which the leader of an older release may understand.
-    pub(super) fn into_call(self) -> Call {
-        let Self { name, address, may_vote, is_disposable, copies, hold_only } = self;
-        match hold_only {
-            hold_only if is_disposable => Call::JoinAdmitDisposable { name, address, copies, hold_only },
-            Some(hold_only) => Call::JoinAdmitHolding { name, address, copies, hold_only },
-            None => Call::JoinAdmit { name, address, may_vote, copies },
-        }
-    }
-}
 
 /// Refuses a disposable node. One setting in a shared file would otherwise end the voters' memberships, pod after pod.
 fn name_of_voter(name: &NodeName) -> Answer {
@@ -72,9 +29,8 @@ fn name_of_voter(name: &NodeName) -> Answer {
 /// Gives a joining node an id. It replaces a dead member of the same name, which has lost its data, or it would not
 /// join again. What an operator has set for that name is kept: its copy modes, its labels, and whether it may
 /// vote. The copy hooks of the joiner's program apply only to a new name.
-pub(crate) async fn admit(replica: &Replica, call: Call) -> Result<Answer, RaftError> {
-    let Applicant { name, address, may_vote, is_disposable, mut copies, hold_only } =
-        Applicant::of(call).expect("the caller has matched a call for an admission");
+pub(crate) async fn admit(replica: &Replica, applicant: Applicant) -> Result<Answer, RaftError> {
+    let Applicant { name, address, may_vote, is_disposable, mut copies, hold_only } = applicant;
     if !replica.is_leading() {
         return Err(RaftError::NotLeader);
     }
@@ -144,8 +100,7 @@ pub(crate) async fn admit(replica: &Replica, call: Call) -> Result<Answer, RaftE
     Ok(Answer::Admitted { node, at, replaces })
 }
 
-/// Below feature level 4 a joiner names all tables outside its `hold_only` list. It cannot tell which ones have local
-/// content, and a table may have been dropped since.
+/// A copy hook cannot tell which tables have local content, and a table may have been dropped since.
 fn may_be_left_out(replica: &Replica, table: &TableName) -> bool {
     let view = replica.store.view();
     view.schema().table(table.as_str()).is_some_and(|table| !table.def.options.local_content)

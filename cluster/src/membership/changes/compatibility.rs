@@ -19,9 +19,7 @@ use crate::node::shared::NodeShared;
 
 /// How long a joiner's address is tried.
 const REACH_MS: u64 = 5_000;
-/// Persistent: the beginning of the key of a record type.
-const RECORD_TYPE: &str = "record type of ";
-/// Persistent: the same for a record type with its details, which releases up to 0.1.1 cannot read.
+/// The beginning of the key of a record type.
 const DECLARATION: &str = "declaration of ";
 
 /// Checks a joiner against this node's cluster.
@@ -96,18 +94,14 @@ async fn reply(replica: &Replica, request: &CheckRequest) -> CheckReply {
     }
 }
 
-/// A record type as pairs beside the fingerprint. Each release compares only the keys that it has itself.
-pub(super) fn record_type_pairs(own: &Declaration) -> [(String, String); 2] {
-    [(RECORD_TYPE, &own.bare), (DECLARATION, &own.declared)].map(|(key, layout)| {
-        (format!("{key}{}", own.def.name), serde_json::json!([own.def, layout]).to_string())
-    })
+/// A record type as a pair beside the fingerprint.
+pub(super) fn record_type_pair(own: &Declaration) -> (String, String) {
+    (format!("{DECLARATION}{}", own.def.name), serde_json::json!([own.def, own.declared]).to_string())
 }
 
 /// The joiner may have other records than a table, if the table can be expanded or migrated for them.
 fn compare_record_types(view: &View, joiner: &[(String, String)], differences: &mut Vec<Mismatch>) {
-    let has_details = joiner.iter().any(|(key, _)| key.starts_with(DECLARATION));
-    let prefix = if has_details { DECLARATION } else { RECORD_TYPE };
-    for (_, json) in joiner.iter().filter(|(key, _)| key.starts_with(prefix)) {
+    for (_, json) in joiner.iter().filter(|(key, _)| key.starts_with(DECLARATION)) {
         let Ok((def, layout)) = serde_json::from_str::<(TableDef, Arc<Layout>)>(json) else { continue };
         let present = view.schema().table(def.name.as_str()).map(|table| view.schema().layout(table));
         let of_table = format!("table {}: ", def.name);

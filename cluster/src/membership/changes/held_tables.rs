@@ -1,7 +1,7 @@
 //! A learner's side of its `hold_only` list.
 //!
-//! From feature level 4 the learner has the cluster store the list, and the leader derives the copies from it: see
-//! [`held_copies`]. Below that level the learner changes its copies itself, after each table has got its name.
+//! The learner has the cluster store the list, and the leader derives the copies from it: see [`held_copies`]. The learner itself
+//! decides only the tables that exist when it starts.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -13,7 +13,7 @@ use tabularaft_engine::replica::member_survey::learn_disks;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_engine::write::held_copies::{self, Learner};
 use tabularaft_schema::{TableId, TableName};
-use tabularaft_store::{MemberChange, View, feature_level};
+use tabularaft_store::{MemberChange, View};
 
 use crate::node::shared::NodeShared;
 
@@ -46,7 +46,6 @@ impl HeldTables {
 
         let mut is_done = true;
         for table in schema.tables() {
-            // An older release reads a table that it restores at the node that it has asked.
             if self.decided.contains_key(&table.id) || table.def.name.check_not_reserved().is_err() {
                 continue;
             }
@@ -81,9 +80,8 @@ impl Reconcile for HeldTables {
         };
         let list = node.membership.held_tables.as_ref();
         let system = Arc::clone(replica.store.view().system());
-        let stores_lists = system.feature_level() >= feature_level::HOLD_ONLY;
 
-        if stores_lists && system.hold_only(replica.node()) != list {
+        if system.hold_only(replica.node()) != list {
             let change = MemberChange::HoldOnly { node: replica.node(), tables: list.cloned() };
             if let Err(error) = replica.change_members(vec![change]).await {
                 tracing::debug!(%error, "the hold-only list is not stored yet");
@@ -103,18 +101,16 @@ impl Reconcile for HeldTables {
         if !is_left_to_leader && !self.decide_tables(&node, replica, list).await {
             return Next::Soon;
         }
-        *node.membership.held_tables_applied.lock() = membership.filter(|_| stores_lists);
+        *node.membership.held_tables_applied.lock() = membership;
         Next::OnChange
     }
 }
 
-/// Whether an operator has added the copy since this node has become ready, which may be before its list is applied. Below
-/// feature level 4 the list is applied again after each renaming.
+/// Whether an operator has added the copy since this node has become ready, which may be before its list is applied.
 fn is_ordered_since_start(replica: &Replica, table: TableId) -> bool {
     let view = replica.store.view();
     let added_at = view.table(table).and_then(|copy| copy.added_at());
-    view.system().feature_level() >= feature_level::HOLD_ONLY
-        && replica.loading.ready_at.get().is_some_and(|ready| added_at > Some(*ready))
+    replica.loading.ready_at.get().is_some_and(|ready| added_at > Some(*ready))
 }
 
 /// Whether this learner has a disk while no voter has a disk. `None` until the voters that decide it have answered.

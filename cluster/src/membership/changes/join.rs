@@ -12,6 +12,7 @@ use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::base::text::duration_text;
 use tabularaft_engine::error::JoinError;
 use tabularaft_engine::replica::{Replica, disk_failure};
+use tabularaft_engine::rpc::join_check::Applicant;
 use tabularaft_engine::rpc::leader::{LeaderClient, LeaderError};
 use tabularaft_engine::rpc::member_outcome::{Joined, RemoveOptions};
 use tabularaft_engine::rpc::message::{Answer, Call};
@@ -19,8 +20,7 @@ use tabularaft_engine::transport::Lane;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{LogIndex, RemovalReason, Retired};
 
-use super::admit::Applicant;
-use super::copy_hooks::{self, Copies, WantedCopies};
+use super::copy_hooks::{self, WantedCopies};
 use super::export_tables::LocalData;
 use super::former_state::Former;
 use super::join_peer::JoinPeer;
@@ -118,13 +118,11 @@ pub(crate) fn join_cluster<'a>(
         if expected.is_some_and(|expected| expected != welcome.cluster_id) {
             return Err(JoinError::NotReady(format!("{peer} is in another cluster by now")));
         }
-        super::disposal::check_level(node, peer).await?;
         let (rejoin, copies) = tokio::join!(
             check_own_data(node, peer, reason, local_data),
-            wanted_copies(node, &welcome.leader, peer, declared)
+            WantedCopies::at(node, [&welcome.leader, peer], declared)
         );
         let rejoin = rejoin?;
-        let copies = copies?;
         let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, local_data, rejoin };
         let (executor, node) = (node.executor(), Arc::clone(node));
         let change: BoxFuture<'static, _> = Box::pin(async move {
@@ -150,19 +148,6 @@ async fn check_own_data(
     local_records::check(node, local_data)?;
     last_copy::check_join(node, peer).await?;
     Ok(RejoinFacts::default())
-}
-
-async fn wanted_copies(
-    node: &NodeShared,
-    leader: &str,
-    peer: &str,
-    declared: Copies,
-) -> Result<WantedCopies, JoinError> {
-    match WantedCopies::at(node, leader, declared.clone()).await {
-        // The peer may still name a leader that has just stopped.
-        Err(_) if leader != peer => WantedCopies::at(node, peer, declared).await,
-        copies => copies,
-    }
 }
 
 /// Runs a join from the prepare hooks on, and completes it even if the caller no longer waits for it.
@@ -385,9 +370,9 @@ async fn ask_for_admission(node: &NodeShared, joining: &Joining) -> Result<(Answ
         may_vote: node.config.voter,
         is_disposable: node.config.disposable,
         copies: joining.copies.at_admission.clone().into_iter().collect(),
-        hold_only: joining.copies.hold_only.clone(),
+        hold_only: node.membership.held_tables.clone(),
     };
-    let call = applicant.into_call();
+    let call = Call::JoinAdmit(Box::new(applicant));
     let admission = async {
         let members = joining.members();
         let admitting = leader.call(&call, &members, ADMISSION_TIMEOUT);

@@ -158,7 +158,7 @@ fn built_in(config: &NodeConfig, understood_level: u8) -> Vec<JoinCheck> {
         optional("membership.leader_zone", &config.membership.leader_zone),
         optional("membership.leader_role", &config.membership.leader_role),
         JoinCheck::with(FEATURE_LEVEL, understood_level, |theirs| {
-            reaches_level(theirs, feature_level::FIRST)
+            reaches_level(theirs, feature_level::OLDEST_SERVED)
         }),
         modules_check(tabularaft_engine::base::text::joined(modules, ", ")),
     ]
@@ -241,9 +241,9 @@ mod tests {
     }
 
     #[test]
-    fn a_feature_level_below_the_lowest_known_one_is_rejected() {
+    fn a_feature_level_below_the_oldest_served_one_is_rejected() {
         let ours = checks(None, &[]).unwrap();
-        for (level, rejected) in [("0", 1), ("x", 1), ("1", 0), ("2", 0)] {
+        for (level, rejected) in [("0", 1), ("x", 1), ("5", 1), ("6", 0), ("7", 0)] {
             let mut theirs = ours.values();
             theirs.insert("feature_level".to_owned(), level.to_owned());
             assert_eq!(ours.rejected(&theirs).len(), rejected, "{level}");

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use tabularaft_engine::base::backoff::Backoff;
 use tabularaft_engine::base::progress_deadline::ProgressDeadline;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::text::joined;
 use tabularaft_engine::replica::Replica;
@@ -92,7 +91,7 @@ async fn fetch_from_any(
                 }
                 Err(error) => error,
             };
-            if matches!(&error, CopyError::Failed { cause: Some(Cause::BusySource), .. }) {
+            if matches!(&error, CopyError::Busy { .. }) {
                 deadline.renew();
             }
             errors.push(error);

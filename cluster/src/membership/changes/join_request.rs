@@ -184,7 +184,7 @@ fn declared_tables() -> Result<Vec<(String, String)>, JoinError> {
         (tabularaft_schema::fingerprint().map_err(failed)?, boot_all().map_err(failed)?);
     let pairs = fingerprint.pairs().map(|(key, value)| (key.to_owned(), value.to_owned()));
     let types = boot.tables().filter_map(|def| boot.declaration(&def.name));
-    Ok(pairs.chain(types.flat_map(super::compatibility::record_type_pairs)).collect())
+    Ok(pairs.chain(types.map(super::compatibility::record_type_pair)).collect())
 }
 
 pub(super) fn unreachable(peer: &str, error: PeerError) -> JoinError {

@@ -10,7 +10,7 @@ use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{TableView, View};
 
 use crate::membership::roster::details::Reported;
-use crate::membership::standing::history::other_side::{HistoryAnswer, OtherSide};
+use crate::membership::standing::history::other_side::OtherSide;
 use crate::membership::standing::history::summary::HistorySummary;
 use crate::membership::standing::node_standing::NodeStanding;
 use crate::membership::standing::old_files::{has_disk_copy, has_diverged};
@@ -21,7 +21,7 @@ use crate::node::shared::NodeShared;
 pub(super) struct RejoinFacts {
     /// The tables of the cluster that the node has on disk.
     pub(super) on_disk: BTreeSet<TableId>,
-    /// `None` from releases up to 0.1.4.
+    /// The peer's.
     pub(super) history: Option<HistorySummary>,
     /// The ram tables whose records the node gives up, although the cluster has lost them.
     pub(super) emptied: Vec<TableName>,
@@ -36,17 +36,11 @@ pub(super) struct RejoinFacts {
 pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<RejoinFacts, JoinError> {
     let Some(replica) = node.replica() else { return Ok(RejoinFacts::default()) };
     let answers = tokio::join!(ask(node, peer, &Call::Describe), OtherSide::ask_without_id(node, peer));
-    let (Ok(Answer::Describe(theirs)), Some(history)) = answers else {
+    let (Ok(Answer::Describe(theirs)), Some(OtherSide { history, .. })) = answers else {
         return Err(JoinError::NotReady(format!("{peer} does not say which tables it has")));
     };
 
-    let history = match history {
-        HistoryAnswer::Told(other) => Some(other.history),
-        HistoryAnswer::OlderRelease => None,
-    };
-    if let Some(history) = &history
-        && history.is_older_than_that_of(&replica, NodeStanding::of(node).has_old_files())
-    {
+    if history.is_older_than_that_of(&replica, NodeStanding::of(node).has_old_files()) {
         return Err(JoinError::NotReady(format!(
             "{peer} lacks changes of the members that this node has; if {peer} runs on restored files, stop that node"
         )));
@@ -61,10 +55,14 @@ pub(super) async fn check_rejoin(node: &NodeShared, peer: &str) -> Result<Rejoin
     }
 
     // The voters lose entries only together with their memory, and they take no copy from a node that has those entries.
-    let has_diverged = has_diverged(&NodeStanding::of(node), &replica, history.as_ref());
+    let has_diverged = has_diverged(&NodeStanding::of(node), &replica, Some(&history));
     let is_lost = |id| has_diverged || theirs.tables.iter().any(|held| held.id == id && held.loading);
     let emptied = view.tables().filter(|copy| has_records_only_in_memory(&view, copy) && is_lost(copy.id()));
-    Ok(RejoinFacts { on_disk, history, emptied: emptied.map(|copy| copy.def().name.clone()).collect() })
+    Ok(RejoinFacts {
+        on_disk,
+        history: Some(history),
+        emptied: emptied.map(|copy| copy.def().name.clone()).collect(),
+    })
 }
 
 /// Whether the copy has records of the application, and no member has the table on disk.
@@ -80,16 +78,9 @@ pub(super) async fn check_join(node: &NodeShared, peer: &str) -> Result<(), Join
     if node.storage.is_diskless() {
         return Ok(());
     }
-    let json = match ask(node, peer, &Call::Details).await {
-        Ok(Answer::Details { of: Some(_), json }) => json,
-        // A node without a replica lists no table, whether or not one waits.
-        Ok(Answer::Details { of: None, .. }) | Err(_) => {
-            return Err(JoinError::NotReady(format!(
-                "{peer} does not say whether a table waits for this node"
-            )));
-        }
-        // Release 0.1.0 does not know the call.
-        Ok(_) => return Ok(()),
+    // A node without a replica lists no table, whether or not one waits.
+    let Ok(Answer::Details { of: Some(_), json }) = ask(node, peer, &Call::Details).await else {
+        return Err(JoinError::NotReady(format!("{peer} does not say whether a table waits for this node")));
     };
     let waiting = serde_json::from_str(&json).map(|its: Reported| its.waiting).unwrap_or_default();
     match waiting.iter().find(|table| table.absent.contains(&node.name)) {

@@ -109,8 +109,7 @@ pub(crate) async fn be_removed(node: &NodeShared, replica: &Replica) -> Result<(
     match ask_own_leader(replica, &call, CHANGE_TIMEOUT).await {
         // The leader may have died before it could answer.
         Ok(_) | Err(LeaderError::Removed) => Ok(()),
-        // A refusal is no proof either: an earlier attempt may be in the log, and a leader of release 0.1.2 or older
-        // also refuses what it has proposed and not yet committed.
+        // A refusal is no proof either: an earlier attempt may be in the log.
         Err(error) => Err(unknown_leave(&error)),
     }
 }

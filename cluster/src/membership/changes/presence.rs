@@ -1,8 +1,7 @@
 //! Checks from a member whether another node answers, and whether a joiner is at its advertised address.
 //!
 //! A name does not prove that: the clone of a node's volume has the name and the address of its original. So the member
-//! compares the id of the node that it reaches, and the joiner checks that the member's connection has arrived. Each of
-//! the two checks also works if the other side runs an older release.
+//! compares the id of the node that it reaches, and the joiner checks that the member's connection has arrived.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

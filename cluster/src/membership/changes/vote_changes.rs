@@ -12,7 +12,7 @@ use tabularaft_engine::write::Op;
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Incarnation, MemberChange, MemberStatus, View};
 
-use super::able::{Able, able, candidates, is_announced, is_eligible, is_spare, may_hand_back};
+use super::able::{Able, able, candidates, is_announced, is_any_silent, is_eligible, is_spare};
 use super::departure_check::{DepartureCheck, VoteChange, names, refused, vote_facts};
 use super::leader_answer::{leading, not_leader, write};
 use crate::membership::roster::placement;
@@ -70,7 +70,7 @@ async fn change_unasked(
     let voters_max = voters_max(replica, raft).await;
     let wanted = wanted(&candidates, voters_max);
 
-    if !wanted.contains(&replica.node()) && (!may_hand_over || may_hand_back(replica, &wanted).await) {
+    if !wanted.contains(&replica.node()) && (!may_hand_over || is_any_silent(replica, &wanted).await) {
         return Ok(VoteOutcome::Settled);
     }
     let votes = vote_facts(replica, raft, candidates, voters_max, &able, false);

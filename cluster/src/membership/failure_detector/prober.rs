@@ -17,7 +17,6 @@ use tabularaft_engine::rpc::message::{Answer, Call, decode};
 use tabularaft_engine::transport::{Lane, Order};
 use tabularaft_schema::NodeId;
 use tabularaft_store::{Member, SystemState};
-use tokio::sync::watch;
 
 use super::detector::Detector;
 use crate::node::health;
@@ -172,10 +171,7 @@ impl Prober {
             if *waiting < PROBES_PER_SUBJECT_MAX {
                 *waiting += 1;
                 let timeout = runtime::ms(config.interval_ms + config.acceptable_pause_ms) + distance;
-                let answer = runtime::within(
-                    timeout,
-                    probe(Arc::clone(&replica.peers), node, call.clone(), replica.matrix.subscribe()),
-                );
+                let answer = runtime::within(timeout, probe(Arc::clone(&replica.peers), node, call.clone()));
                 self.in_flight.push(Box::pin(async move { (node, is_periodic, answer.await.flatten()) }));
             }
         }
@@ -214,21 +210,11 @@ impl Prober {
     }
 }
 
-async fn probe(
-    peers: Arc<Peers>,
-    node: NodeId,
-    call: Bytes,
-    matrix: watch::Receiver<Matrix>,
-) -> Option<(Matrix, Duration)> {
+async fn probe(peers: Arc<Peers>, node: NodeId, call: Bytes) -> Option<(Matrix, Duration)> {
     let connection = peers.connect(&peers.address_of(node)?, Lane::Probes, Some(node)).await.ok()?;
     let began = runtime::now();
-    let mut answer = decode(&connection.start(call, Order::Any).await.ok()?.await.ok()?);
+    let answer = decode(&connection.start(call, Order::Any).await.ok()?.await.ok()?);
     let round_trip = runtime::now() - began;
-    // Releases up to 0.1.1 know no short probes.
-    if matches!(answer, Ok(Answer::NotUnderstood(_))) {
-        let whole = Call::Probe(matrix.borrow().clone()).encode().ok()?;
-        answer = decode(&connection.start(whole, Order::Any).await.ok()?.await.ok()?);
-    }
     match answer {
         Ok(Answer::Probe(matrix)) => Some((matrix, round_trip)),
         Ok(Answer::Done) => Some((Matrix::default(), round_trip)),

@@ -5,7 +5,6 @@ mod damaged;
 pub(crate) mod epoch;
 mod error;
 mod former_member;
-pub(crate) mod former_names;
 mod plan;
 mod survivor;
 
@@ -19,7 +18,3 @@ pub use survivor::Survivor;
 pub use former_member::FormerMember;
 #[doc(hidden)]
 pub use plan::Draft;
-
-#[doc(hidden)]
-#[expect(deprecated, reason = "the former names are kept")]
-pub use former_names::Aside;

@@ -41,7 +41,7 @@ pub(crate) struct AdviceReport {
     pub(crate) had_leader: bool,
     /// Whether it leaves the first election after a power loss to a voter with a newer log.
     pub(crate) awaits_newer_log: bool,
-    /// Of a leader: the followers that answer it. `None` from releases up to 0.1.4.
+    /// Of a leader: the followers that answer it.
     pub(crate) heard_followers: Option<BTreeSet<NodeId>>,
     /// Of a leader: the followers that do not acknowledge its log, each with the last error.
     pub(crate) follower_errors: Vec<(NodeId, String)>,
@@ -57,7 +57,7 @@ pub(crate) struct AdviceReport {
     pub(crate) saving_tables: Vec<TableId>,
     /// Whether its log has waited for the disk for an election timeout. Such a disk may count as hung in a moment.
     pub(crate) awaits_disk: bool,
-    /// The members that have asked this member for a join without their data. Since release 0.1.6.
+    /// The members that have asked this member for a join without their data.
     pub(crate) lost_members: BTreeSet<NodeId>,
 }
 

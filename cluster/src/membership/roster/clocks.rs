@@ -37,7 +37,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`ReadError::NoLeader`] if no majority of the voters answers; releases before 0.1.2 do not answer.
+    /// [`ReadError::NoLeader`] if no majority of the voters answers.
     /// [`ReadError::Stopped`] while the node restarts, or is in no cluster.
     ///
     /// # Cancel safety

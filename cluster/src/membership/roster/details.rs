@@ -114,15 +114,6 @@ impl Reported {
         self.is_ready() && !self.has_given_way
     }
 
-    /// The functions of the member's program; `None` if the member has not answered.
-    pub(super) async fn program(&self, replica: &Replica) -> Option<Functions> {
-        self.details.version.as_ref()?;
-        match &self.functions {
-            Some(functions) => Some(functions.clone()),
-            None => Functions::of_older_release(replica, &self.details.name).await,
-        }
-    }
-
     /// Whether the member has answered, and names no problem.
     fn is_ready(&self) -> bool {
         self.details.version.is_some()

@@ -1,7 +1,6 @@
 //! Suggests the option `stored_indexes` for the disc-only copies whose indexes take much memory.
 
 use tabularaft_schema::CopyMode;
-use tabularaft_store::feature_level::STORED_INDEXES;
 use tabularaft_store::{TableView, View};
 
 /// The memory of one table's indexes above which the status suggests the option.
@@ -9,14 +8,12 @@ pub(super) const MUCH_BYTES: usize = 256 << 20;
 
 /// One warning for each table. It names neither the node nor the size, so the status shows it once for all members.
 pub(super) fn suggestions(view: &View, much_bytes: usize) -> Vec<String> {
-    let has_level = view.system().feature_level() >= STORED_INDEXES;
-    let upgrade = if has_level { "" } else { "`store-admin cluster upgrade` and then " };
     let large = view.tables().filter(|copy| storable_bytes(copy) > much_bytes);
     large
         .map(|copy| {
             format!(
                 "table {0} is disc-only, and its indexes take more than {1} MiB of memory; to keep the indexes on disk \
-                 at the price of more disk writes, run {upgrade}`store-admin table set {0} --stored-indexes on`",
+                 at the price of more disk writes, run `store-admin table set {0} --stored-indexes on`",
                 copy.def().name,
                 much_bytes >> 20
             )

@@ -145,7 +145,7 @@ async fn abilities(replica: &Replica, voters: &[NodeId]) -> LiteMap<NodeId, Abil
         runtime::within(runtime::ms(within_ms), async move {
             let node = member.id;
             let reported = details::of_other(replica, member, within_ms).await;
-            let functions = reported.program(replica).await?;
+            let functions = reported.functions.as_ref()?;
             Some((node, (reported.is_fit_to_lead(), functions.score())))
         })
     });

@@ -8,16 +8,12 @@ use std::collections::BTreeSet;
 
 use litemap::LiteMap;
 use serde::{Deserialize, Serialize};
-use tabularaft_engine::base::runtime::{self, Boxed};
 use tabularaft_engine::raft::voters_of;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::rpc::message::ReportedState;
 use tabularaft_engine::write::functions;
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::{IndexOn, NodeName, Schema, TableName};
+use tabularaft_schema::{NodeName, Schema, TableName};
 use tabularaft_store::{IndexState, View};
-
-use crate::data::indexes::report;
 
 /// How many missing functions a warning names.
 const NAMED_MAX: usize = 5;
@@ -31,8 +27,8 @@ pub(crate) struct Functions {
     pub(super) unavailable_indexes: BTreeSet<(TableName, String)>,
     /// The tables with records of a former version that the program cannot convert.
     pub(super) missing_migrations: BTreeSet<TableName>,
-    /// The names of its update functions that have a table. `None`: it runs a release up to 0.1.2, which does not say.
-    pub(super) updates: Option<BTreeSet<String>>,
+    /// The names of its update functions that have a table.
+    pub(super) updates: BTreeSet<String>,
 }
 
 impl Functions {
@@ -42,7 +38,7 @@ impl Functions {
             functions::registered().filter(|function| has_table_of_record(schema, function.table()));
         let mut own = Self {
             schema_version: schema.version(),
-            updates: Some(updates.map(|function| function.name().to_owned()).lean_collect()),
+            updates: updates.map(|function| function.name().to_owned()).lean_collect(),
             ..Self::default()
         };
 
@@ -61,43 +57,16 @@ impl Functions {
         own
     }
 
-    /// Every release answers which indexes of a table it cannot build.
-    pub(super) fn of_older_release<'a>(replica: &'a Replica, name: &'a NodeName) -> Boxed<'a, Option<Self>> {
-        runtime::boxed(async move {
-            let member = replica.peers.members().into_iter().find(|member| member.name == *name)?;
-            let schema = std::sync::Arc::clone(replica.store.view().schema());
-            let mut found = Self { schema_version: schema.version(), ..Self::default() };
-
-            for table in schema.tables().filter(|table| !table.def.options.local_content) {
-                let indexes = &table.def.indexes;
-                if !indexes.iter().any(|index| matches!(index.on, IndexOn::Function(_))) {
-                    continue;
-                }
-                let reports = report::ask(replica, &member, table.id).await;
-                for index in indexes {
-                    let state = &reports.iter().find(|report| report.name == index.name)?.state;
-                    if matches!(state, ReportedState::Unavailable { .. }) {
-                        found.unavailable_indexes.insert((table.def.name.clone(), index.name.clone()));
-                    }
-                }
-            }
-            Some(found)
-        })
-    }
-
-    pub(super) fn is_of_older_release(&self) -> bool {
-        self.updates.is_none()
-    }
-
     /// `Greater`: this program has all that the other one has, and more. `None`: each lacks something of the other's.
     ///
     /// What the schema names decides first, because a program may still register an update function that nobody calls.
     pub(super) fn compare(&self, other: &Self) -> Option<Ordering> {
         let by_schema = by_inclusion(self.lacks_no_more_than(other), other.lacks_no_more_than(self))?;
-        match (by_schema, &self.updates, &other.updates) {
-            (Ordering::Equal, Some(ours), Some(theirs)) => {
-                by_inclusion(ours.is_superset(theirs), theirs.is_superset(ours))
-            }
+        match by_schema {
+            Ordering::Equal => by_inclusion(
+                self.updates.is_superset(&other.updates),
+                other.updates.is_superset(&self.updates),
+            ),
             _ => Some(by_schema),
         }
     }
@@ -110,7 +79,7 @@ impl Functions {
     /// A key for sorting that agrees with [`Functions::compare`]; more is better.
     pub(super) fn score(&self) -> (Reverse<usize>, usize) {
         let lacked = self.unavailable_indexes.len() + self.missing_migrations.len();
-        (Reverse(lacked), self.updates.as_ref().map_or(0, BTreeSet::len))
+        (Reverse(lacked), self.updates.len())
     }
 
     /// In words, all that the program lacks if these update functions are needed.
@@ -120,7 +89,7 @@ impl Functions {
             .iter()
             .map(|(table, index)| format!("the function of secondary index {index} of table {table}"));
         let migrations = self.missing_migrations.iter().map(|table| format!("a migration of table {table}"));
-        let updates = self.updates.iter().flat_map(|own| needed_updates.difference(own));
+        let updates = needed_updates.difference(&self.updates);
         indexes.chain(migrations).chain(updates.map(|name| format!("the function `{name}`"))).collect()
     }
 }
@@ -139,8 +108,7 @@ pub(crate) fn warning(replica: &Replica, programs: &LiteMap<NodeName, Functions>
     let leader = replica.hearing().leader(replica.node())?;
     let leader = replica.store.view().system().members.get(&leader)?.name.clone();
 
-    let needed_updates =
-        programs.values().flat_map(|program| program.updates.iter().flatten()).cloned().lean_collect();
+    let needed_updates = programs.values().flat_map(|program| &program.updates).cloned().lean_collect();
     let mut lacked = programs.get(&leader)?.lacked(&needed_updates);
     if lacked.is_empty() {
         return None;
@@ -171,14 +139,14 @@ pub(crate) fn warning(replica: &Replica, programs: &LiteMap<NodeName, Functions>
 #[cfg(test)]
 impl Functions {
     /// A program that lacks the functions of these indexes, and has these update functions.
-    pub(super) fn sample(unavailable: &[&str], updates: Option<&[&str]>) -> Self {
+    pub(super) fn sample(unavailable: &[&str], updates: &[&str]) -> Self {
         let table = TableName::new("user").unwrap();
         Self {
             unavailable_indexes: unavailable
                 .iter()
                 .map(|index| (table.clone(), (*index).to_owned()))
                 .collect(),
-            updates: updates.map(|names| names.iter().map(|name| (*name).to_owned()).collect()),
+            updates: updates.iter().map(|name| (*name).to_owned()).collect(),
             ..Self::default()
         }
     }
@@ -190,15 +158,15 @@ mod tests {
 
     #[test]
     fn a_program_is_better_only_if_it_loses_nothing_that_counts_as_much() {
-        let plain = Functions::sample(&[], Some(&[]));
-        let books = Functions::sample(&[], Some(&["book"]));
+        let plain = Functions::sample(&[], &[]);
+        let books = Functions::sample(&[], &["book"]);
         assert_eq!(books.compare(&plain), Some(Ordering::Greater));
-        assert_eq!(books.compare(&Functions::sample(&[], Some(&["cancel"]))), None);
-        assert_eq!(books.compare(&Functions::sample(&[], None)), Some(Ordering::Equal));
+        assert_eq!(books.compare(&Functions::sample(&[], &["cancel"])), None);
+        assert_eq!(books.compare(&books), Some(Ordering::Equal));
 
-        let without_index = Functions::sample(&["mail"], Some(&["book"]));
+        let without_index = Functions::sample(&["mail"], &["book"]);
         assert_eq!(plain.compare(&without_index), Some(Ordering::Greater));
-        assert_eq!(without_index.compare(&Functions::sample(&["phone"], Some(&[]))), None);
+        assert_eq!(without_index.compare(&Functions::sample(&["phone"], &[])), None);
 
         let missing_migrations = [TableName::new("part").unwrap()].into();
         let without_migration = Functions { missing_migrations, ..books };

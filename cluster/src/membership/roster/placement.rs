@@ -115,7 +115,7 @@ fn listing<'r>(
     reports.iter().filter(lists_table).map(|report| &report.details.name).collect()
 }
 
-/// A task of the leader. It gives a voter the tables that it lacks, since releases up to 0.1.1 promote such nodes, and
+/// A task of the leader. It gives a voter the tables that it lacks, since a stored cluster may have such a voter, and
 /// logs the tables that a change has left on few disks.
 pub(crate) struct Placement {
     node: Weak<NodeShared>,

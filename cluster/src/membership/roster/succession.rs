@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 
 use litemap::LiteMap;
 use tabularaft_engine::base::concurrent::join_all;
-use tabularaft_engine::base::runtime;
 use tabularaft_engine::raft::voters_of;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::KnownMember;
@@ -41,10 +40,6 @@ enum Motive {
 
 /// Why the leader should give way to a voter, if that one is ready. A pure core.
 fn motive(own: Merits<'_>, builds_unique_index: bool, other: Merits<'_>) -> Option<Motive> {
-    // An older release goes by the rank alone, and would hand back.
-    if other.functions.is_of_older_release() && other.rank < own.rank {
-        return None;
-    }
     match other.functions.compare(own.functions)? {
         Ordering::Greater => Some(Motive::LacksFunction),
         Ordering::Equal if builds_unique_index => Some(Motive::BuildsUniqueIndex),
@@ -106,8 +101,7 @@ impl Succession {
         let within_ms = replica.config.patience_ms(ANSWER_MS);
         let asked = unknown.map(|(key, voter)| async move {
             let reported = details::of_other(replica, voter.clone(), within_ms).await;
-            let program = runtime::within(runtime::ms(within_ms), reported.program(replica));
-            Some((key, program.await??))
+            Some((key, reported.functions?))
         });
         let learned = join_all(asked).await;
         for (incarnation, program) in learned.into_iter().flatten() {
@@ -145,8 +139,8 @@ mod tests {
 
     #[test]
     fn functions_count_before_the_zone() {
-        let complete = Merits { functions: &Functions::sample(&[], Some(&[])), rank: ELSEWHERE };
-        let lacking = Merits { functions: &Functions::sample(&["mail"], Some(&[])), rank: IN_ZONE };
+        let complete = Merits { functions: &Functions::sample(&[], &[]), rank: ELSEWHERE };
+        let lacking = Merits { functions: &Functions::sample(&["mail"], &[]), rank: IN_ZONE };
         assert_eq!(motive(lacking, false, complete), Some(Motive::LacksFunction));
         assert_eq!(motive(complete, true, lacking), None);
         assert_eq!(motive(complete, false, Merits { rank: IN_ZONE, ..complete }), Some(Motive::Preference));
@@ -157,7 +151,7 @@ mod tests {
     fn no_two_voters_pass_the_leadership_back_and_forth() {
         let mut programs = Vec::new();
         for unavailable in [&[][..], &["mail"], &["phone"]] {
-            for updates in [None, Some(&[][..]), Some(&["book"]), Some(&["cancel"])] {
+            for updates in [&[][..], &["book"], &["cancel"]] {
                 programs.push(Functions::sample(unavailable, updates));
             }
         }
@@ -166,12 +160,9 @@ mod tests {
             .flat_map(|functions| [ELSEWHERE, IN_ZONE].map(|rank| Merits { functions, rank }))
             .collect();
 
-        for own in voters.iter().filter(|own| !own.functions.is_of_older_release()) {
+        for own in &voters {
             for other in voters.iter().filter(|other| motive(*own, false, **other).is_some()) {
-                let hands_back = match other.functions.is_of_older_release() {
-                    true => own.rank > other.rank,
-                    false => motive(*other, false, *own).is_some(),
-                };
+                let hands_back = motive(*other, false, *own).is_some();
                 assert!(!hands_back, "{:?} and {:?}", own.functions, other.functions);
             }
         }

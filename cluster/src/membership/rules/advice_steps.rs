@@ -21,7 +21,7 @@ pub(crate) enum LiveRecords {
     Kept,
     /// The clients must be stopped.
     Replaced,
-    /// They make the restore fail. For a read-only table, and for a node of a release up to 0.1.3.
+    /// They make the restore fail. For a read-only table, and for a node whose report is missing.
     Refused,
 }
 

@@ -73,9 +73,9 @@ pub(crate) struct MemberFacts {
     /// What a backup at the member would have.
     pub(crate) applied: Option<Position>,
     pub(crate) fault: Option<MemberFault>,
-    /// Releases up to 0.1.3 name no next step.
+    /// False if its report is missing.
     pub(crate) gives_advice: bool,
-    /// Whether a restore at the member can keep the live records. Releases up to 0.1.3 lack `--only-absent`.
+    /// Whether a restore at the member can keep the live records. False if its report is missing.
     pub(crate) can_merge_restore: bool,
     /// Whether the member may answer the leader, although it does not answer the asked node. Its removal would be refused.
     pub(crate) may_answer_leader: bool,

@@ -22,7 +22,7 @@ pub(crate) enum StoredRole {
 pub(crate) enum JoinFlag {
     Unchanged,
     Changed,
-    /// Releases up to 0.1.3 do not note their flag.
+    /// The data directory has no note of a flag.
     Unnoted,
 }
 

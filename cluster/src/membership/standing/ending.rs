@@ -2,8 +2,11 @@
 
 use std::fmt;
 
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_store::{Identity, LogIndex};
+
+/// Persistent, as the next one: the words with which a stored reason begins tell its cause.
+const OLD_FILES: &str = "stopped for its old files";
+const REFUSED_COPY: &str = "refused, because";
 
 /// The end of a node's membership. The node keeps its data and serves reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +20,7 @@ pub(crate) struct Ending {
 pub(crate) enum EndingCause {
     /// The cluster has removed the node.
     Removed,
-    /// A peer has a newer history than the node's files. Releases up to 0.1.4 take such a node for a removed node.
+    /// A peer has a newer history than the node's files.
     OldFiles,
     /// The node runs on a copy of the files of a running node.
     RefusedCopy,
@@ -34,11 +37,11 @@ impl Ending {
     }
 
     pub(super) fn old_files(details: &str) -> Self {
-        Self { cause: EndingCause::OldFiles, reason: format!("{}: {details}", Cause::OldFiles) }
+        Self { cause: EndingCause::OldFiles, reason: format!("{OLD_FILES}: {details}") }
     }
 
     pub(super) fn refused_copy(details: &str) -> Self {
-        Self { cause: EndingCause::RefusedCopy, reason: format!("{} {details}", Cause::RefusedCopy) }
+        Self { cause: EndingCause::RefusedCopy, reason: format!("{REFUSED_COPY} {details}") }
     }
 
     pub(crate) fn stored_in(identity: &Identity) -> Option<Self> {
@@ -46,7 +49,7 @@ impl Ending {
         Some(Self { cause: EndingCause::told_by(&reason), reason })
     }
 
-    /// Persistent: the reason for old files has the command `cluster join ADDRESS`, since release 0.1.5.
+    /// Persistent: the reason for old files has the command `cluster join ADDRESS`.
     pub(crate) fn other_history(&self) -> Option<OtherHistory> {
         let (_, command) =
             self.reason.split_once(" cluster join ").filter(|_| self.cause == EndingCause::OldFiles)?;
@@ -57,10 +60,12 @@ impl Ending {
 impl EndingCause {
     /// The cause of a stored reason, or of a reason that a member has reported.
     pub(crate) fn told_by(reason: &str) -> Self {
-        match Cause::told_by(reason, &[Cause::OldFiles, Cause::RefusedCopy]) {
-            Some(Cause::OldFiles) => Self::OldFiles,
-            Some(Cause::RefusedCopy) => Self::RefusedCopy,
-            _ => Self::Removed,
+        if reason.starts_with(OLD_FILES) {
+            Self::OldFiles
+        } else if reason.starts_with(REFUSED_COPY) {
+            Self::RefusedCopy
+        } else {
+            Self::Removed
         }
     }
 }
@@ -90,6 +95,17 @@ mod tests {
              [::1]:7102 --on-local-data export`; if that side",
         );
         assert_eq!(ending.other_history().unwrap().address, "[::1]:7102");
+    }
+
+    #[test]
+    fn the_reasons_that_release_0_1_5_has_stored_keep_their_causes() {
+        for (reason, cause) in [
+            ("stopped for its old files: n1@host (log index 9) has another history", EndingCause::OldFiles),
+            ("refused, because n1@host already runs at 10.0.0.1:7100", EndingCause::RefusedCopy),
+            ("removed from the cluster at log index 9", EndingCause::Removed),
+        ] {
+            assert_eq!(EndingCause::told_by(reason), cause);
+        }
     }
 
     #[test]

@@ -260,6 +260,7 @@ fn table_of_guard(guard: &Guard) -> Option<TableId> {
         | Guard::Content { table, .. }
         | Guard::Present { table, .. }
         | Guard::Value { table, .. }
+        | Guard::Defined { table, .. }
         | Guard::Empty { table }
         | Guard::Writes { table, .. } => Some(*table),
         Guard::Term(_) | Guard::InOrder { .. } | Guard::GivenUp(_) | Guard::Token(_) => None,

@@ -74,7 +74,11 @@ fn check_write(schema: &Schema, known: &[Known], request: &Request) -> Result<()
             | Guard::Value { .. }
             | Guard::Token(_) => {}
             Guard::GivenUp(numbers) if numbers.above_floor.len() <= GIVEN_UP_MAX => {}
-            Guard::Empty { .. } | Guard::Term(_) | Guard::InOrder { .. } | Guard::GivenUp(_) => {
+            Guard::Empty { .. }
+            | Guard::Defined { .. }
+            | Guard::Term(_)
+            | Guard::InOrder { .. }
+            | Guard::GivenUp(_) => {
                 return Err(only_records());
             }
         }

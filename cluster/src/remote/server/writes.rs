@@ -6,7 +6,7 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::write::{Guard, Op, Request, WriteStamp};
+use tabularaft_engine::write::{Guard, Op, Rejection, Request, WriteStamp};
 use tabularaft_store::{Position, View, feature_level};
 
 use super::tables::{Origin, table_of};
@@ -45,7 +45,7 @@ pub(super) async fn write(
     }
 
     match node.write_lent(&mut request, deadline).await {
-        Err(WriteError::Rejected(rejection)) if rejection.is_overtaken() => {
+        Err(WriteError::Rejected(Rejection::Overtaken)) => {
             // The reply has to bring the client a position that the leader accepts.
             replica.catch_up_within(deadline.saturating_duration_since(runtime::now())).await;
             Err(too_late())

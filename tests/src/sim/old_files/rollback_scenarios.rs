@@ -2,7 +2,6 @@
 
 use tabularaft::Node;
 use tabularaft::simulation::{self, Mutation};
-use tabularaft::store::feature_level::NEWEST;
 use tabularaft_testing::sim::memory_snapshot::MemorySnapshot;
 
 use super::rollbacks::Layout;
@@ -166,7 +165,7 @@ fn a_machine_that_has_done_nothing_since_its_snapshot_just_continues() {
 
 #[test]
 fn a_sole_voter_that_dials_itself_finds_no_proof() {
-    let mut site = Site::new(1, NEWEST);
+    let mut site = Site::new(1);
     site.found().unwrap();
     site.pass(1_000);
     site.write_everywhere();

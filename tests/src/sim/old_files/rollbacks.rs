@@ -1,7 +1,6 @@
 //! One machine returns to a snapshot that includes its memory, and clients write at once.
 
 use tabularaft::simulation::{self, Mutation};
-use tabularaft::store::feature_level::NEWEST;
 use tabularaft_testing::sim::memory_snapshot::MemorySnapshot;
 
 use super::site::{FOUNDER, Site};
@@ -40,7 +39,7 @@ impl Layout {
     }
 
     fn grow(self) -> Result<Site, String> {
-        let mut site = Site::new(self.seed, NEWEST);
+        let mut site = Site::new(self.seed);
         site.found()?;
 
         for host in 1..self.voters + self.learners {

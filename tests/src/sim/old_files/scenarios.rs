@@ -1,8 +1,6 @@
 //! When a node whose files are old, or only lag, returns by itself, and when it waits for an operator.
 
 use tabularaft::Node;
-use tabularaft::simulation::{self, Mutation};
-use tabularaft::store::feature_level::{EPOCHS, NEWEST};
 
 use super::site::{FOUNDER, Site};
 use super::trial::{DRILL, MEETING_MS};
@@ -10,8 +8,8 @@ use crate::sim::disk::DiskCopy;
 use crate::sim::network::Host;
 use crate::sim::scenarios::last_copies::{next_step, outline};
 
-fn founded(level: u8) -> Site {
-    let mut site = Site::new(1, level);
+fn founded() -> Site {
+    let mut site = Site::new(1);
     site.found().unwrap();
 
     // Until the founder has announced its start, its files cannot prove that a later start is the first on them.
@@ -30,15 +28,13 @@ fn demote(site: &mut Site, host: Host) {
     site.set_vote(host, false, FOUNDER).unwrap();
 }
 
-/// A cluster of three at `level`, whose founder has restarted twice and now runs on its first files, out of its peers' reach.
-fn restored_founder(level: u8) -> Site {
-    let mut site = founded(level);
+/// A cluster of three, whose founder has restarted twice and now runs on its first files, out of its peers' reach.
+fn restored_founder() -> Site {
+    let mut site = founded();
     let snapshot = site.world.machine(FOUNDER).disk.copy();
     join(&mut site, &[1, 2], FOUNDER);
     site.write_everywhere();
 
-    // A restart upgrades the program, and leaves the cluster's feature level as it is.
-    site.level = NEWEST;
     for host in [FOUNDER, 1, 2, FOUNDER] {
         site.start(host, None).unwrap();
         site.audit().unwrap();
@@ -55,9 +51,8 @@ fn start_on_old_files(site: &mut Site, snapshot: &DiskCopy) {
     site.start(FOUNDER, None).unwrap();
 }
 
-/// Starts the newest program on the founder's snapshot, out of its peers' reach, and writes there.
+/// Starts the program on the founder's snapshot, out of its peers' reach, and writes there.
 fn write_on_old_files(site: &mut Site, snapshot: &DiskCopy) {
-    site.level = NEWEST;
     start_on_old_files(site, snapshot);
     site.write(FOUNDER).expect("a sole voter acknowledges writes");
 }
@@ -69,7 +64,7 @@ fn meet_peers(site: &mut Site) {
 
 #[test]
 fn a_founder_that_has_acknowledged_no_write_rejoins_by_itself() {
-    let mut site = restored_founder(NEWEST);
+    let mut site = restored_founder();
     meet_peers(&mut site);
 
     assert!(site.is_ready(FOUNDER), "{}", site.why_not_ready(FOUNDER));
@@ -78,20 +73,18 @@ fn a_founder_that_has_acknowledged_no_write_rejoins_by_itself() {
 
 #[test]
 fn a_restart_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
-    for level in [EPOCHS, NEWEST] {
-        let mut site = restored_founder(level);
-        site.write(FOUNDER).expect("a sole voter acknowledges writes");
-        site.start(FOUNDER, None).unwrap();
-        meet_peers(&mut site);
+    let mut site = restored_founder();
+    site.write(FOUNDER).expect("a sole voter acknowledges writes");
+    site.start(FOUNDER, None).unwrap();
+    meet_peers(&mut site);
 
-        let why = site.why_not_ready(FOUNDER);
-        assert!(why.contains("may have acknowledged writes"), "at feature level {level}: {why}");
-    }
+    let why = site.why_not_ready(FOUNDER);
+    assert!(why.contains("may have acknowledged writes"), "{why}");
 }
 
 #[test]
 fn the_status_advises_a_backup_before_the_stop_that_empties_ram_tables() {
-    let mut site = restored_founder(NEWEST);
+    let mut site = restored_founder();
     site.write(FOUNDER).expect("a sole voter acknowledges writes");
     meet_peers(&mut site);
 
@@ -102,7 +95,7 @@ fn the_status_advises_a_backup_before_the_stop_that_empties_ram_tables() {
 
 #[test]
 fn a_node_that_is_stopped_for_old_files_and_its_peers_advise_the_same_join() {
-    let mut site = restored_founder(NEWEST);
+    let mut site = restored_founder();
     site.write(FOUNDER).expect("a sole voter acknowledges writes");
     meet_peers(&mut site);
     site.start(FOUNDER, None).unwrap();
@@ -121,7 +114,7 @@ fn a_node_that_is_stopped_for_old_files_and_its_peers_advise_the_same_join() {
 
 #[test]
 fn old_files_that_name_only_removed_voters_rejoin() {
-    let mut site = founded(NEWEST);
+    let mut site = founded();
     join(&mut site, &[1], FOUNDER);
     site.write_everywhere();
     let snapshot = site.world.machine(FOUNDER).disk.copy();
@@ -142,7 +135,7 @@ fn old_files_that_name_only_removed_voters_rejoin() {
 
 #[test]
 fn a_crashed_node_rejoins_although_all_its_peers_were_replaced_meanwhile() {
-    let mut site = founded(NEWEST);
+    let mut site = founded();
     join(&mut site, &[1, 2], FOUNDER);
     site.write_everywhere();
     site.world.machine(2).lose_power();
@@ -160,7 +153,7 @@ fn a_crashed_node_rejoins_although_all_its_peers_were_replaced_meanwhile() {
 
 #[test]
 fn crashed_voters_do_not_wait_for_a_removed_voter_that_a_lagging_peer_names() {
-    let mut site = founded(NEWEST);
+    let mut site = founded();
     join(&mut site, &[1, 2], FOUNDER);
     site.write_everywhere();
     site.world.machine(2).kill();
@@ -177,9 +170,9 @@ fn crashed_voters_do_not_wait_for_a_removed_voter_that_a_lagging_peer_names() {
     site.audit().unwrap();
 }
 
-/// The founder has acknowledged a write on its old files, has lost power, and is out of the reach of peers that understand `level`.
-fn crashed_founder(level: u8) -> Site {
-    let mut site = founded(level);
+/// The founder has acknowledged a write on its old files, has lost power, and is out of the reach of its peers.
+fn crashed_founder() -> Site {
+    let mut site = founded();
     join(&mut site, &[1], FOUNDER);
     demote(&mut site, 1);
     let snapshot = site.world.machine(FOUNDER).disk.copy();
@@ -196,28 +189,16 @@ fn crashed_founder(level: u8) -> Site {
 
 #[test]
 fn a_power_loss_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
-    let mut site = crashed_founder(NEWEST);
+    let mut site = crashed_founder();
     meet_peers(&mut site);
 
     let why = site.why_not_ready(FOUNDER);
     assert!(why.contains("may have acknowledged writes"), "{why}");
 }
 
-#[test]
-fn a_sole_voter_keeps_its_files_when_it_rejoins_a_leader_that_tells_no_history() {
-    for bug in [None, Some(Mutation::HistoriesUncompared)] {
-        let mut site = crashed_founder(EPOCHS);
-        simulation::mutate(bug);
-        meet_peers(&mut site);
-
-        site.audit().unwrap();
-        assert_eq!(site.has_kept_old_files(FOUNDER), bug.is_none(), "with the bug {bug:?}");
-    }
-}
-
-/// The founder has acknowledged a write on files with its former id, and restarts among peers that understand `level`.
-fn founder_with_a_former_id(level: u8, bug: Option<Mutation>) -> Site {
-    let mut site = founded(level);
+/// The founder has acknowledged a write on files with its former id, and restarts among its peers.
+fn founder_with_a_former_id() -> Site {
+    let mut site = founded();
     join(&mut site, &[1], FOUNDER);
     demote(&mut site, 1);
     let snapshot = site.world.machine(FOUNDER).disk.copy();
@@ -231,7 +212,6 @@ fn founder_with_a_former_id(level: u8, bug: Option<Mutation>) -> Site {
     site.world.machine(FOUNDER).kill();
     meet_peers(&mut site);
 
-    simulation::mutate(bug);
     site.start(FOUNDER, None).unwrap();
     site.pass(MEETING_MS);
     site
@@ -239,23 +219,13 @@ fn founder_with_a_former_id(level: u8, bug: Option<Mutation>) -> Site {
 
 #[test]
 fn a_later_id_does_not_hide_a_write_that_was_acknowledged_on_old_files() {
-    let why = founder_with_a_former_id(NEWEST, None).why_not_ready(FOUNDER);
+    let why = founder_with_a_former_id().why_not_ready(FOUNDER);
     assert!(why.contains("may have acknowledged writes"), "{why}");
 }
 
 #[test]
-fn a_sole_voter_keeps_its_files_when_peers_that_tell_no_history_know_it_under_a_later_id() {
-    for bug in [None, Some(Mutation::HistoriesUncompared)] {
-        let mut site = founder_with_a_former_id(EPOCHS, bug);
-
-        site.audit().unwrap();
-        assert_eq!(site.has_kept_old_files(FOUNDER), bug.is_none(), "with the bug {bug:?}");
-    }
-}
-
-#[test]
 fn a_crashed_sole_voter_stops_when_it_meets_the_longer_log_of_a_voter() {
-    let mut site = founded(NEWEST);
+    let mut site = founded();
     join(&mut site, &[1], FOUNDER);
     demote(&mut site, 1);
     site.pass(1_000);
@@ -279,7 +249,7 @@ fn a_crashed_sole_voter_stops_when_it_meets_the_longer_log_of_a_voter() {
 #[test]
 fn a_sole_voter_that_loses_power_during_a_promotion_does_not_stop_for_its_files() {
     for after_ms in 0..12 {
-        let mut site = founded(NEWEST);
+        let mut site = founded();
         join(&mut site, &[1], FOUNDER);
         demote(&mut site, 1);
         site.write_everywhere();
@@ -299,7 +269,7 @@ fn a_sole_voter_that_loses_power_during_a_promotion_does_not_stop_for_its_files(
 
 #[test]
 fn a_copy_that_starts_as_after_a_crash_does_not_displace_its_original() {
-    let mut site = founded(NEWEST);
+    let mut site = founded();
     join(&mut site, &[1, 2], FOUNDER);
     let original = site.world.machine(1).with_node(Node::incarnation);
     let snapshot = site.world.machine(1).disk.copy();

@@ -27,20 +27,17 @@ pub(super) type PendingWrite = JoinHandle<Option<String>>;
 pub(super) struct Site {
     pub(super) world: World,
     pub(super) members: BTreeSet<Host>,
-    /// The feature level that the program understands from its next start on.
-    pub(super) level: u8,
     pub(super) acknowledged: BTreeSet<String>,
     pub(super) trace: Vec<String>,
     begun_writes: u64,
 }
 
 impl Site {
-    pub(super) fn new(seed: u64, level: u8) -> Self {
+    pub(super) fn new(seed: u64) -> Self {
         let world = counting_world(seed, MACHINES, NodeConfig::default());
         Self {
             world,
             members: BTreeSet::new(),
-            level,
             acknowledged: BTreeSet::new(),
             trace: Vec::new(),
             begun_writes: 0,
@@ -58,13 +55,10 @@ impl Site {
     pub(super) fn start(&mut self, host: Host, peer: Option<Host>) -> Result<(), String> {
         self.note(format_args!("machine {host} starts"));
         let peer = peer.map(|peer| self.world.machine(peer).address.to_string());
-        let level = self.level;
         let machine = self.world.machine(host);
         machine.kill();
         machine.power_up();
-        machine.start(u64::MAX, |builder| {
-            peer.into_iter().fold(builder.understands_level(level), |builder, peer| builder.join(peer))
-        });
+        machine.start(u64::MAX, |builder| peer.into_iter().fold(builder, |builder, peer| builder.join(peer)));
 
         self.world.wait(PATIENCE_MS, |world| world.machines().iter().all(|machine| !machine.is_starting()));
         self.world

@@ -1,7 +1,6 @@
 //! The history of one run, and what must follow from a start on old files.
 
 use tabularaft::simulation::{self, Mutation};
-use tabularaft::store::feature_level::{EPOCHS, NEWEST};
 
 use super::site::{FOUNDER, MACHINES, Site};
 use crate::sim::discovering::trials::Figures;
@@ -28,8 +27,8 @@ struct Run {
 }
 
 pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, String> {
-    let mut random = Random::new(seed, "old files");
-    let site = Site::new(seed, if random.once_in(3) { EPOCHS } else { NEWEST });
+    let random = Random::new(seed, "old files");
+    let site = Site::new(seed);
     simulation::mutate(bug);
 
     let mut run = Run { site, random, snapshots: Vec::new() };
@@ -82,8 +81,6 @@ impl Run {
             self.site.audit()?;
             self.site.write_everywhere();
         }
-        // Limit: only nodes of release 0.1.5 compare their histories (older-releases.md).
-        self.upgrade()?;
         self.site.audit()
     }
 
@@ -109,22 +106,6 @@ impl Run {
         match self.random.below(4) {
             0 => self.site.remove(host, FOUNDER)?,
             choice => drop(self.site.set_vote(host, choice == 1, FOUNDER)),
-        }
-        Ok(())
-    }
-
-    fn upgrade(&mut self) -> Result<(), String> {
-        if std::mem::replace(&mut self.site.level, NEWEST) == NEWEST {
-            return Ok(());
-        }
-        for host in self.site.members.clone() {
-            self.site.start(host, None)?;
-            self.site.audit()?;
-        }
-
-        if self.random.once_in(2) {
-            self.site.note("the feature level rises");
-            self.site.run(FOUNDER, |node| async move { Ok(node.upgrade_cluster().await?) })?;
         }
         Ok(())
     }

@@ -14,16 +14,6 @@ struct Home {
 
 const HOMES: &[Home] = &[
     Home {
-        spellings: &["Rejection::Member"],
-        path: "cluster/engine/src/write/rejection.rs",
-        advice: "has three meanings: use `Rejection::bad_member_change` or `is_overtaken`, and give a new meaning its own variant",
-    },
-    Home {
-        spellings: &["Answer::Failed(_)", "Answer::Failed(..)", "Answer::Failed { .. }"],
-        path: "cluster/engine/src/rpc/answer_format.rs",
-        advice: "drops the reason of a refusal: an older release is `Answer::NotUnderstood`, and a new meaning needs its own answer",
-    },
-    Home {
         spellings: &["starts_with(RESTORING_PREFIX)", "starts_with(TableName::RESTORING_PREFIX)"],
         path: "schema/src/name.rs",
         advice: "is `TableName::is_being_restored`",
@@ -76,8 +66,6 @@ mod tests {
     #[test]
     fn a_value_outside_its_home_is_found() {
         for code in [
-            "Err(Rejection::Member(why))",
-            "matches!(answer, Ok(Answer::Failed(_)))",
             "name\n.starts_with(RESTORING_PREFIX)",
             r#"schema.table("shards.holding")"#,
             "self.router.catalogs.modify(ONLY, edit)",
@@ -87,14 +75,8 @@ mod tests {
     }
 
     #[test]
-    fn the_home_a_refusal_with_its_reason_and_a_declaration_are_fine() {
-        assert_eq!(count("cluster/engine/src/write/rejection.rs", "Rejection::Member(why)"), 0);
-        for code in [
-            "Answer::Failed(why)",
-            "BulkAnswer::Failed(_)",
-            r#"#[record(table = "shards.holding")] struct A;"#,
-        ] {
-            assert_eq!(count("cluster/src/a.rs", code), 0, "{code}");
-        }
+    fn the_home_and_a_declaration_are_fine() {
+        assert_eq!(count("schema/src/name.rs", "name.starts_with(RESTORING_PREFIX)"), 0);
+        assert_eq!(count("cluster/src/a.rs", r#"#[record(table = "shards.holding")] struct A;"#), 0);
     }
 }

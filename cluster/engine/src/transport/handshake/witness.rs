@@ -15,7 +15,7 @@ pub trait Witness: Send + Sync {
     /// What this node knows of the member at this address, whose name a listener knows too. Empty if this node knows no such member.
     fn recollect(&self, address: &str, name: Option<&NodeName>) -> Vec<u8>;
 
-    /// Takes what a peer knows of this node, which is empty from releases up to 0.1.5.
+    /// Takes what a peer knows of this node, which may be nothing.
     ///
     /// # Errors
     ///

@@ -1,7 +1,7 @@
 //! Marks: keys of locks that name no record, but a scan or a turn.
 //!
-//! Wire format. A leader of release 0.1.1 takes marks for the keys of absent records. Later releases answer
-//! with the last version that they have decided, so that the holder can wait for a view that is current.
+//! Wire format. The leader answers a mark with the last version that it has decided, so that the holder can wait for a view that
+//! is current.
 
 use std::ops::Bound;
 

@@ -18,7 +18,7 @@ use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call, IncarnationStatus};
 use tabularaft_schema::{NodeId, NodeName};
 
-use super::other_side::{HistoryAnswer, OtherSide};
+use super::other_side::OtherSide;
 use super::summary::HistorySummary;
 use super::verdict::{Deciding, HistoryVerdict};
 use crate::membership::formation::probe::warn_of_other_cluster;
@@ -153,10 +153,8 @@ impl Comparison {
 
     /// Acts on a difference.
     async fn compare(&self, peers: &Peers) -> Outcome {
-        let other = match OtherSide::ask(peers, &self.peer.address, Some(self.peer.node)).await {
-            Some(HistoryAnswer::Told(other)) => other,
-            Some(HistoryAnswer::OlderRelease) => return Outcome::Agreed,
-            None => return Outcome::Undecided,
+        let Some(other) = OtherSide::ask(peers, &self.peer.address, Some(self.peer.node)).await else {
+            return Outcome::Undecided;
         };
         let Some(replica) = self.replica.upgrade() else { return Outcome::Undecided };
 

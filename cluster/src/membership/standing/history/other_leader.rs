@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::replica::Replica;
 
-use super::other_side::{HistoryAnswer, OtherSide};
+use super::other_side::OtherSide;
 use super::summary::HistorySummary;
 use super::verdict::{Deciding, HistoryVerdict};
 use crate::node::shared::NodeShared;
@@ -38,8 +38,7 @@ async fn compare(node: &Arc<NodeShared>, peer: &str, differs: fn(&HistorySummary
     // The replica may end while the peer is asked.
     let Some(asking) = sole_voter(node).map(|replica| Arc::downgrade(&replica)) else { return true };
     let answer = OtherSide::ask_without_id(node, peer).await;
-    let Some((answer, replica)) = answer.zip(asking.upgrade()) else { return false };
-    let HistoryAnswer::Told(other) = answer else { return true };
+    let Some((other, replica)) = answer.zip(asking.upgrade()) else { return false };
 
     let own = HistorySummary::of(&replica);
     let verdict = Deciding::of(&replica).verdict(&own, &other.history);

@@ -21,12 +21,12 @@ pub(crate) struct HistorySummary {
     /// The newest applied entry that had to be synced, if the search has found one.
     pub(super) last_synced: Option<Position>,
     pub(super) voters: u64,
-    pub(super) feature_level: u8,
+    /// False for a state that was stored at a low feature level: histories are compared before any leader raises the level.
+    pub(super) keeps_former_starts: bool,
     pub(super) next_node_id: NodeId,
     /// The members, and the members that were removed last.
     pub(super) nodes: Vec<NodeHistory>,
     /// Of the applied entries, which need not be synced.
-    #[serde(default)]
     pub(crate) term_bounds: TermBounds,
 }
 
@@ -69,7 +69,7 @@ impl HistorySummary {
             applied: view.applied().unwrap_or_default(),
             last_synced: None,
             voters: tabularaft_engine::raft::voters_of(&view).len() as u64,
-            feature_level: system.feature_level(),
+            keeps_former_starts: system.keeps_former_starts(),
             next_node_id: system.next_node_id,
             nodes: nodes.collect(),
             term_bounds: TermBounds::of(&replica.log, view.applied_index().0),

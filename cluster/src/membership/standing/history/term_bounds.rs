@@ -15,7 +15,7 @@ use tabularaft_store::log::RaftLog;
 /// More elections than that rarely lie between the loss of entries and the rejoin.
 const TERMS_MAX: usize = 16;
 
-/// The first and the last entry that a log has of each of its last terms. Empty from releases up to 0.1.5.
+/// The first and the last entry that a log has of each of its last terms.
 ///
 /// Wire format, as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -14,7 +14,6 @@
 
 use tabularaft_engine::replica::Replica;
 use tabularaft_store::Incarnation;
-use tabularaft_store::feature_level::FORMER_STARTS;
 
 use super::summary::{HistorySummary, NodeHistory, StartRecord};
 
@@ -32,7 +31,7 @@ pub(super) enum HistoryVerdict {
 pub(super) struct Deciding<'a> {
     incarnation: Incarnation,
     address: &'a str,
-    /// Below feature level 5, the summary no longer has the start before the present start.
+    /// Unless the state keeps former starts, the summary lacks the start before the present start.
     former_start: Option<u64>,
 }
 
@@ -61,7 +60,7 @@ impl<'a> Deciding<'a> {
         let is_clone = match there.record_of(start) {
             StartRecord::Present => true,
             StartRecord::Absent => false,
-            StartRecord::Forgotten => runs_elsewhere && theirs.feature_level < FORMER_STARTS,
+            StartRecord::Forgotten => runs_elsewhere && !theirs.keeps_former_starts,
         };
         // So it looks to both sides when a drill uses a copy from before the original's last restart.
         let is_undecidable = theirs.voters == own.voters && runs_elsewhere && here.lacks_a_start_of(there);
@@ -104,7 +103,7 @@ mod tests {
             .collect();
         let json = format!(
             r#"{{"cluster_id":7,"applied":{{"term":1,"index":9}},"last_synced":null,"voters":{voters},"next_node_id":2,
-                "feature_level":5,"nodes":[{{"id":1,"name":"n1@host","address":"{address}","starts":{starts:?}}}]}}"#
+                "keeps_former_starts":true,"term_bounds":[],"nodes":[{{"id":1,"name":"n1@host","address":"{address}","starts":{starts:?}}}]}}"#
         );
         serde_json::from_str(&json).unwrap()
     }
@@ -124,7 +123,7 @@ mod tests {
             (
                 "its original below level 5",
                 (1, "1a"),
-                HistorySummary { feature_level: 4, ..history(3, "there", "2b") },
+                HistorySummary { keeps_former_starts: false, ..history(3, "there", "2b") },
                 Continue,
             ),
             ("many restarts ago, and moved", (1, "1a 2b"), history(3, "there", "8c 9c"), Stop),

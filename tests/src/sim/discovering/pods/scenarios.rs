@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use tabularaft::discovery::Form;
-use tabularaft::store::feature_level::FORMER_STARTS;
 use tabularaft::{MembershipError, Node, RemoveOptions};
 
 use super::checks::is_ready;
@@ -184,21 +182,6 @@ fn disposable_members_do_not_count_towards_expect_and_a_dead_one_does_not_hold_u
     platform.delete(EDGES.start);
     platform.start_voter(2, 0);
     platform.await_members().unwrap();
-}
-
-#[test]
-fn a_disposable_node_waits_for_feature_level_6() {
-    let mut fleet = Fleet::new(1, 2, Form::Alone);
-    fleet.start_with(0, |builder| builder.understands_level(FORMER_STARTS));
-    fleet.run(0, async |node| node.when_up().await).unwrap();
-    fleet.start_with(1, |builder| builder.disposable());
-    fleet.until_waiting(1, "`disposable` needs feature level 6");
-
-    fleet.world.machine(0).kill();
-    fleet.start(0);
-    fleet.until_up(1);
-    assert_eq!(fleet.run(0, async |node| node.upgrade_cluster().await).unwrap(), 6);
-    fleet.until_up(2);
 }
 
 #[test]
