@@ -1,5 +1,7 @@
-//! A fixture of a release never changes and is never deleted: it proves that the bytes which that release wrote can
-//! still be read. `releases.toml` lists the releases, and the archives of their data that were added after them.
+//! A fixture of a release never changes: it proves that the bytes which that release wrote can still be read.
+//! Fixtures of stored data stay for ever. Those of the wire go with their protocol version, as a whole folder.
+//!
+//! `releases.toml` lists the releases, and the archives and lists that were added after them.
 
 use std::path::Path;
 
@@ -8,6 +10,8 @@ use crate::releases::list::{self, Release};
 use crate::step::git;
 
 const FOLDER: &str = "tests/fixtures/";
+/// How the folders with the messages of a protocol begin.
+const WIRE: [&str; 5] = ["admin-v", "raft-v", "remote-v", "rpc-v", "texts-v"];
 
 pub(super) fn findings(root: &Path) -> Result<Vec<Finding>, String> {
     let mut findings = Vec::new();
@@ -31,9 +35,18 @@ fn changed(root: &Path, release: &Release) -> Result<Vec<String>, String> {
             ["diff", "-z", "--name-only", "--no-renames", "--diff-filter=DMT", &release.commit, "--", FOLDER];
         let names = git(root, &diff)
             .map_err(|why| format!("{why}; a shallow clone needs `git fetch --unshallow`"))?;
-        changed.extend(names.split_terminator('\0').map(str::to_owned));
+        changed.extend(names.split_terminator('\0').filter(|path| must_stay(root, path)).map(str::to_owned));
     }
     Ok(changed)
+}
+
+fn must_stay(root: &Path, path: &str) -> bool {
+    let folder = path.trim_start_matches(FOLDER).split('/').next().unwrap_or_default();
+    if folder == "releases" {
+        // The other files are programs, and lists that only the next release is compared with.
+        return path.ends_with(".tar.gz");
+    }
+    !WIRE.iter().any(|wire| folder.starts_with(wire)) || root.join(FOLDER).join(folder).exists()
 }
 
 #[cfg(test)]
@@ -43,15 +56,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fixtures_of_a_release_may_only_be_added() {
+    fn fixtures_of_a_release_may_only_be_added_or_go_with_their_protocol() {
         let root = tempfile::tempdir().unwrap();
         let run =
             |line: &str| git(root.path(), &line.split(' ').collect::<Vec<_>>()).unwrap().trim().to_owned();
         let paths =
             || findings(root.path()).unwrap().into_iter().map(|finding| finding.path).collect::<Vec<_>>();
         let folder = root.path().join(FOLDER);
-        fs::create_dir_all(&folder).unwrap();
-        for name in ["changed", "deleted", "kept", "../other"] {
+        let in_folders =
+            ["log-v1/a", "raft-v1/a", "raft-v1/b", "releases/a.tar.gz", "releases/a.txt", "rpc-v1/a"];
+        for name in ["changed", "deleted", "kept", "../other"].into_iter().chain(in_folders) {
+            fs::create_dir_all(folder.join(name).parent().unwrap()).unwrap();
             fs::write(folder.join(name), b"\0old").unwrap();
         }
         run("init");
@@ -68,7 +83,13 @@ mod tests {
         for name in ["archive", "changed", "added", "../other"] {
             fs::write(folder.join(name), b"\0new").unwrap();
         }
-        fs::remove_file(folder.join("deleted")).unwrap();
-        assert_eq!(paths(), ["archive", "changed", "deleted"].map(|name| format!("{FOLDER}{name}")));
+        for name in ["deleted", "raft-v1/a"] {
+            fs::remove_file(folder.join(name)).unwrap();
+        }
+        for name in ["log-v1", "releases", "rpc-v1"] {
+            fs::remove_dir_all(folder.join(name)).unwrap();
+        }
+        let refused = ["archive", "changed", "deleted", "log-v1/a", "raft-v1/a", "releases/a.tar.gz"];
+        assert_eq!(paths(), refused.map(|name| format!("{FOLDER}{name}")));
     }
 }

@@ -91,11 +91,6 @@ pub(crate) fn run() -> Result<(), String> {
     report(&findings.chain(fixtures::findings(&step::root())?).collect::<Vec<_>>())
 }
 
-/// The one rule that is about history, and not about the files as they are.
-pub(crate) fn check_fixtures() -> Result<(), String> {
-    report(&fixtures::findings(&step::root())?)
-}
-
 fn report(findings: &[Finding]) -> Result<(), String> {
     for finding in findings {
         eprintln!("{finding}");
