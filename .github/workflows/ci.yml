@@ -45,7 +45,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # The compatibility checks build each release from the history.
+          # The compatibility checks take the releases from the history.
           fetch-depth: 0
           persist-credentials: false
       - name: Let git read the checkout, which belongs to another user

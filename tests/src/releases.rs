@@ -53,7 +53,7 @@ pub fn archive_to_write(name: &str) -> Option<PathBuf> {
     Some(archive(&env::var("RELEASE").ok()?, name)).filter(|path| !path.is_file())
 }
 
-/// What the release under test has offered, such as its flags, with one fact in each line of a stored file.
+/// What the previous release has offered, such as its flags, with one fact in each line of a stored file.
 pub struct InterfaceList(PathBuf);
 
 impl InterfaceList {

@@ -124,23 +124,35 @@ fn script_line(line: &str) -> String {
     }
 }
 
+/// The commands of a page, if it has any that this machine can run.
+fn script(blocks: &[Block]) -> Option<String> {
+    let lines = blocks.iter().filter(|block| block.kind == "sh").flat_map(|block| block.text.lines());
+    let script: String = lines.filter(|line| !is_for_cargo(line)).map(script_line).collect();
+    let can_run = !script.contains("curl ") || tabularaft_processes::has_program("curl");
+    (can_run && !script.trim().is_empty()).then_some(script)
+}
+
 #[test]
 fn every_shell_block_runs_as_it_is_printed() {
     let pages = pages().into_iter().filter(|(page, _)| page != tutorial::PAGE);
-    let sessions = pages.filter_map(|(page, blocks)| {
-        let lines = blocks.iter().filter(|block| block.kind == "sh").flat_map(|block| block.text.lines());
-        let script: String = lines.filter(|line| !is_for_cargo(line)).map(script_line).collect();
-        (!script.trim().is_empty()).then_some((page, script))
-    });
-    let sessions: Vec<_> = sessions.collect();
+    let sessions: Vec<_> = pages.filter_map(|(page, blocks)| Some((page, script(&blocks)?))).collect();
     assert!(sessions.iter().any(|(page, _)| page == "README.md"), "the README shows the command at work");
     std::thread::scope(|scope| {
         for (page, script) in &sessions {
-            if !script.contains("curl ") || tabularaft_processes::has_program("curl") {
-                scope.spawn(move || run(page, script));
-            }
+            scope.spawn(move || run(page, script));
         }
     });
+}
+
+#[test]
+#[ignore = "`cargo xtask compat` runs it"]
+fn the_session_of_a_page_of_another_release_runs() {
+    let page = std::env::var("MANUAL_PAGE").expect("`cargo xtask compat` names the page");
+    if page.ends_with(tutorial::PAGE) {
+        tutorial::run(&page);
+    } else if let Some(script) = script(&blocks(&page)) {
+        run(&page, &script);
+    }
 }
 
 /// Runs the commands of a page. They have to succeed, and to stop what they have started.

@@ -38,8 +38,10 @@ usage: cargo xtask COMMAND
   package packages the published crates, installs store-admin from the packages, and runs its demo; uploads nothing.
           --into FOLDER: keeps the installation in FOLDER, and runs no demo. --no-install: only packages
   trials  [WORD…]: the long tests that `cargo test` ignores; only those with a WORD in their name
-  compat  [--short] [fixtures|lists|builds|api|programs|commands|stored]: the programs, scripts and data of each release work with this tree
-  upgrade [--short]: nodes and brokers under load go from each release to this tree and back; with times of failover
+  compat  [--short] [lists|programs|migration]: the flags, settings and JSON fields of the previous release are kept, the programs
+          and sessions of its manual run, and data from before 0.1.0 is migrated. --short: only the programs that today's manual lacks
+          builds: only builds the releases that `migration` and `upgrade` need. record: writes the fixtures of a new release
+  upgrade [WORD…]: nodes and brokers under load go from the previous release to this tree and back
   systems the crates compile for macOS and Windows; needs the standard library of both targets
   unlocked a user's crate compiles without our lock file
   cost    [--against VERSION]: instructions, allocations and allocated bytes of writes, reads and copies,

@@ -4,8 +4,7 @@ use std::fs;
 
 use crate::step;
 
-/// It uses only what the first release had.
-pub(crate) const PROGRAM: &str = "tests/fixtures/releases/blanket_from.rs";
+const PROGRAM: &str = "tests/fixtures/releases/blanket_from.rs";
 
 pub(crate) fn run() -> Result<(), String> {
     let root = step::root();

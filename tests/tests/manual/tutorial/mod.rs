@@ -35,6 +35,11 @@ const REPORTS: [&str; 4] = ["cluster status", "table list", "table info", "verif
 #[test]
 #[ignore = "`cargo xtask trials` runs it"]
 fn the_tutorial_works_as_printed_and_prints_what_it_shows() {
+    run(PAGE);
+}
+
+/// Runs today's page, or the page of a release. The outputs are for people, so only today's must match.
+pub(crate) fn run(page: &str) {
     let Some(messages) = env::var_os(BUILD_MESSAGES) else {
         return skipped_without(&format!("{BUILD_MESSAGES}; run `cargo xtask trials tutorial`"));
     };
@@ -44,14 +49,19 @@ fn the_tutorial_works_as_printed_and_prints_what_it_shows() {
     let libraries = Libraries::from_messages(&fs::read_to_string(messages).unwrap());
     let mut terminal = Terminal::open();
 
-    let mut blocks = blocks(PAGE).into_iter().skip_while(|block| block.kind == "text").peekable();
+    let mut blocks = blocks(page).into_iter().skip_while(|block| block.kind == "text").peekable();
     while let Some(block) = blocks.next() {
         match block.kind.as_str() {
             "rs" => fs::write(terminal.folder().join(file_name(&block)), &block.text).unwrap(),
             "sh" => {
                 let shown = blocks.next_if(|next| next.kind == "text" && next.last_line_above.is_empty());
                 let commands = run_cargo(&block.text, &libraries, &terminal);
-                expect_output(&mut terminal, commands, &shown.map(|shown| shown.text).unwrap_or_default());
+                let shown = shown.map(|shown| shown.text).unwrap_or_default();
+                let printed = await_output(&mut terminal, commands, &shown);
+                assert!(
+                    page != PAGE || stable_part(&printed) == stable_part(&shown),
+                    "{PAGE}:\n{commands}\nprints:\n{printed}\nbut the page shows:\n{shown}"
+                );
             }
             _ => panic!("this block is no file, no command and no output of a command:\n{}", block.text),
         }
@@ -82,7 +92,8 @@ fn run_cargo<'a>(commands: &'a str, libraries: &Libraries, terminal: &Terminal) 
     remaining
 }
 
-fn expect_output(terminal: &mut Terminal, commands: &str, shown: &str) {
+/// Returns what the commands print. Reports are repeated until they print what the page shows.
+fn await_output(terminal: &mut Terminal, commands: &str, shown: &str) -> String {
     let is_report =
         |line: &str| line.starts_with("store-admin ") && REPORTS.iter().any(|it| line.contains(it));
     let may_repeat = commands.lines().all(is_report);
@@ -93,9 +104,5 @@ fn expect_output(terminal: &mut Terminal, commands: &str, shown: &str) {
         std::thread::sleep(Duration::from_millis(200));
         printed = terminal.run(commands);
     }
-
-    assert!(
-        stable_part(&printed) == stable_part(shown),
-        "{PAGE}:\n{commands}\nprints:\n{printed}\nbut the page shows:\n{shown}"
-    );
+    printed
 }

@@ -1,6 +1,6 @@
-//! What a cargo build has made, and calls of rustc and rustdoc against it.
+//! What a cargo build has made, and calls of rustc against it.
 //!
-//! A workspace of its own for each comparison would build all dependencies again, with slightly other features.
+//! A workspace of its own for each program would build all dependencies again, with slightly other features.
 //! These calls take the libraries that exist already.
 
 use std::collections::BTreeSet;
@@ -12,16 +12,20 @@ use serde_json::Value;
 
 use crate::step;
 
+/// It depends on all our libraries, and on the other crates that the manual uses.
+const TESTS: &str = "tabularaft-tests";
+
 /// The libraries and programs of one build.
-#[derive(Clone)]
 pub(super) struct Build {
     libraries: Vec<Library>,
-    programs: Vec<PathBuf>,
+    /// The name of each target, and its file.
+    programs: Vec<(String, PathBuf)>,
     /// The packages of its workspace, as `cargo metadata` prints them.
     packages: Vec<Value>,
+    /// What cargo has printed.
+    messages: String,
 }
 
-#[derive(Clone)]
 struct Library {
     /// As code names it.
     name: String,
@@ -31,21 +35,19 @@ struct Library {
 }
 
 /// The member at this JSON pointer, if it is text.
-pub(super) fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
+fn text<'a>(value: &'a Value, pointer: &str) -> &'a str {
     value.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// The items of the array at this JSON pointer.
-pub(super) fn items<'a>(value: &'a Value, pointer: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
+fn items<'a>(value: &'a Value, pointer: &str) -> impl Iterator<Item = &'a Value> + use<'a> {
     value.pointer(pointer).and_then(Value::as_array).into_iter().flatten()
 }
 
 impl Build {
-    /// Today's tree, as `cargo test --workspace` builds it.
-    pub(super) fn of_today() -> Result<Self, String> {
-        let mut cargo =
-            step::cargo(&["test", "--workspace", "--no-run", "--test", "releases", "--test", "broker"]);
-        Self::run(&mut cargo, &step::root())
+    /// Today's tree, as `cargo test --workspace` builds it, with this test program.
+    pub(super) fn of_today(test: &str) -> Result<Self, String> {
+        Self::run(&mut step::cargo(&["test", "--workspace", "--no-run", "--test", test]), &step::root())
     }
 
     /// Runs a cargo command that builds the workspace at `root`.
@@ -57,99 +59,45 @@ impl Build {
             libraries: artifacts.iter().filter_map(Library::of).collect(),
             programs: artifacts
                 .iter()
-                .filter_map(|made| made.get("executable")?.as_str())
-                .map(PathBuf::from)
+                .filter_map(|made| {
+                    Some((text(made, "/target/name").to_owned(), made.get("executable")?.as_str()?.into()))
+                })
                 .collect(),
             packages: packages(root)?,
+            messages,
         })
     }
 
-    /// The workspace at `root`, of which nothing is built.
-    pub(super) fn unbuilt(root: &Path) -> Result<Self, String> {
-        Ok(Self { libraries: Vec::new(), programs: Vec::new(), packages: packages(root)? })
+    pub(super) fn messages(&self) -> &str {
+        &self.messages
     }
 
     pub(super) fn program(&self, name: &str) -> Result<&Path, String> {
-        let program = self.programs.iter().find(|path| path.file_name().is_some_and(|file| file == name));
-        program.map(PathBuf::as_path).ok_or(format!("the build has no program {name}"))
+        let program = self.programs.iter().find(|(target, _)| target == name);
+        program.map(|(_, file)| file.as_path()).ok_or(format!("the build has no program {name}"))
     }
 
-    pub(super) fn package(&self, name: &str) -> Result<&Value, String> {
-        self.packages
-            .iter()
-            .find(|package| text(package, "/name") == name)
-            .ok_or(format!("there is no package {name}"))
-    }
+    /// rustc on a file that may use each dependency of the package of the tests, if this build has that library.
+    pub(super) fn rustc(&self, file: &Path) -> Result<Command, String> {
+        let package = self.packages.iter().find(|package| text(package, "/name") == TESTS);
+        let package = package.ok_or(format!("there is no package {TESTS}"))?;
+        let mut rustc = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
+        rustc.arg(file).args(["--edition", text(package, "/edition"), "--cap-lints", "allow"]);
 
-    /// The packages that users can depend on.
-    pub(super) fn published(&self) -> impl Iterator<Item = &Value> {
-        self.packages.iter().filter(|package| package.get("publish").is_some_and(Value::is_null))
-    }
-
-    /// Adds the libraries of another build that this one lacks, such as dependencies that today's tree no longer has.
-    pub(super) fn completed_by(&self, other: &Self) -> Self {
-        let is_lacking = |library: &&Library| self.library(&library.name, &library.version).is_none();
-        let libraries =
-            self.libraries.iter().chain(other.libraries.iter().filter(is_lacking)).cloned().collect();
-        Self { libraries, ..self.clone() }
-    }
-
-    /// Compiles the library of a package without generating code, and uses the result in place of its own.
-    pub(super) fn check(&mut self, package: &Value, features: &[&str], folder: &Path) -> Result<(), String> {
-        fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-        let name = library_name(package);
-        let mut rustc = self.on_library("rustc", package, features);
-        step::run(rustc.args(["--emit=metadata", "-Cmetadata=compat", "--out-dir"]).arg(folder))?;
-        self.libraries.retain(|library| library.name != name);
-        let (version, file) = (text(package, "/version").to_owned(), folder.join(format!("lib{name}.rmeta")));
-        self.libraries.push(Library { name, version, features: Vec::new(), file });
-        Ok(())
-    }
-
-    /// rustc or rustdoc on the library of a package, which may be one of another build.
-    pub(super) fn on_library(&self, tool: &str, package: &Value, features: &[&str]) -> Command {
-        let library = library_of(package);
-        let mut command = self.on_file(tool, Path::new(text(library, "/src_path")), package);
-        command.args([
-            "--crate-name",
-            &library_name(package),
-            "--crate-type",
-            text(library, "/crate_types/0"),
-        ]);
-        if text(library, "/crate_types/0") == "proc-macro" {
-            command.args(["--extern", "proc_macro"]);
-        }
-        command.args(features.iter().map(|feature| format!("--cfg=feature=\"{feature}\"")));
-        command
-    }
-
-    /// rustc or rustdoc on a file that may use the dependencies of a package.
-    pub(super) fn on_file(&self, tool: &str, file: &Path, package: &Value) -> Command {
-        let mut command = Command::new(env::var_os(tool.to_uppercase()).unwrap_or_else(|| tool.into()));
-        command.arg(file).args(["--edition", text(package, "/edition"), "--cap-lints", "allow"]);
-        command
-            .env("CARGO_MANIFEST_DIR", Path::new(text(package, "/manifest_path")).with_file_name(""))
-            .env("CARGO_PKG_NAME", text(package, "/name"))
-            .env("CARGO_PKG_VERSION", text(package, "/version"))
-            // The build script of store-admin sets it.
-            .env("BUILT_FROM", "");
         let folders: BTreeSet<&Path> =
             self.libraries.iter().filter_map(|library| library.file.parent()).collect();
-        command.args(folders.iter().map(|folder| format!("-Ldependency={}", folder.display())));
-        for dependency in
-            items(package, "/dependencies").filter(|dependency| text(dependency, "/kind") != "build")
-        {
+        rustc.args(folders.iter().map(|folder| format!("-Ldependency={}", folder.display())));
+        for dependency in items(package, "/dependencies") {
             let name = text(dependency, "/name").replace('-', "_");
-            if name != library_name(package) {
-                command.args(self.extern_flag(&name, text(dependency, "/req")));
-            }
+            let library = self.library(&name, text(dependency, "/req"));
+            rustc.args(library.map(|library| format!("--extern={name}={}", library.file.display())));
         }
-        command
+        Ok(rustc)
     }
 
-    /// The flag that lets code use this library, if the build has it.
-    pub(super) fn extern_flag(&self, name: &str, version: &str) -> Option<String> {
-        self.library(name, version).map(|library| format!("--extern={name}={}", library.file.display()))
+    /// Builds a program with the libraries of this build.
+    pub(super) fn link(&self, file: &Path, program: &Path) -> Result<(), String> {
+        step::run(self.rustc(file)?.args(["-Cstrip=symbols", "-o"]).arg(program))
     }
 
     /// A library may have been built a second time, for build scripts and macros, and then with fewer features.
@@ -178,23 +126,15 @@ impl Library {
 
 /// The names of today's packages that users can depend on.
 pub(crate) fn published_crates() -> Result<Vec<String>, String> {
-    let today = Build::unbuilt(&step::root())?;
-    Ok(today.published().map(|package| text(package, "/name").to_owned()).collect())
+    let packages = packages(&step::root())?;
+    let published = packages.iter().filter(|package| package.get("publish").is_some_and(Value::is_null));
+    Ok(published.map(|package| text(package, "/name").to_owned()).collect())
 }
 
 fn packages(root: &Path) -> Result<Vec<Value>, String> {
     let mut cargo = step::cargo(&["metadata", "--no-deps", "--format-version=1"]);
     let metadata: Value = serde_json::from_str(&step::output(cargo.current_dir(root))?).unwrap_or_default();
     Ok(items(&metadata, "/packages").cloned().collect())
-}
-
-fn library_of(package: &Value) -> &Value {
-    let is_library = |target: &&Value| matches!(text(target, "/kind/0"), "lib" | "proc-macro");
-    items(package, "/targets").find(is_library).unwrap_or(&Value::Null)
-}
-
-pub(super) fn library_name(package: &Value) -> String {
-    text(library_of(package), "/name").replace('-', "_")
 }
 
 /// The part of a version, or of a requirement, that compatible versions share.

@@ -8,16 +8,7 @@ use super::build::Build;
 use super::list::Release;
 use crate::step;
 
-/// How a release is built.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Profile {
-    /// Without optimisation, in less than half of the time.
-    Quick,
-    /// As today's tests are built, so that times can be compared.
-    AsTests,
-}
-
-/// As the profile `demo`, which not every release has.
+/// Without optimisation, as the profile `demo`, which not every release has.
 const QUICK: [&str; 4] = ["inherits='release'", "opt-level=0", "debug=false", "codegen-units=16"];
 
 /// Where all that is made of this release is kept. It never changes, so it is made once.
@@ -47,18 +38,14 @@ pub(crate) fn check_out(release: &Release, folder: &Path) -> Result<PathBuf, Str
 }
 
 /// Builds the release's `store-admin`, and its broker if it has one, with its own lock file.
-pub(super) fn build(release: &Release, profile: Profile) -> Result<Build, String> {
+pub(super) fn build(release: &Release) -> Result<Build, String> {
     let source = source(release)?;
     let mut cargo = step::cargo(&["build", "--locked", "--bins", "--package", "store-admin"]);
     if source.join("tools/broker").is_dir() {
         cargo.args(["--package", "tabularaft-broker"]);
     }
-    if profile == Profile::Quick {
-        cargo
-            .args(["--profile", "demo"])
-            .args(QUICK.map(|setting| format!("--config=profile.demo.{setting}")));
-    }
+    cargo.args(["--profile", "demo"]).args(QUICK.map(|setting| format!("--config=profile.demo.{setting}")));
     cargo.current_dir(&source).env("CARGO_TARGET_DIR", folder(release).join("target"));
-    cargo.env("CARGO_INCREMENTAL", "0").env("CARGO_PROFILE_DEV_DEBUG", "false");
+    cargo.env("CARGO_INCREMENTAL", "0");
     Build::run(&mut cargo, &source)
 }

@@ -1,7 +1,7 @@
 //! `releases.toml`, the one list of releases.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 pub(crate) const FILE: &str = "releases.toml";
 
@@ -9,7 +9,7 @@ pub(crate) const FILE: &str = "releases.toml";
 pub(crate) struct Release {
     pub(crate) commit: String,
     pub(crate) version: String,
-    /// Its data opens only after `store-admin migrate`, and its nodes cannot be members beside today's.
+    /// Its data opens only after `store-admin migrate`.
     pub(crate) needs_migration: bool,
     /// It has the typed client, whose protocol is among its formats.
     pub(crate) has_client: bool,
@@ -44,11 +44,6 @@ fn release(entry: &toml::Value) -> Result<Release, String> {
 }
 
 impl Release {
-    /// The list of its public API. The lists of its commands, settings and JSON fields lie beside that file.
-    pub(super) fn api_list(&self) -> PathBuf {
-        crate::step::root().join("tests/fixtures/releases").join(self.name()).join("api.txt")
-    }
-
     /// The first digits of its commit.
     pub(crate) fn name(&self) -> &str {
         self.commit.get(..7).unwrap_or(&self.commit)

@@ -1,13 +1,12 @@
-//! `cargo xtask compat` and `upgrade`: today's tree against the releases that `releases.toml` lists.
+//! `cargo xtask compat` and `upgrade`: today's tree against the previous release, the last one in `releases.toml`.
 
-mod api;
-mod api_list;
 mod build;
 mod compat;
+mod exceptions;
 mod history;
 pub(crate) mod list;
+mod manual;
 mod programs;
-mod signature;
 mod trials;
 
 pub(crate) use build::published_crates;

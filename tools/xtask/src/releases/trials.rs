@@ -1,52 +1,30 @@
-//! The tests that need the programs of a release, and `cargo xtask upgrade`.
+//! The tests that need the programs or the lists of a release, and `cargo xtask upgrade`.
 
 use std::fs;
 use std::process::Command;
 
 use super::build::Build;
-use super::history::{self, Profile};
+use super::history;
 use super::list::{self, Release};
-use super::programs;
 use crate::step;
 
-/// A program that uses locks, jobs and services through the API of the first release.
+/// A node with a lock, a job and a service.
 const APPLICATION: &str = "tests/fixtures/releases/application.rs";
-/// A program that uses the typed client through the API of the first release that has the client.
-const CLIENT: &str = "tests/tests/releases/client_program.rs";
+/// A program with a typed client.
+const CLIENT: &str = "tests/fixtures/releases/client.rs";
 const LIST_TESTS: &str = "interface::every_";
 const LIST_TESTS_MIN: usize = 4;
 
-/// Rolling upgrades between each release and today's tree. The short form takes only the newest release, and
-/// measures no failover.
+/// Nodes and brokers go from the previous release to today's tree and back. With words, only the tests that have one
+/// of them in their names.
 pub(crate) fn upgrade(words: &[&str]) -> Result<(), String> {
-    let (profile, filters): (_, &[&str]) = match words {
-        [] => (Profile::AsTests, &["rolling::", "failover::", "--test-threads=1"]),
-        ["--short"] => (Profile::Quick, &["rolling::", "--test-threads=2"]),
-        _ => return Err("usage: cargo xtask upgrade [--short]".to_owned()),
-    };
     let releases = list::read(&step::root())?;
-    let count = if profile == Profile::Quick { 1 } else { releases.len() };
-    for release in releases.iter().rev().take(count).filter(|release| !release.needs_migration) {
-        let old = history::build(release, profile)?;
-        let mut tests = command(release, &old, &Build::of_today()?)?;
-        if release.has_client {
-            add_program(&mut tests, "RELEASE_CLIENT", CLIENT, release, &old)?;
-            tests.args(["typed_client::", "moving_shards::"]);
-        }
-        step::run(
-            tests.args(filters).envs((profile == Profile::AsTests).then_some(("UPGRADE_IS_MEASURED", "1"))),
-        )?;
-    }
-    Ok(())
+    let mut tests = tests_with_programs(releases.last().ok_or("there is no release")?)?;
+    step::run(tests.arg("--test-threads=2").args(if words.is_empty() { &["upgrade::"] } else { words }))
 }
 
-/// Runs the tests of `tests/tests/releases/` and of the broker that the filters select.
-pub(super) fn run(release: &Release, old: &Build, today: &Build, filters: &[&str]) -> Result<(), String> {
-    step::run(command(release, old, today)?.args(filters))
-}
-
-/// Without the programs of the release, these tests read the release's stored lists.
-pub(super) fn check_lists(release: &Release, today: &Build) -> Result<(), String> {
+/// The commands, the settings and the JSON fields in the release's lists still exist.
+pub(super) fn check_lists(release: &Release) -> Result<(), String> {
     // A filter that finds nothing passes, so a renamed test would drop out unnoticed.
     let listed = step::output(tests_of(release).args([LIST_TESTS, "--list"]))?;
     if listed.matches(LIST_TESTS).count() < LIST_TESTS_MIN {
@@ -54,10 +32,25 @@ pub(super) fn check_lists(release: &Release, today: &Build) -> Result<(), String
     }
 
     let mut tests = tests_of(release);
-    add_program(&mut tests, "TODAYS_APPLICATION", APPLICATION, release, today)?;
-    step::run(tests.env_remove("RELEASE_STORE_ADMIN").arg(LIST_TESTS))
+    add_program(&mut tests, "TODAYS_APPLICATION", APPLICATION, release, &Build::of_today("releases")?)?;
+    step::run(tests.arg(LIST_TESTS))
 }
 
+/// `store-admin migrate` converts the release's data, for which it needs the release's program.
+pub(super) fn check_migration(release: &Release) -> Result<(), String> {
+    let old = history::build(release)?;
+    step::run(tests_of(release).env("RELEASE_STORE_ADMIN", old.program("store-admin")?).arg("migration::"))
+}
+
+/// Lets the release's programs write the archives and the lists that the release's folder of fixtures lacks.
+pub(super) fn record(release: &Release) -> Result<(), String> {
+    let mut tests = tests_with_programs(release)?;
+    add_program(&mut tests, "RELEASE_APPLICATION", APPLICATION, release, &history::build(release)?)?;
+    add_program(&mut tests, "TODAYS_APPLICATION", APPLICATION, release, &Build::of_today("releases")?)?;
+    step::run(tests.env("TABULARAFT_WRITE_FIXTURES", "1").args([LIST_TESTS, "stored::"]))
+}
+
+/// The tests of `tests/tests/releases/` and of the broker, which the caller selects with filters.
 fn tests_of(release: &Release) -> Command {
     let mut tests =
         step::cargo(&["test", "--workspace", "--no-fail-fast", "--test", "releases", "--test", "broker"]);
@@ -65,14 +58,13 @@ fn tests_of(release: &Release) -> Command {
     tests
 }
 
-fn command(release: &Release, old: &Build, today: &Build) -> Result<Command, String> {
+fn tests_with_programs(release: &Release) -> Result<Command, String> {
+    let old = history::build(release)?;
     let mut tests = tests_of(release);
-    tests.env("RELEASE_STORE_ADMIN", old.program("store-admin")?);
-    if !release.needs_migration {
-        tests.env("RELEASE_BROKER", old.program("broker")?);
-        add_program(&mut tests, "RELEASE_APPLICATION", APPLICATION, release, old)?;
-        add_program(&mut tests, "TODAYS_APPLICATION", APPLICATION, release, today)?;
-    }
+    tests
+        .env("RELEASE_STORE_ADMIN", old.program("store-admin")?)
+        .env("RELEASE_BROKER", old.program("broker")?);
+    add_program(&mut tests, "RELEASE_CLIENT", CLIENT, release, &old)?;
     Ok(tests)
 }
 
@@ -84,9 +76,10 @@ fn add_program(
     release: &Release,
     build: &Build,
 ) -> Result<(), String> {
-    let folder = history::folder(release).join(variable.to_lowercase());
+    let folder = history::folder(release);
     fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    let source = step::root().join(source);
-    tests.env(variable, programs::link(build, build.package("tabularaft")?, &source, &folder)?);
+    let program = folder.join(variable.to_lowercase());
+    build.link(&step::root().join(source), &program)?;
+    tests.env(variable, program);
     Ok(())
 }
