@@ -1,4 +1,4 @@
-//! A session that uses every command of the release's `store-admin`.
+//! A session that uses every command of the previous release's `store-admin`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -68,10 +68,11 @@ const MEMBERS: &str = "
     node drain
     node await-safe-to-stop
     node undrain
+    node prepare-stop
+    node undrain
     cluster transfer-leader";
 
-/// The commands that the first release lacks. `cluster upgrade` ends the way back to it.
-pub(crate) const SINCE_LEVEL_TWO: &str = "
+const UPKEEP: &str = "
     cluster upgrade
     completion bash
     config check node.toml
@@ -86,7 +87,7 @@ pub(crate) const SINCE_LEVEL_TWO: &str = "
     support gather support.json
     node compact";
 
-/// The commands that release 0.1.2 has added. They run at the home of two shards, of which `FIRST` is the other.
+/// These commands run at the home of two shards, of which `FIRST` is the other.
 const SHARDS: &str = "
     shards add b=FIRST
     shards set-seeds b=FIRST
@@ -105,7 +106,7 @@ const SHARDS: &str = "
     shards remove b
     shards drop-table w --yes";
 
-/// The commands that release 0.1.3 has added. They run at a new home, which takes over the shards `FIRST` and `b`.
+/// These commands run at a new home, which takes over the shards `FIRST` and `b`.
 const LOST_SHARDS: &str = "
     shards rebuild a=FIRST
     shards reconcile
@@ -113,7 +114,7 @@ const LOST_SHARDS: &str = "
     shards assign 1000-1023 --to a --yes
     shards refill shards.backup --to a";
 
-/// The JSON that release 0.1.4 has added. Only the copy of a learner can move.
+/// Only the copy of a learner can move.
 const COPY_REPORTS: &str = "
     cluster demote n1@fleet
     cluster demote n2@fleet
@@ -126,8 +127,6 @@ const COPY_REPORTS: &str = "
 
 #[derive(Default)]
 pub(crate) struct Session {
-    /// Further command lines, for a release that has them.
-    pub(crate) more: &'static str,
     /// The command lines that were run.
     pub(crate) lines: Vec<String>,
     /// The fields of all JSON that they have printed.
@@ -135,9 +134,8 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Uses the commands on a cluster of three, with the programs of its first node. Returns the fourth node, which
-    /// has left that cluster and is stopped.
-    pub(crate) fn run(&mut self, first: &NodeProcess, application: &Path) -> NodeProcess {
+    /// Uses the commands on a cluster of three, with the programs of its first node.
+    pub(crate) fn run(&mut self, first: &NodeProcess, application: &Path) {
         let start = first.json::<Value>("cluster status")["position"].as_str().unwrap().to_owned();
         let port = ReservedPort::take().unwrap();
         let mut command = Command::new(application);
@@ -148,7 +146,7 @@ impl Session {
         });
         self.watch(first, "services watch echo", &start, "echo");
         self.watch(first, "watch --members", &start, "app@fleet");
-        for line in [COORDINATION, TABLES, MEMBERS, self.more]
+        for line in [COORDINATION, TABLES, MEMBERS, UPKEEP]
             .iter()
             .flat_map(|lines| lines.lines())
             .filter(|line| !line.is_empty())
@@ -158,18 +156,17 @@ impl Session {
         let start = first.json::<Value>("cluster status")["position"].as_str().unwrap().to_owned();
         self.done(first, r#"put t {"k":"a","n":5,"l":[],"note":"changed"}"#, "");
         self.watch(first, "watch t", &start, "changed");
-        let spare = self.with_a_fourth_node(first);
+        self.with_a_fourth_node(first);
         drop(running);
         poll("the application is removed", || {
             first.admin("cluster remove app@fleet").status.success().then_some(()).ok_or_else(String::new)
         });
         self.done(first, "table drop t", "");
         self.done(first, "cluster prepare-shutdown", "");
-        spare
     }
 
     /// Uses the commands for shards and for scheduled backups, on nodes of their own.
-    pub(crate) fn run_since_level_three(&mut self, store_admin: &Path) {
+    pub(crate) fn run_with_shards(&mut self, store_admin: &Path) {
         let mut home = NodeProcess::of_program(0, store_admin);
         home.restart(&["--backup-to", "scheduled", "--backup-every", "2s"]);
         let mut other = NodeProcess::of_program(1, store_admin);
@@ -184,7 +181,7 @@ impl Session {
     }
 
     /// Uses the commands for the loss of a shard and of the home.
-    pub(crate) fn run_since_level_four(&mut self, store_admin: &Path) {
+    pub(crate) fn run_with_lost_shards(&mut self, store_admin: &Path) {
         let [mut home, kept, mut lost, new_home] = [0, 1, 2, 3].map(|number| {
             let mut node = NodeProcess::of_program(number, store_admin);
             node.restart(&[]);
@@ -224,7 +221,7 @@ impl Session {
         self.note("discovery status --json", &status.to_string());
     }
 
-    fn with_a_fourth_node(&mut self, first: &NodeProcess) -> NodeProcess {
+    fn with_a_fourth_node(&mut self, first: &NodeProcess) {
         let new_node = || {
             let mut node = NodeProcess::new(3);
             (node.program, node.operator) = (first.program.clone(), first.operator.clone());
@@ -248,7 +245,7 @@ impl Session {
             &format!("recover --data-dir data --listen {} --from-cluster FIRST", spare.address),
             &first.address,
         );
-        self.recover_beside_majority(&spare);
+        self.done(&spare, "recover --data-dir data --keep n3@fleet --yes --json --ignore-live-majority", "");
         self.done(first, "cluster remove n3@fleet", "");
         // A member that dialed the old address would learn that the recovered cluster has removed it.
         let former = std::mem::replace(&mut spare, new_node());
@@ -258,16 +255,6 @@ impl Session {
         self.done(&spare, "cluster join FIRST --on-local-data export", &first.address);
         self.done(&spare, "cluster leave", "");
         spare.stop();
-        spare
-    }
-
-    /// Releases up to 0.1.4 need no flag for that, and know none.
-    fn recover_beside_majority(&mut self, node: &NodeProcess) {
-        const LINE: &str = "recover --data-dir data --keep n3@fleet --yes --json";
-        const FLAG: &str = " --ignore-live-majority";
-
-        let flag = if node.done("recover --help").contains(FLAG) { FLAG } else { "" };
-        self.note(LINE, &node.done(&format!("{LINE}{flag} --timeout 60")));
     }
 
     fn done(&mut self, node: &NodeProcess, line: &str, address: &str) {

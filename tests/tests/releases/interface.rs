@@ -1,4 +1,4 @@
-//! Every command, flag, variable, setting and JSON field of the release's programs still exists.
+//! Every command, flag, variable, setting and JSON field of the previous release's programs still exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -7,8 +7,8 @@ use std::process::Command;
 
 use tabularaft_tests::releases::{InterfaceList, assert_kept, program};
 
-use crate::every_command::{SINCE_LEVEL_TWO, Session};
-use crate::mixed::{cluster_of, released, todays};
+use crate::every_command::Session;
+use crate::upgrade::mixed::{cluster_of, released, todays};
 
 struct Tool {
     name: &'static str,
@@ -155,23 +155,13 @@ fn every_setting_is_kept() {
     }
 }
 
-/// Uses all commands that the release has.
-fn session_of(store_admin: &Path, application: &Path, commands: &BTreeSet<String>) -> Session {
-    let nodes = cluster_of(store_admin, "");
-    let more = if commands.contains("command cluster upgrade") { SINCE_LEVEL_TWO } else { "" };
-    let mut session = Session { more, ..Session::default() };
-
-    if commands.contains("command shards") {
-        session.run_since_level_three(store_admin);
-    }
-    if commands.contains("command shards reconcile") {
-        session.run_since_level_four(store_admin);
-    }
-    if commands.contains("flag copy-table --json") {
-        session.run_copy_reports(&cluster_of(store_admin, "")[0]);
-    }
+fn session_of(store_admin: &Path, application: &Path) -> Session {
+    let mut session = Session::default();
+    session.run_with_shards(store_admin);
+    session.run_with_lost_shards(store_admin);
+    session.run_copy_reports(&cluster_of(store_admin)[0]);
     session.run_with_absent_seed(store_admin);
-    session.run(&nodes[0], application);
+    session.run(&cluster_of(store_admin)[0], application);
     session
 }
 
@@ -180,8 +170,8 @@ fn session_of(store_admin: &Path, application: &Path, commands: &BTreeSet<String
 fn every_json_field_of_store_admin_is_kept() {
     let all = STORE_ADMIN.released_commands();
     let old_fields = InterfaceList::named("store-admin-fields")
-        .stored_or(|| session_of(&released(), &program("RELEASE_APPLICATION"), &all).fields);
-    let new = session_of(&todays(), &program("TODAYS_APPLICATION"), &all);
+        .stored_or(|| session_of(&released(), &program("RELEASE_APPLICATION")).fields);
+    let new = session_of(&todays(), &program("TODAYS_APPLICATION"));
     assert_kept("JSON fields", &old_fields, &new.fields);
 
     // These have tests of their own: one needs the data of an older build, the other a program with a changed record type.
@@ -196,18 +186,4 @@ fn every_json_field_of_store_admin_is_kept() {
         ["demo", "node run"],
         "the session lacks commands"
     );
-}
-
-#[test]
-#[ignore = "`cargo xtask compat` runs it"]
-fn a_scan_with_comparisons_works_on_a_node_of_the_release() {
-    let mut node = tabularaft_processes::NodeProcess::new(0);
-    node.program = released();
-    node.restart(&[]);
-    tabularaft_processes::create_table(&node);
-    for id in 0..5 {
-        node.done(&format!("put item {{\"id\":{id}}}"));
-    }
-    assert_eq!(node.done("scan item --where id>1 --where id!=2 --limit 1"), "{\"id\":3}\n");
-    assert!(node.done("scan item --where id>1 --explain").contains("5 records"));
 }

@@ -2,16 +2,12 @@
 //! `cargo xtask upgrade` build these and run them.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may panic")]
 
-mod client_program;
 mod every_command;
-mod failover;
 mod interface;
+mod killed_clusters;
 mod levels;
 mod migration;
-mod mixed;
-mod moving_shards;
-mod rolling;
 mod samples;
 mod stored;
 mod stored_shards;
-mod typed_client;
+mod upgrade;

@@ -11,6 +11,9 @@ use tempfile::TempDir;
 /// The cases that are data directories, with the number of their nodes.
 pub(crate) const CLUSTERS: [(&str, usize); 3] = [("one", 1), ("killed", 1), ("three", 3)];
 
+/// A cluster that was stored at a lower feature level raises itself to this one.
+pub(crate) const SERVED_LEVEL: u64 = 6;
+
 pub(crate) struct Samples(TempDir);
 
 impl Samples {
@@ -38,7 +41,7 @@ impl Samples {
                 &fs::read_to_string(self.path("node.toml")).unwrap(),
             );
         }
-        nodes.iter().for_each(|node| node.await_line("ready name="));
+        nodes.iter().for_each(await_served_level);
         nodes
     }
 
@@ -55,15 +58,11 @@ impl Samples {
         }
     }
 
-    /// Raises the level of the single node, gives its disc-only tables stored indexes, and restarts the node.
+    /// Gives the disc-only tables of the single node stored indexes, and restarts the node.
     pub(crate) fn check_with_stored_indexes(&self) {
         let tables = ["set_disc_only", "ordered_set_disc_only", "bag_disc_only"];
         let mut nodes = self.start(&self.path("one"), 1);
         let node = &mut nodes[0];
-        let why = node.refused(&format!("table set {} --stored-indexes on", tables[0]));
-        assert!(why.contains("feature level 4") && why.contains("cluster upgrade"), "{why}");
-
-        node.done("cluster upgrade");
         for table in tables {
             node.done(&format!("table set {table} --stored-indexes on"));
             node.await_text(&format!("index list {table}"), "on disk");
@@ -109,6 +108,13 @@ impl Samples {
     }
 }
 
+/// Waits until the node is ready. Its cluster must then be at the level that is served, without any command.
+pub(crate) fn await_served_level(node: &NodeProcess) {
+    node.await_line("ready name=");
+    let level = node.json::<Value>("cluster status")["feature_level"].as_u64().unwrap();
+    assert!(level >= SERVED_LEVEL, "{} is ready at level {level}", node.name);
+}
+
 fn check_table(node: &NodeProcess, table: &str, definition: &Value, expected: &[Value]) {
     let now: Value = serde_json::from_str(&node.done(&format!("table info {table} --definition"))).unwrap();
     assert!(is_within(definition, &now), "{table} on {}: {now} lacks parts of {definition}", node.name);
@@ -129,7 +135,7 @@ fn check_table(node: &NodeProcess, table: &str, definition: &Value, expected: &[
     }
 }
 
-fn rows(text: &str) -> Vec<Value> {
+pub(crate) fn rows(text: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 

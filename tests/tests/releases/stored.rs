@@ -25,7 +25,7 @@ fn data_directories_open_whole() {
 }
 
 #[test]
-fn the_tables_of_level_3_get_stored_indexes_after_the_upgrade() {
+fn the_tables_of_level_3_get_stored_indexes_without_a_command_for_the_level() {
     Samples::of(&archive("8185483", "stored")).check_with_stored_indexes();
 }
 

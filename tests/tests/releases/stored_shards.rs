@@ -5,7 +5,7 @@ use std::fs;
 use tabularaft_processes::NodeProcess;
 use tabularaft_tests::releases::archives;
 
-use crate::samples::Samples;
+use crate::samples::{Samples, await_served_level};
 
 fn samples() -> Vec<Samples> {
     let all = archives("stored").into_iter().map(|(_, archive)| Samples::of(&archive));
@@ -20,7 +20,7 @@ fn start_shard(samples: &Samples, number: usize) -> NodeProcess {
     node.name = format!("n{number}@127.0.0.1");
     node.data_dir = samples.path(&format!("shards/n{number}"));
     node.start_with(&[], &fs::read_to_string(samples.path("node.toml")).unwrap());
-    node.await_line("ready name=");
+    await_served_level(&node);
     node
 }
 

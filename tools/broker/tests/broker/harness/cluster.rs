@@ -3,13 +3,13 @@
 use std::ops::{Deref, DerefMut};
 use std::path::Path;
 
-use tabularaft::admin::NodeRole;
 use tabularaft_processes::S3Server;
 use tabularaft_tests::network::namespaces::Machines;
 
 use super::Broker;
 use super::network::Network;
 use super::process::Machine;
+use crate::commands::shell::ctl;
 
 /// A slice of brokers: `cluster[0]` is `n1@localhost`.
 pub(crate) struct Cluster {
@@ -71,16 +71,10 @@ impl Cluster {
     pub(crate) async fn ready(&self) {
         for broker in self.iter() {
             broker.ready().await;
-            let admin = broker.admin().await;
+            // The broker may be of another release, which only its own program can ask.
             let voters = async || {
-                admin
-                    .status()
-                    .await
-                    .unwrap()
-                    .nodes
-                    .iter()
-                    .filter(|node| node.role != NodeRole::Learner)
-                    .count()
+                let status = ctl(broker, "cluster status --json").await.json();
+                status["nodes"].as_array().unwrap().iter().filter(|node| node["role"] != "learner").count()
             };
             broker.until("three nodes vote", async || voters().await >= 3).await;
         }

@@ -1,4 +1,4 @@
-//! Every JSON field and metric of the release's broker still exists.
+//! Every JSON field and metric of the previous release's broker still exists.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! Today's broker against those of the releases. `cargo xtask compat` and `upgrade` run the ignored tests.
 
 mod interface;
-mod rolling;
 mod sample;
 mod stored;
+mod upgrade;

@@ -4,12 +4,13 @@ use super::store::leader;
 use crate::harness::QoS::AtLeastOnce;
 use crate::harness::{Broker, Cluster, message};
 
-/// Kills a follower a few times and starts today's broker in its place. Each time, a client subscribes again to its
+/// Kills a follower a few times and starts it again. Each time, a client subscribes again to its
 /// topic, and must get what another broker publishes once the former incarnation's routes are gone.
-pub(crate) async fn subscribers_hear_after_restarts(cluster: &mut Cluster) {
-    let here = (leader(cluster).await + 1) % 3;
+#[tokio::test]
+async fn a_client_that_subscribes_again_right_after_a_restart_keeps_its_route() {
+    let mut cluster = Cluster::start("").await;
+    let here = (leader(&cluster).await + 1) % 3;
     let there = (here + 1) % 3;
-    cluster[here].program = Broker::program();
 
     for round in 0..3 {
         let topic = format!("lamp/{round}");
@@ -34,9 +35,4 @@ pub(crate) async fn subscribers_hear_after_restarts(cluster: &mut Cluster) {
 async fn until_no_route(broker: &Broker, filter: &str) {
     let is_gone = async || super::store::routes(broker).await.iter().all(|(routed, _)| routed != filter);
     broker.until("the former incarnation's routes are deleted", is_gone).await;
-}
-
-#[tokio::test]
-async fn a_client_that_subscribes_again_right_after_a_restart_keeps_its_route() {
-    subscribers_hear_after_restarts(&mut Cluster::start("").await).await;
 }

@@ -1,4 +1,4 @@
-//! The shards of a release are upgraded while their slots move, and their backup still refills a lost shard.
+//! The shards of a release are all killed and upgraded while their slots move, and their backup still refills a lost shard.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use rustix::process::Signal;
 use serde_json::Value;
 use tabularaft_processes::{NodeProcess, OwnedChild, poll};
 
-use crate::mixed::{released, todays};
+use super::mixed::{released, start_as, todays};
 
 /// So many that a move takes several batches.
 const RECORDS: u64 = 6_000;
@@ -18,14 +18,6 @@ fn start_released(number: usize) -> NodeProcess {
     node.start_with(&[], SHORT_LEASE);
     node.await_line("ready name=");
     node
-}
-
-/// Kills the node, and starts it with today's program. The release's `store-admin` keeps operating the node.
-fn upgrade(node: &mut NodeProcess) {
-    node.kill();
-    node.program = todays();
-    node.start();
-    node.await_line("ready name=");
 }
 
 /// Gives every record this value.
@@ -73,7 +65,7 @@ fn assert_moved_whole(home: &NodeProcess, value: u64) {
 
 #[test]
 #[ignore = "`cargo xtask upgrade` runs it"]
-fn shards_are_upgraded_during_moves_and_the_backup_of_the_release_refills_a_lost_shard() {
+fn shards_are_upgraded_during_a_move_and_the_backup_of_the_release_refills_a_lost_shard() {
     let [mut home, mut a, mut b] = [1, 2, 3].map(start_released);
     home.done("table create model --kind set --copy disc --field id:u64 --field value:u64 --key id");
     home.done(&format!("shards create a={} b={}", a.address, b.address));
@@ -81,21 +73,19 @@ fn shards_are_upgraded_during_moves_and_the_backup_of_the_release_refills_a_lost
     write_all(&home, 1);
     home.done("shards backup monday");
 
-    // The release's mover ends its move with one upgraded shard.
-    pause_during_a_move(&home, [&a, &b]);
-    upgrade(&mut a);
-    home.process().signal(Signal::CONT);
     write_all(&home, 2);
-    assert_moved_whole(&home, 2);
 
-    // Today's mover ends the release's move, with one shard of the release.
+    // Today's mover ends the release's move.
     pause_during_a_move(&home, [&a, &b]);
-    upgrade(&mut home);
+    for node in [&mut home, &mut a, &mut b] {
+        node.kill();
+    }
+    for node in [&mut a, &mut b, &mut home] {
+        start_as(node, &todays());
+        node.await_line("ready name=");
+    }
+    assert_moved_whole(&home, 2);
     write_all(&home, 3);
-    assert_moved_whole(&home, 3);
-
-    upgrade(&mut b);
-    home.operator = todays();
     home.until_done("shards rebalance");
     assert_moved_whole(&home, 3);
 
