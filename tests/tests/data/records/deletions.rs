@@ -36,7 +36,7 @@ async fn the_slices_of_a_deletion_do_not_follow_a_writer_that_appends() {
         };
         let mut found = 0;
         for appended in 4..12 {
-            let slice = client.slice_where(&scan, &[]).await.unwrap().unwrap();
+            let slice = client.next_slice(&scan, &[]).await.unwrap();
             found += slice.records.len();
             scan.after = slice.next;
             if scan.after.is_none() {

@@ -165,7 +165,7 @@ async fn a_change_is_refused_if_it_has_come_to_lose_more_than_its_check_has_said
     node.create_table::<First>().await.unwrap();
     node.set_table_option(&name, TableOption::TtlMs(Some(60_000))).await.unwrap();
     let change = TableChange::Set { options: vec![TableOption::TtlMs(Some(120_000))], copy: None };
-    let harmless = client.check_change(&name, &change).await.unwrap().unwrap();
+    let harmless = client.losses_of(&name, &change).await.unwrap();
 
     node.set_table_option(&name, TableOption::TtlMs(None)).await.unwrap();
     let refused = client.make_change(&name, change, &harmless, |_| {}).await.unwrap_err();
