@@ -128,7 +128,6 @@ pub mod reference {
     chapter!(http_routes in "reference", "http-routes.md", "HTTP routes and limits.");
     chapter!(mnesia_export in "reference", "mnesia-export.md", "The rules of the export from Mnesia.");
     chapter!(mnesia_functions in "reference", "mnesia-functions.md", "Mnesia's functions.");
-    chapter!(older_releases in "reference", "older-releases.md", "Mixed clusters and older releases.");
     chapter!(test_coverage in "reference", "test-coverage.md", "How Tabularaft is tested.");
     chapter!(table_rules in "reference", "table-rules.md", "Rules for tables, writes and transactions.");
     chapter!(index_rules in "reference", "index-rules.md", "Rules for indexes and queries.");
