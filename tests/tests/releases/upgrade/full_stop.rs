@@ -6,7 +6,7 @@ use std::{env, fs};
 
 use rustix::process::Signal;
 use serde_json::Value;
-use tabularaft_processes::{NodeProcess, await_one_cluster};
+use tabularaft_processes::{NodeProcess, await_one_cluster, create_table};
 
 use super::mixed::{form, nodes_of, released, start_as, todays};
 use super::writers::{Acknowledged, Writers, assert_none_lost};
@@ -117,7 +117,7 @@ fn the_printed_steps_work_with_a_voter_without_disk() {
 fn the_printed_steps_work_for_a_single_node_without_ram_tables() {
     let mut nodes = [NodeProcess::of_program(0, &released())];
     form(&mut nodes);
-    tabularaft_processes::create_table(&nodes[0]);
+    create_table(&nodes[0]);
     nodes[0].done(r#"put item {"id":1}"#);
     let id = |node: &NodeProcess| node.json::<Value>("table info item")["id"].as_u64().unwrap();
     let before = id(&nodes[0]);
@@ -125,4 +125,19 @@ fn the_printed_steps_work_for_a_single_node_without_ram_tables() {
     stop_and_start_as(&mut nodes, &todays());
     assert_none_lost(&nodes, &Acknowledged::from([("item", 1)]));
     assert_eq!(id(&nodes[0]), before, "the table on disk was replaced");
+}
+
+#[test]
+#[ignore = "`cargo xtask upgrade` runs it"]
+fn the_printed_steps_restore_a_sharded_ram_table_at_the_home() {
+    let mut nodes = [NodeProcess::of_program(0, &released())];
+    form(&mut nodes);
+    nodes[0].done("table create model --kind set --copy ram --field id:u64 --key id");
+    nodes[0].done(&format!("shards create a={}", nodes[0].address));
+    nodes[0].done("shards create-table cart --like model --partition-key id");
+    nodes[0].done(r#"put cart {"id":1}"#);
+
+    stop_and_start_as(&mut nodes, &todays());
+    assert_none_lost(&nodes, &Acknowledged::from([("cart", 1)]));
+    nodes[0].done("shards verify");
 }
