@@ -65,25 +65,29 @@ impl Killed {
         places.iter().for_each(|at| self.nodes[*at].start());
     }
 
+    /// Compares the records of the first of these nodes, a voter.
     fn check(&self, places: &[usize], outcome: &str) {
-        for &at in places {
-            let node = &self.nodes[at];
-            await_served_level(node);
-            assert_eq!(node.json::<Value>("cluster status")["feature_level"], SERVED_LEVEL);
-            for table in TABLES.into_iter().filter(|table| at != LEARNER || *table == LEARNERS_TABLE) {
-                let file = self.folder.path().join(format!("expected/{outcome}/{table}.ndjson"));
-                let expected = rows(&fs::read_to_string(file).unwrap());
-                let records = poll("the table is loaded", || {
-                    let output = node.admin(&format!("dump {table} --read linearizable"));
-                    let records = String::from_utf8_lossy(&output.stdout);
-                    output.status.success().then(|| rows(&records)).ok_or(format!("{output:?}"))
-                });
-                assert_eq!(records, expected, "{table} on {}", node.name);
-            }
+        places.iter().for_each(|at| await_served_level(&self.nodes[*at]));
+        let node = &self.nodes[places[0]];
+        assert_eq!(node.json::<Value>("cluster status")["feature_level"], SERVED_LEVEL);
+        TABLES.into_iter().for_each(|table| self.check_table(node, table, outcome));
+        if places.contains(&LEARNER) {
+            self.check_table(&self.nodes[LEARNER], LEARNERS_TABLE, outcome);
         }
     }
 
-    /// All four nodes run.
+    fn check_table(&self, node: &NodeProcess, table: &str, outcome: &str) {
+        let records = poll("the table is loaded", || {
+            let output = node.admin(&format!("dump {table} --read linearizable"));
+            let records = String::from_utf8_lossy(&output.stdout);
+            output.status.success().then(|| rows(&records)).ok_or(format!("{output:?}"))
+        });
+        let expected =
+            fs::read_to_string(self.folder.path().join(format!("expected/{outcome}/{table}.ndjson")));
+        assert_eq!(records, rows(&expected.unwrap()), "{table} on {}", node.name);
+    }
+
+    /// All four nodes run. `verify` fails if a copy differs, or if a member does not answer.
     fn check_as_a_whole(&self) {
         let (voter, learner) = (&self.nodes[LAGGING], &self.nodes[LEARNER]);
         voter.done(r#"put item {"id":1000,"g":0,"text":"new"}"#);
@@ -105,7 +109,7 @@ fn open_without(absent: usize, outcome: &str) {
         cluster.check(&present, outcome);
 
         cluster.spawn(&[absent]);
-        cluster.check(&[absent], outcome);
+        await_served_level(&cluster.nodes[absent]);
         cluster.check_as_a_whole();
     }
 }
@@ -125,7 +129,7 @@ fn they_open_after_a_power_loss_of_all_machines() {
     for level in LEVELS {
         let mut cluster = Killed::by_power_loss(level);
         cluster.spawn(&[AHEAD, FOLLOWER, LAGGING, LEARNER]);
-        cluster.check(&[LAGGING, LEARNER], WITH_TAIL);
+        cluster.check(&[LAGGING, AHEAD, FOLLOWER, LEARNER], WITH_TAIL);
         cluster.check_as_a_whole();
     }
 }
@@ -143,7 +147,7 @@ fn they_open_although_the_leader_dies_during_the_raise() {
         cluster.check(&[FOLLOWER, LAGGING, LEARNER], WITH_TAIL);
         cluster.nodes[AHEAD].variables.clear();
         cluster.spawn(&[AHEAD]);
-        cluster.check(&[AHEAD], WITH_TAIL);
+        await_served_level(&cluster.nodes[AHEAD]);
         cluster.check_as_a_whole();
     }
 }
