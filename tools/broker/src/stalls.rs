@@ -16,8 +16,6 @@ pub(crate) const STALL_MIN: Duration = Duration::from_secs(1);
 pub(crate) const PAUSE_MIN: Duration = Duration::from_millis(250);
 /// For so long after a stall, the broker may still be reading what has arrived during the stall.
 pub(crate) const RECOVERY_TIME: Duration = Duration::from_secs(1);
-/// From this feature level, the logical time of a view is its newest version.
-const VERSIONS_ARE_LOGICAL_TIME: u32 = 4;
 
 /// A point in time, by this process's clock and by the store's versions.
 #[derive(Clone, Copy)]
@@ -29,8 +27,7 @@ pub(crate) struct Moment {
 
 impl Moment {
     fn now(node: &Node) -> Self {
-        let is_comparable = node.feature_level().is_ok_and(|level| level >= VERSIONS_ARE_LOGICAL_TIME);
-        let version = node.view().ok().filter(|_| is_comparable).map_or(0, |view| view.logical_time());
+        let version = node.view().map_or(0, |view| view.logical_time());
         Self { at: Instant::now(), version }
     }
 }

@@ -36,7 +36,7 @@ impl ExitCheck {
         self.note_topic(of, message, is_passed)
     }
 
-    /// `None` if the message is unreadable. A message of an older broker has no stamp, and passes.
+    /// `None` if the message is unreadable. A message that is stored without a stamp passes.
     pub(super) fn open_queued(
         &mut self,
         of: &Attachment<'_>,

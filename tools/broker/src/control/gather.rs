@@ -43,7 +43,6 @@ fn why(error: CallError<String>) -> String {
     match error {
         CallError::NoSuchService { .. } => "it runs no broker, or is still starting".into(),
         CallError::NodeDown(_) | CallError::NotSent(_) => "it is down or unreachable".into(),
-        CallError::NoSuchMethod(_) => "it runs an older release".into(),
         CallError::Remote(why) => why,
         error => error.to_string(),
     }

@@ -56,8 +56,7 @@ pub(crate) struct Query {
     pub(crate) filter: Option<String>,
     /// A topic or filter that the first cell is related to.
     pub(crate) topic: Option<String>,
-    /// The id in the column `client`. It is sent beside the query, whose form is that of release 0.1.0.
-    #[serde(skip)]
+    /// The id in the column `client`.
     pub(crate) client: Option<String>,
 }
 

@@ -11,14 +11,11 @@ use crate::trace::{Captured, Selector};
 pub(crate) const CONTROL: &str = "mqtt_control";
 
 tabularaft::interface! {
-    pub(crate) struct Control, version 1 {
+    pub(crate) struct Control, version 2 {
         REPORT: fn report(()) -> Result<Answers<Report>, String>;
         REPORT_HERE: fn report_here(()) -> Result<Report, String>;
         LIST: fn list(Query) -> Result<Listing, String>;
         LIST_HERE: fn list_here(Query) -> Result<Listing, String>;
-        /// The rows of one client id.
-        LIST_OF: fn list_of((Query, String)) -> Result<Listing, String>;
-        LIST_OF_HERE: fn list_of_here((Query, String)) -> Result<Listing, String>;
         RETAINED: fn retained(String) -> Result<Message, String>;
         /// Answers when all brokers that can be reached have the change.
         CHANGE: fn change(Change) -> Result<Unanswered, String>;
@@ -50,27 +47,6 @@ pub(crate) struct Report {
     pub(crate) figures: BTreeMap<String, u64>,
 }
 
-/// The figure that stands for [`State::CutOff`].
-const CUT_OFF: &str = "cut_off";
-
-impl Report {
-    /// Programs up to release 0.1.5 cannot read a report with a newer state. They see the nearest older state.
-    pub(crate) fn for_wire(mut self) -> Self {
-        if self.state == State::CutOff {
-            self.state = State::NoQuorum;
-            self.figures.insert(CUT_OFF.to_owned(), 1);
-        }
-        self
-    }
-
-    /// Undoes [`Self::for_wire`].
-    pub(crate) fn restore_state(&mut self) {
-        if self.figures.remove(CUT_OFF).is_some() {
-            self.state = State::CutOff;
-        }
-    }
-}
-
 #[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum State {
@@ -83,7 +59,7 @@ pub(crate) enum State {
     ServesLocally,
     /// It cannot read one of the broker's tables.
     LacksTable,
-    /// The messages of another broker do not reach it. It is never sent; see [`Report::for_wire`].
+    /// The messages of another broker do not reach it.
     CutOff,
 }
 

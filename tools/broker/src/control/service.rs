@@ -38,8 +38,6 @@ pub(crate) fn service(broker: &Arc<Broker>, listeners: Arc<[Arc<Listener>]>) -> 
         .on(Control::REPORT_HERE, base.handler(|call, ()| call.report_here()))
         .on(Control::LIST, base.handler(Call::list))
         .on(Control::LIST_HERE, base.handler(Call::list_here))
-        .on(Control::LIST_OF, base.handler(|call, query| call.list(of_client(query))))
-        .on(Control::LIST_OF_HERE, base.handler(|call, query| call.list_here(of_client(query))))
         .on(Control::RETAINED, base.handler(Call::retained))
         .on(
             Control::CHANGE,
@@ -60,10 +58,6 @@ pub(crate) fn service(broker: &Arc<Broker>, listeners: Arc<[Arc<Listener>]>) -> 
         .on(Control::TRACE, base.handler(Call::trace))
         .on(Control::TRACE_HERE, base.handler(Call::trace_here))
         .build()
-}
-
-fn of_client((query, client): (Query, String)) -> Query {
-    Query { client: Some(client), ..query }
 }
 
 impl Call {
@@ -118,8 +112,7 @@ impl Call {
             _ => State::NoQuorum,
         };
         let figures = self.broker.snapshot().flattened().into_iter().collect();
-        Ok(Report { state, version: env!("CARGO_PKG_VERSION").into(), traces: tracer.count(), figures }
-            .for_wire())
+        Ok(Report { state, version: env!("CARGO_PKG_VERSION").into(), traces: tracer.count(), figures })
     }
 
     async fn list(self, query: Query) -> Reply<Listing> {
@@ -130,19 +123,7 @@ impl Call {
         if rows::is_spread(query.kind) {
             let own = self.clone().list_here(query.clone());
             let node = &self.broker.node;
-            let answers = match query.client.clone() {
-                None => gather(node, (CONTROL, Control::LIST_HERE), &query, own, self.patience).await?,
-                Some(client) => {
-                    gather(
-                        node,
-                        (CONTROL, Control::LIST_OF_HERE),
-                        &(query.clone(), client),
-                        own,
-                        self.patience,
-                    )
-                    .await?
-                }
-            };
+            let answers = gather(node, (CONTROL, Control::LIST_HERE), &query, own, self.patience).await?;
             listing.unanswered = answers.unanswered;
             for part in answers.brokers.into_values() {
                 listing.is_cut |= part.is_cut;

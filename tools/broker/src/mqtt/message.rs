@@ -93,7 +93,7 @@ pub(crate) struct Delivery {
     pub(crate) share: Option<Arc<Filter>>,
 }
 
-/// Precedes a [`QueuedStamp`]. Brokers up to release 0.1.4 look for a [`Filter`] there, and no filter begins with these bytes.
+/// Precedes a [`QueuedStamp`]. A job has its [`Filter`] at that place, and no filter begins with these bytes.
 const STAMP_MARK: [u8; 2] = [0, 2];
 
 impl Delivery {
@@ -153,7 +153,7 @@ pub(crate) fn to_field(value: &impl Serialize) -> Bytes {
     postcard::to_stdvec(value).expect("these types hold only numbers, text, bytes and lists").into()
 }
 
-/// Brokers of release 0.1.0 read the value, and ignore the extension.
+/// Persistent: the extension follows the value, and a stored field may end without one.
 pub(crate) fn to_extended_field(value: &impl Serialize, extension: Option<&impl Serialize>) -> Bytes {
     extension.map_or_else(|| to_field(value), |extension| to_field(&(value, extension)))
 }
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_queued_message_ends_with_its_stamp_which_older_brokers_take_for_no_subscription() {
+    fn a_queued_message_ends_with_its_stamp_which_reads_as_no_subscription() {
         let plain = Delivery::default();
         let stamp = Some(QueuedStamp { cluster: 7, index: 300, has_claim: true, is_estimate: false });
         let field = plain.to_queued_field(stamp);

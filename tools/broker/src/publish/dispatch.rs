@@ -44,11 +44,11 @@ struct Dispatch<'a> {
 impl Dispatch<'_> {
     fn run(&mut self) -> bool {
         let Self { broker, parcel, was_held, .. } = *self;
-        let message = &*parcel.envelope.message;
+        let message = &*parcel.message;
         let stamp = self.stamp();
         let is_overtaken = stamp.is_some_and(|stamp| broker.order.note_dispatched(message, stamp, was_held));
 
-        match &parcel.envelope.to {
+        match &parcel.to {
             Recipients::Subscribers => {
                 for (client, terms) in broker.route_writer.subscribers().matching(message) {
                     self.deliver(client, terms, is_overtaken);
@@ -80,7 +80,7 @@ impl Dispatch<'_> {
     fn deliver(&mut self, client: &Client, terms: Terms, is_overtaken: bool) -> bool {
         // A route stands for a whole broker, so an old message also finds clients that have connected since. They may
         // have read a newer retained message.
-        let may_be_outdated = self.was_held || is_overtaken || self.parcel.envelope.message.retain;
+        let may_be_outdated = self.was_held || is_overtaken || self.parcel.message.retain;
         if may_be_outdated && self.stamp().is_some_and(|stamp| client.has_connected_after(stamp.index)) {
             return false;
         }
@@ -95,13 +95,13 @@ impl Dispatch<'_> {
 
     fn push(&mut self, client: &Client, terms: Terms) -> bool {
         let Self { broker, parcel, .. } = *self;
-        let message = &parcel.envelope.message;
+        let message = &parcel.message;
         let limits = &broker.config.limits;
         // The policy for slow consumers does not excuse what only the burst of a backlog pushes out.
         let must_fit = self.was_held && !client.mailbox.is_slow();
 
         let delivery = Delivery { message: Arc::clone(message), terms, share: parcel.share.clone() };
-        let is_sorted = matches!(parcel.envelope.to, Recipients::Sessions(_))
+        let is_sorted = matches!(parcel.to, Recipients::Sessions(_))
             && !Bug::MailboxUnsorted.is_back()
             && !(self.was_held && Bug::MergedByAcceptance.is_back());
         let letter = Letter {

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tabularaft::Node;
 use tabularaft::services::{Availability, Provider};
-use tabularaft::{CallError, Node};
 use tokio::time::{Instant, sleep};
 
 use super::dispatch::dispatch_held;
@@ -48,11 +48,8 @@ async fn collect_backlogs(node: &Node) {
 
 async fn collect_backlog(node: &Node, peer: &Provider) {
     let proxy = Peer(node.proxy(peer).fail_fast());
-    while is_running(node, peer) {
-        match proxy.await_backlog(node.name()).await {
-            Ok(()) | Err(CallError::NoSuchMethod(_)) => return,
-            Err(_) => sleep(RETRY_PAUSE).await,
-        }
+    while is_running(node, peer) && proxy.await_backlog(node.name()).await.is_err() {
+        sleep(RETRY_PAUSE).await;
     }
 }
 

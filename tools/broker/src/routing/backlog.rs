@@ -7,7 +7,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::call_size::CallSize;
-use super::service::{Delivered, Parcel, Shipment, StampedShipment};
+use super::service::{Delivered, Parcel, Shipment};
 use crate::chunks::length_within;
 use crate::clients::jobs::{Job, LoanId};
 
@@ -164,7 +164,7 @@ impl Backlog {
     }
 
     /// The next call. It has the same parcels again if they may have arrived.
-    pub(super) fn begin_call(&mut self, link: u64, number: u64, now: Instant) -> StampedShipment {
+    pub(super) fn begin_call(&mut self, link: u64, number: u64, now: Instant) -> Shipment {
         self.called_at = Some(now);
         self.unanswered_since.get_or_insert(now);
 
@@ -172,13 +172,8 @@ impl Backlog {
         if !self.may_have_arrived {
             self.in_flight = length_within(parcels.clone().map(Parcel::bytes), self.call_size.bytes());
         }
-        let parcels = parcels.take(self.in_flight);
-        StampedShipment {
-            stamps: parcels.clone().map(|parcel| parcel.stamp).collect(),
-            shipment: Shipment { link, number, parcels: parcels.cloned().collect() },
-            is_late: self.is_late(),
-            gaps: self.gaps,
-        }
+        let parcels = parcels.take(self.in_flight).cloned().collect();
+        Shipment { link, number, parcels, is_late: self.is_late(), gaps: self.gaps }
     }
 
     pub(super) fn call_failed(&mut self, may_have_run: bool) {
@@ -188,13 +183,8 @@ impl Backlog {
         }
     }
 
-    /// Returns the jobs that were refused after their publishers had given up. `lends`: the broker reports loans.
-    pub(super) fn call_answered(
-        &mut self,
-        call: &StampedShipment,
-        answer: Delivered,
-        lends: bool,
-    ) -> Vec<Job> {
+    /// Returns the jobs that were refused after their publishers had given up.
+    pub(super) fn call_answered(&mut self, call: &Shipment, answer: Delivered) -> Vec<Job> {
         self.may_have_arrived = false;
         self.unanswered_since = None;
         self.gaps_reported = call.gaps;
@@ -204,8 +194,8 @@ impl Backlog {
         for (position, (mut entry, is_taken)) in sent.zip(answer.taken).enumerate() {
             self.bytes.remove(&entry);
             let is_awaited = entry.answer(if is_taken { Outcome::Taken } else { Outcome::Refused });
-            if is_taken && lends && entry.parcel.is_lent() {
-                self.lent.extend(entry.parcel.job().map(|job| ((call.shipment.number, position), job)));
+            if is_taken && entry.parcel.is_lent() {
+                self.lent.extend(entry.parcel.job().map(|job| ((call.number, position), job)));
             } else if !is_taken && !is_awaited && entry.is_only_copy() {
                 refused.extend(entry.parcel.job());
             }
@@ -297,7 +287,7 @@ impl Entry {
 
     /// For a job whose publisher has stopped waiting. At QoS 1, that publisher has offered the job again.
     fn is_only_copy(&self) -> bool {
-        self.if_unreachable == IfUnreachable::Keep || self.parcel.envelope.message.qos != 1
+        self.if_unreachable == IfUnreachable::Keep || self.parcel.message.qos != 1
     }
 
     /// Returns whether the publisher was still waiting.

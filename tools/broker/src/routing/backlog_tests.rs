@@ -52,7 +52,7 @@ fn open_loans_of_qos_1_are_recalled_and_those_of_qos_2_are_counted() {
     let (mut backlog, now) = (Backlog::default(), Instant::now());
     let _receipts = [1, 1, 2].map(|qos| push_job(&mut backlog, qos));
     let call = backlog.begin_call(0, 7, now);
-    backlog.call_answered(&call, Delivered { taken: vec![true; 3], ended_loans: vec![(7, 0)] }, true);
+    backlog.call_answered(&call, Delivered { taken: vec![true; 3], ended_loans: vec![(7, 0)] });
     assert_eq!([now, now + Duration::from_secs(10)].map(|now| backlog.observe(false, now).len()), [0, 1]);
     assert_eq!(backlog.end().jobs_lost, 1);
 }
@@ -72,9 +72,9 @@ impl Receivers {
         if std::mem::replace(&mut self.gaps, call.gaps) < call.gaps {
             self.excused_below = published;
         }
-        self.got.extend(call.shipment.parcels.iter().map(|parcel| parcel.envelope.message.topic.clone()));
-        let taken = vec![true; call.shipment.parcels.len()];
-        backlog.call_answered(&call, Delivered { taken, ended_loans: Vec::new() }, false);
+        self.got.extend(call.parcels.iter().map(|parcel| parcel.message.topic.clone()));
+        let taken = vec![true; call.parcels.len()];
+        backlog.call_answered(&call, Delivered { taken, ended_loans: Vec::new() });
     }
 }
 

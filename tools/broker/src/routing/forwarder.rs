@@ -10,13 +10,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tabularaft::calls::Target;
 use tabularaft::services::{Availability, Provider};
-use tabularaft::{CallError, Incarnation, Node, NodeName};
+use tabularaft::{Incarnation, Node, NodeName};
 use tokio::sync::{Notify, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
 use super::backlog::{Backlog, IfUnreachable, Outcome, Remains};
-use super::service::{Delivered, Parcel, Peer, SERVICE, StampedShipment};
+use super::service::{Parcel, Peer, SERVICE};
 use crate::clients::jobs::{Job, Orphans};
 use crate::metrics::Counters;
 use crate::mqtt::reason::Reason;
@@ -48,14 +48,6 @@ struct Link {
     filled: Notify,
     counters: Arc<Counters>,
     orphans: Arc<Orphans>,
-}
-
-/// The newest call for messages that the other broker may know.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum DeliveryCall {
-    DeliverStamped,
-    Deliver,
-    Forward,
 }
 
 impl Forwarder {
@@ -166,49 +158,23 @@ impl Forwarder {
     }
 }
 
-impl DeliveryCall {
-    async fn send(self, peer: &Peer, stamped: &StampedShipment) -> Result<Delivered, CallError<String>> {
-        match self {
-            Self::DeliverStamped => peer.deliver_stamped(stamped).await,
-            Self::Deliver => peer.deliver(&stamped.shipment).await,
-            Self::Forward => {
-                let taken = peer.forward(&(&stamped.shipment).into()).await?;
-                Ok(Delivered { taken, ended_loans: Vec::new() })
-            }
-        }
-    }
-
-    fn older(self) -> Self {
-        match self {
-            Self::DeliverStamped => Self::Deliver,
-            Self::Deliver | Self::Forward => Self::Forward,
-        }
-    }
-}
-
 impl Link {
     async fn run(self: Arc<Self>, peer: Peer) {
         let link = runtime::random();
         let mut number = 0;
-        let mut call = DeliveryCall::DeliverStamped;
         loop {
             self.until_call_is_due().await;
             let began = Instant::now();
             let sent = self.backlog.lock().begin_call(link, number, began);
-            match call.send(&peer, &sent).await {
+            match peer.deliver(&sent).await {
                 Ok(answer) => {
-                    let bytes = sent.shipment.parcels.iter().map(Parcel::bytes).sum();
+                    let bytes = sent.parcels.iter().map(Parcel::bytes).sum();
                     self.backlog.lock().call_size.note(bytes, began.elapsed());
-                    self.counters.forward_calls.add(usize::from(!sent.shipment.parcels.is_empty()));
-                    self.counters.messages_forwarded.add(sent.shipment.parcels.len());
-                    self.pass_on(self.backlog.lock().call_answered(
-                        &sent,
-                        answer,
-                        call != DeliveryCall::Forward,
-                    ));
+                    self.counters.forward_calls.add(usize::from(!sent.parcels.is_empty()));
+                    self.counters.messages_forwarded.add(sent.parcels.len());
+                    self.pass_on(self.backlog.lock().call_answered(&sent, answer));
                     number += 1;
                 }
-                Err(CallError::NoSuchMethod(_)) if call != DeliveryCall::Forward => call = call.older(),
                 Err(error) => {
                     tracing::debug!(%error, "messages are forwarded again");
                     self.backlog.lock().call_failed(error.may_have_run());

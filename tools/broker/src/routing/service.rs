@@ -17,13 +17,9 @@ pub(crate) const SERVICE: &str = "mqtt_broker";
 pub(crate) const SERVER_REFERENCE: &str = "server_reference";
 
 tabularaft::interface! {
-    pub(crate) struct Peer, version 1 {
+    pub(crate) struct Peer, version 2 {
         /// Hands messages to the broker's clients.
-        DELIVER_STAMPED: fn deliver_stamped(StampedShipment) -> Result<Delivered, String>, idempotent;
-        /// As `deliver_stamped`, from or to a broker of the releases 0.1.1 to 0.1.3.
         DELIVER: fn deliver(Shipment) -> Result<Delivered, String>, idempotent;
-        /// As `deliver`, from or to a broker of release 0.1.0. Answers for each message whether it was taken.
-        FORWARD: fn forward(Batch) -> Result<Vec<bool>, String>, idempotent;
         /// Answers when the broker has applied this index.
         AWAIT_INDEX: fn await_index(LogIndex) -> Result<(), String>, idempotent;
         /// Answers when these broadcasts have ended, with an index that has what they have queued.
@@ -35,35 +31,27 @@ tabularaft::interface! {
     }
 }
 
-/// A shipment, and what its receiver needs to find messages that are out of order or missing.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct StampedShipment {
-    pub(crate) shipment: Shipment,
-    /// For each parcel.
-    pub(crate) stamps: Vec<Option<Stamp>>,
-    /// The sender has kept parcels without waiting for the receiver. Other brokers may have done so too.
-    pub(crate) is_late: bool,
-    /// How often this link has dropped messages.
-    pub(crate) gaps: u64,
-}
-
 /// A link has one batch in flight, so its `number` is enough to recognise one that is sent again.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Shipment {
     pub(crate) link: u64,
     pub(crate) number: u64,
     pub(crate) parcels: Vec<Parcel>,
+    /// The sender has kept parcels without waiting for the receiver. Other brokers may have done so too.
+    pub(crate) is_late: bool,
+    /// How often this link has dropped messages.
+    pub(crate) gaps: u64,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Parcel {
-    pub(crate) envelope: Envelope,
+    pub(crate) message: Arc<Message>,
+    pub(crate) to: Recipients,
     /// It follows the queued messages of its sessions below this logical time.
     pub(crate) after: u64,
     /// The shared subscription of a job.
     pub(crate) share: Option<Arc<Filter>>,
-    /// `None` without a quorum, and if no client has just sent the message. Stamps travel beside the parcels, which older releases read too.
-    #[serde(skip)]
+    /// `None` without a quorum, and if no client has just sent the message.
     pub(crate) stamp: Option<Stamp>,
 }
 
@@ -73,20 +61,6 @@ pub(crate) struct Delivered {
     pub(crate) taken: Vec<bool>,
     /// The jobs of this link that need no copy any more.
     pub(crate) ended_loans: Vec<LoanId>,
-}
-
-/// A shipment in the form of release 0.1.0.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Batch {
-    pub(crate) link: u64,
-    pub(crate) number: u64,
-    pub(crate) envelopes: Vec<Envelope>,
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Envelope {
-    pub(crate) message: Arc<Message>,
-    pub(crate) to: Recipients,
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -101,54 +75,26 @@ pub(crate) enum Recipients {
 
 impl Parcel {
     pub(crate) fn new(message: &Arc<Message>, to: Recipients) -> Self {
-        Self { envelope: Envelope { message: Arc::clone(message), to }, after: 0, share: None, stamp: None }
+        Self { message: Arc::clone(message), to, after: 0, share: None, stamp: None }
     }
 
     pub(crate) fn job(&self) -> Option<Job> {
-        Some(Job::new(Arc::clone(&self.envelope.message), self.share.clone()?, None))
+        Some(Job::new(Arc::clone(&self.message), self.share.clone()?, None))
     }
 
     /// Whether the sender keeps a copy until the member has acknowledged it.
     pub(crate) fn is_lent(&self) -> bool {
-        self.share.is_some() && self.envelope.message.qos > 0
+        self.share.is_some() && self.message.qos > 0
     }
 
     pub(crate) fn bytes(&self) -> usize {
         let share = |share: &Filter| share.pattern.len() + share.group.as_ref().map_or(0, String::len);
-        self.envelope.message.bytes()
+        self.message.bytes()
             + self.share.as_deref().map_or(0, share)
-            + match &self.envelope.to {
+            + match &self.to {
                 Recipients::Subscribers => 0,
                 Recipients::Member(route) => route.bytes(),
                 Recipients::Sessions(sessions) => size_of_val(sessions.as_slice()),
             }
-    }
-}
-
-impl From<Shipment> for StampedShipment {
-    fn from(shipment: Shipment) -> Self {
-        Self { shipment, stamps: Vec::new(), is_late: false, gaps: 0 }
-    }
-}
-
-impl From<Batch> for Shipment {
-    fn from(Batch { link, number, envelopes }: Batch) -> Self {
-        let parcel = |envelope: Envelope| {
-            let share = match &envelope.to {
-                Recipients::Member(Interest { pattern, group, .. }) => {
-                    Some(Arc::new(Filter { pattern: pattern.clone(), group: group.clone() }))
-                }
-                _ => None,
-            };
-            Parcel { envelope, after: 0, share, stamp: None }
-        };
-        Self { link, number, parcels: envelopes.into_iter().map(parcel).collect() }
-    }
-}
-
-impl From<&Shipment> for Batch {
-    fn from(Shipment { link, number, parcels }: &Shipment) -> Self {
-        let envelopes = parcels.iter().map(|parcel| parcel.envelope.clone()).collect();
-        Self { link: *link, number: *number, envelopes }
     }
 }

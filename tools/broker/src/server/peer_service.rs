@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::TryFutureExt;
 use parking_lot::Mutex;
 use tabularaft::services::{CallContext, Service};
 use tabularaft::{LogIndex, NodeName};
@@ -15,7 +14,7 @@ use crate::clients::jobs::{Loan, LoanId};
 use crate::clients::registry;
 use crate::mqtt::reason::Reason;
 use crate::publish::dispatch_or_hold;
-use crate::routing::service::{Delivered, Parcel, Peer, SERVICE, Shipment, StampedShipment};
+use crate::routing::service::{Delivered, Peer, SERVICE, Shipment};
 use crate::store::tables::Channel;
 
 /// Take-overs that wait for their connections must not keep messages waiting.
@@ -42,15 +41,10 @@ struct IncomingLink {
 }
 
 pub(super) fn build(broker: &Arc<Broker>) -> Service {
-    let receiver = Arc::new(ShipmentReceiver { broker: Arc::clone(broker), links: Mutex::default() });
-    let [stamped, unstamped, batches] = [&receiver; 3].map(Arc::clone);
+    let receiver = ShipmentReceiver { broker: Arc::clone(broker), links: Mutex::default() };
     let [awaiting, following, sending, evicting] = [broker; 4].map(Arc::clone);
     Service::builder()
-        .on(Peer::DELIVER_STAMPED, move |shipment, context| stamped.answer(shipment, context))
-        .on(Peer::DELIVER, move |shipment, context| unstamped.answer(shipment.into(), context))
-        .on(Peer::FORWARD, move |batch, context| {
-            batches.answer(Shipment::from(batch).into(), context).map_ok(|answer| answer.taken)
-        })
+        .on(Peer::DELIVER, move |shipment, context| receiver.answer(shipment, context))
         .on(Peer::AWAIT_INDEX, move |index, context| await_index(Arc::clone(&awaiting), index, context))
         .on(Peer::AWAIT_BROADCASTS, move |numbers, _| await_broadcasts(Arc::clone(&following), numbers))
         .on(Peer::AWAIT_BACKLOG, move |receiver, _| await_backlog(Arc::clone(&sending), receiver))
@@ -62,7 +56,7 @@ pub(super) fn build(broker: &Arc<Broker>) -> Service {
 impl ShipmentReceiver {
     fn answer(
         &self,
-        shipment: StampedShipment,
+        shipment: Shipment,
         context: CallContext,
     ) -> impl Future<Output = Result<Delivered, String>> + use<> {
         let broker = Arc::clone(&self.broker);
@@ -95,8 +89,8 @@ impl IncomingLink {
         self.called_at.is_some_and(|at| at.elapsed() < FORMER_BROKERS_KEPT_FOR)
     }
 
-    fn receive(&mut self, broker: &Broker, stamped: StampedShipment) -> Delivered {
-        let StampedShipment { shipment: Shipment { link, number, parcels }, stamps, is_late, gaps } = stamped;
+    fn receive(&mut self, broker: &Broker, shipment: Shipment) -> Delivered {
+        let Shipment { link, number, parcels, is_late, gaps } = shipment;
         if link != self.link {
             *self = Self { link, ..Self::default() };
         }
@@ -118,11 +112,10 @@ impl IncomingLink {
 
         let mut taken = Vec::with_capacity(parcels.len());
         for (position, parcel) in parcels.into_iter().enumerate() {
-            let stamp = stamps.get(position).copied().flatten();
             let loan = parcel
                 .is_lent()
                 .then(|| Loan { id: (number, position), ended: Arc::clone(&self.ended_loans) });
-            taken.push(dispatch_or_hold(broker, Parcel { stamp, ..parcel }, loan));
+            taken.push(dispatch_or_hold(broker, parcel, loan));
         }
 
         self.number = Some(number);

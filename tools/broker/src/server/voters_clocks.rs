@@ -11,12 +11,10 @@ use crate::clock::{OwnClockReading, TOLERANCE_MS};
 use crate::runtime;
 
 const READING_INTERVAL: Duration = Duration::from_secs(1);
-/// Below this feature level, a voter may be of a release that does not tell its time.
-const ALL_TELL_THEIR_TIME: u32 = 3;
 
 /// Nothing may be stamped or expired before this returns.
 pub(super) async fn read_first(broker: &Broker) {
-    while !read(broker).await && !broker.node.feature_level().is_ok_and(|level| level < ALL_TELL_THEIR_TIME) {
+    while !read(broker).await {
         sleep(POLL_INTERVAL).await;
     }
 }

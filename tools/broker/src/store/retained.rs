@@ -106,8 +106,8 @@ pub(crate) fn message(node: &Node, topic: &str) -> Result<Message, ReadError> {
     }))
 }
 
-/// Whether the client has set the topic's retained message at another broker, after `version`. A tombstone of a
-/// release up to 0.1.4 names no client, and counts for all.
+/// Whether the client has set the topic's retained message at another broker, after `version`. A stored tombstone may
+/// name no client, and then counts for all.
 pub(crate) fn is_set_elsewhere(
     node: &Node,
     topic: &str,

@@ -1,9 +1,7 @@
 //! Who wants a topic. A look-up reads one view of the local copies.
 
 use tabularaft::schema::CompoundKey;
-use tabularaft::{
-    Node, NodeId, ReadError, ReadTable, ReadView, Record, Table, TransactionError, TxError, TxTable,
-};
+use tabularaft::{Node, NodeId, ReadError, ReadTable, ReadView, Record, Table, TransactionError};
 
 use super::tables::{FilterRoute, Route, Subscription};
 use crate::bugs::Bug;
@@ -50,7 +48,8 @@ impl Routes {
                         (true, true) if Bug::RouteLostAtRestart.is_back() && incarnation.starts() > 1 => {
                             Ok(())
                         }
-                        (true, true) => take_over(&exact, &plain(pattern)),
+                        // A route that the node's former incarnation has left behind gets this incarnation as its owner.
+                        (true, true) => exact.insert(&plain(pattern)),
                         (true, false) => exact.delete_object(&plain(pattern)),
                         (false, true) => filters.insert(&FilterRoute { pattern, node, group, client }),
                         (false, false) => filters.delete((pattern, node, group, client)),
@@ -64,15 +63,6 @@ impl Routes {
     pub(crate) async fn catch_up(&self) -> Result<(), ReadError> {
         self.exact.linearize().await.map(drop)
     }
-}
-
-/// Makes this incarnation the owner of the route, which the node's former incarnation may have left behind.
-///
-/// A leader of a release up to 0.1.3 writes nothing for a record that a bag has already, and then deletes the record
-/// with its former owner. So the route is deleted first.
-fn take_over(table: &TxTable<'_, Route>, route: &Route) -> Result<(), TxError> {
-    table.delete_object(route)?;
-    table.insert(route)
 }
 
 /// The nodes with a route of this topic. Each PUBLISH asks, so the stored topics are compared without a copy.

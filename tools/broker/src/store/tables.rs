@@ -92,14 +92,14 @@ pub(crate) struct InFlight {
     #[key]
     pub(crate) id: u16,
     /// Of an outgoing packet, its place among the others. Of an incoming one, the generation of the tables at its arrival;
-    /// 0 up to release 0.1.2.
+    /// 0 in a record that was stored without one.
     pub(crate) order: u64,
     pub(crate) delivery: Option<Bytes>,
 }
 
 impl InFlight {
     /// What a session has done about the packet ids from before a restore; `connection/stale_ids.rs` defines the `order`.
-    /// No packet has the id 0, so brokers of older releases leave this record alone until the session ends.
+    /// No packet has the id 0, so no acknowledgement deletes this record.
     pub(crate) fn mark(session: u64, order: u64) -> Self {
         Self { session, is_incoming: true, id: 0, order, delivery: None }
     }

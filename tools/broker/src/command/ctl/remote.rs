@@ -37,9 +37,6 @@ impl Remote {
             Ok(reply) => return Ok(reply),
             Err(CallError::Remote(why)) => why,
             Err(error @ CallError::TooLarge { is_reply: true, .. }) => format!("{error}; lower --limit"),
-            Err(CallError::NoSuchMethod(_)) => {
-                format!("the broker at {node} runs an older release, which lacks this command")
-            }
             Err(error) if error.may_have_run() => format!("the broker at {node}: {error}"),
             Err(error) => match (self.why_store_waits().await?, error) {
                 // A node that the store has downed takes no service calls.

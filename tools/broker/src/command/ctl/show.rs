@@ -11,8 +11,8 @@ use crate::control::protocol::{Control, Unanswered};
 /// It fails if the client has no row of the `wanted` kind.
 pub(super) async fn run(remote: &Remote, wanted: Kind, client: String) -> Outcome {
     let list = async |kind| {
-        let query = Query { kind, limit: ROWS_MAX, filter: None, topic: None, client: None };
-        remote.call(Control::LIST_OF, &(query, client.clone())).await.map(|listing| (kind.columns(), listing))
+        let query = Query { kind, limit: ROWS_MAX, filter: None, topic: None, client: Some(client.clone()) };
+        remote.call(Control::LIST, &query).await.map(|listing| (kind.columns(), listing))
     };
     let parts = [list(Kind::Clients).await?, list(Kind::Sessions).await?, list(Kind::Subscriptions).await?];
     let [(_, connections), (_, session), (_, subscriptions)] = &parts;

@@ -11,7 +11,7 @@ use crate::control::listing::{Cell, Listing};
 use crate::control::protocol::{Answers, Control, Report, State};
 
 pub(super) async fn status(remote: &Remote) -> Outcome {
-    let Answers { node, brokers, unanswered } = reports(remote).await?;
+    let Answers { node, brokers, unanswered } = remote.call(Control::REPORT, &()).await?;
     let row = |(node, report): (&String, &Report)| {
         let texts = [node.clone(), word(&report.state), report.version.clone()].map(Cell::Text);
         let numbers = [figure(report, "uptime_seconds"), figure(report, "connections"), report.traces as u64];
@@ -50,7 +50,7 @@ pub(super) async fn status(remote: &Remote) -> Outcome {
 }
 
 pub(super) async fn figures(remote: &Remote) -> Outcome {
-    let answers = reports(remote).await?;
+    let answers = remote.call(Control::REPORT, &()).await?;
     if remote.json {
         return print_json(&answers);
     }
@@ -63,12 +63,6 @@ pub(super) async fn figures(remote: &Remote) -> Outcome {
     }
     output::warn_of(&unanswered);
     print(&columns.text())
-}
-
-async fn reports(remote: &Remote) -> Outcome<Answers<Report>> {
-    let mut answers = remote.call(Control::REPORT, &()).await?;
-    answers.brokers.values_mut().for_each(Report::restore_state);
-    Ok(answers)
 }
 
 /// A reason that has not occurred has no figure.
