@@ -6,7 +6,7 @@ use tabularaft::schema::__private::LeanSort;
 use tabularaft::{ClusterPosition, ReadError, Record as _, Versioned};
 
 use crate::error::ShardError;
-use crate::records::{Catalog, FirstCatalog, Holding, Listed, Report, only_record};
+use crate::records::{Catalog, Holding, Listed, Report, only_record};
 
 /// Below feature level 4, the versions of a cluster's epoch `e` stay below `(e + 1) * VERSIONS_PER_EPOCH`. A history
 /// that begins at level 4 adds the time to its versions, which is several times as much.
@@ -14,8 +14,8 @@ const VERSIONS_PER_EPOCH: u64 = 1 << 48;
 
 /// Whether the cluster at this position is the home that the catalog names.
 ///
-/// A catalog of release 0.1.2 names only its first home, although it stayed in use after a restore or a recovery. So it counts
-/// in any cluster where that release may have written or restored it.
+/// A catalog without `home` names only its first home, although it stayed in use after a restore or a recovery below feature
+/// level 4. So it also counts where its version shows that it was written or restored at such a level.
 pub(crate) fn is_current(catalog: &Versioned<Catalog>, at: ClusterPosition) -> bool {
     if let Some(home) = &catalog.record.home {
         return home.id() == at.cluster_id();
@@ -35,9 +35,7 @@ pub(crate) async fn listing_of(client: &Client) -> Result<Listed, ReadError> {
 /// Creates the tables of a home, unless it has them.
 pub(crate) async fn create_tables(home: &Client) -> Result<(), ShardError> {
     home.create_table::<Report>().await?;
-    if !has_catalog_table(home).await? {
-        home.create_table::<FirstCatalog>().await?;
-    }
+    home.create_table::<Catalog>().await?;
     Ok(())
 }
 
@@ -97,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn a_catalog_of_the_former_release_stays_in_use_unless_this_release_has_restored_it() {
+    fn a_catalog_without_a_home_stays_in_use_unless_it_was_restored_from_feature_level_4_on() {
         let time_us = 1_700_000_000_000_000;
         assert!(is_current(&catalog(None, time_us), at(0, 7)), "in its first home");
         assert!(is_current(&catalog(None, 5), at(0, 8)), "restored before the upgrade");

@@ -43,7 +43,7 @@ async fn home_tasks(node: Node) {
 async fn offer_mover(node: &Node) {
     let mut singleton = None;
     loop {
-        // A catalog of release 0.1.2 has fewer fields, until the mover expands it.
+        // A catalog of record version 1 has fewer fields, until the mover expands it.
         let is_home = matches!(node.table::<Catalog>(), Ok(_) | Err(ReadError::Definition { .. }));
         if !is_home {
             singleton = None;

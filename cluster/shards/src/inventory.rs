@@ -1,8 +1,8 @@
-//! What the voters of a shard store, and how much space they have left. Nodes of release 0.1.2 report all of this too.
+//! What the voters of a shard store, and how much space they have left.
 
 use tabularaft::CopyMode;
 use tabularaft::NodeName;
-use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus, StatusDetails};
+use tabularaft::admin::{ClusterStatus, NodeRole, NodeStatus};
 
 use crate::error::ShardError;
 use crate::records::PART_SUFFIX;
@@ -10,7 +10,6 @@ use crate::routing::Shard;
 
 pub(crate) struct Inventory {
     status: ClusterStatus,
-    details: StatusDetails,
 }
 
 /// The size of a shard's part of a table.
@@ -25,10 +24,10 @@ pub(crate) struct PartSize<'a> {
 
 impl Inventory {
     pub(crate) async fn of(shard: &Shard) -> Result<Self, ShardError> {
-        let asked = shard.admin().await?.detailed_status().await;
-        let (status, details) = asked.map_err(|error| ShardError::from(error).at(&shard.name))?;
+        let asked = shard.admin().await?.status().await;
+        let status = asked.map_err(|error| ShardError::from(error).at(&shard.name))?;
 
-        let inventory = Self { status, details };
+        let inventory = Self { status };
         if inventory.newest_voter().is_none() {
             return Err(ShardError::Busy(format!("no voter of shard {} reports its tables", shard.name)));
         }
@@ -48,7 +47,7 @@ impl Inventory {
 
     /// Whether a majority of the voters has this table on disk. `None` if that depends on voters that have not answered.
     pub(crate) fn is_on_disks(&self, stored_name: &str) -> Option<bool> {
-        let answers: Vec<_> = self.voters().map(|voter| self.has_on_disk(voter, stored_name)).collect();
+        let answers: Vec<_> = self.voters().map(|voter| has_on_disk(voter, stored_name)).collect();
         let majority = tabularaft::majority_of(answers.len());
         let certain = answers.iter().filter(|answer| **answer == Some(true)).count();
         let possible = answers.iter().filter(|answer| **answer != Some(false)).count();
@@ -63,18 +62,8 @@ impl Inventory {
 
     /// The voter with the least free space, and its free bytes. `None` if no voter that answers has a disk.
     pub(crate) fn fullest_voter(&self) -> Option<(&NodeName, u64)> {
-        let free = self.voters().filter_map(|voter| {
-            let free_bytes = self.details.node(&voter.name)?.disk_free_bytes?;
-            Some((&voter.name, free_bytes))
-        });
+        let free = self.voters().filter_map(|voter| Some((&voter.name, voter.disk_free_bytes?)));
         free.min_by_key(|(_, free_bytes)| *free_bytes)
-    }
-
-    fn has_on_disk(&self, voter: &NodeStatus, stored_name: &str) -> Option<bool> {
-        let copy = voter.tables.iter().find(|copy| copy.table.as_str() == stored_name)?;
-        let details = self.details.node(&voter.name).filter(|details| details.version.is_some())?;
-        // A node without a disk keeps its disc copies in memory.
-        Some(copy.mode.is_on_disk() && details.disk_free_bytes.is_some())
     }
 
     fn voters(&self) -> impl Iterator<Item = &NodeStatus> {
@@ -84,4 +73,11 @@ impl Inventory {
     fn newest_voter(&self) -> Option<&NodeStatus> {
         self.voters().filter(|voter| !voter.tables.is_empty()).max_by_key(|voter| voter.applied)
     }
+}
+
+/// `None` if the voter has not reported that.
+fn has_on_disk(voter: &NodeStatus, stored_name: &str) -> Option<bool> {
+    let copy = voter.tables.iter().find(|copy| copy.table.as_str() == stored_name)?;
+    // A node without a disk keeps its disc copies in memory.
+    voter.version.is_some().then(|| copy.mode.is_on_disk() && voter.disk_free_bytes.is_some())
 }

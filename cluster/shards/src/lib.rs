@@ -51,7 +51,6 @@ mod plan;
 mod purge;
 mod reconcile;
 mod records;
-mod released_writes;
 mod routing;
 mod setback;
 mod shards;

@@ -113,8 +113,7 @@ struct PartMigration<'a> {
     upgrade: Upgrade,
     /// It names the migrations, so a node that lacks one refuses, and does not convert the fields by their names.
     layout: Arc<Layout>,
-    /// `None` if the shard runs a release without a dry run.
-    losses: Option<Vec<Loss>>,
+    losses: Vec<Loss>,
 }
 
 impl<'a> PartMigration<'a> {
@@ -125,7 +124,7 @@ impl<'a> PartMigration<'a> {
 
         let admin = part.admin().await?;
         let change = TableChange::Transform { layout: Arc::clone(&layout), now: false };
-        let losses = admin.check_change(&next.name, &change).await.map_err(|error| part.failure(error))?;
+        let losses = admin.losses_of(&next.name, &change).await.map_err(|error| part.failure(error))?;
         Ok(Self { part, own, admin, next, upgrade, layout, losses })
     }
 
@@ -168,14 +167,8 @@ impl<'a> PartMigration<'a> {
 
     async fn run(self) -> Result<(), ShardError> {
         let Self { part, admin, next, layout, losses, .. } = self;
-        let name = &next.name;
-        let outcome = match &losses {
-            Some(losses) => {
-                admin.make_change(name, TableChange::Transform { layout, now: false }, losses, |_| {}).await
-            }
-            None => admin.transform_table_to(name, Layout::clone(&layout), false, |_| {}).await,
-        };
-        outcome.map_err(|error| part.failure(error))
+        let change = TableChange::Transform { layout, now: false };
+        admin.make_change(&next.name, change, &losses, |_| {}).await.map_err(|error| part.failure(error))
     }
 }
 

@@ -1,7 +1,7 @@
 //! What the home cluster and the shards store. Each table has one record.
 //!
-//! Persistent. A record type only gains optional fields, and its table is never contracted: programs of release 0.1.2 read and
-//! write the first version, and their writes leave the later fields as they are.
+//! Persistent. A record type only gains optional fields. A stored catalog may be of record version 1, which ends with
+//! `moves`; [`open_expanded`] adds the later fields, and the home's upkeep fills them in.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ pub(crate) struct Catalog {
     pub(crate) attempt: Option<Move>,
     /// The first one stays here until an attempt succeeds.
     pub(crate) moves: Vec<Move>,
-    /// The one cluster that may use this catalog. `None` while only release 0.1.2 has written it.
+    /// The one cluster that may use this catalog. `None` in a catalog of record version 1, until the upkeep fills it in.
     pub(crate) home: Option<Listed>,
     /// The shards that a reconciliation has not finished with. No slot moves until there is none.
     pub(crate) unreconciled: Vec<String>,
@@ -54,22 +54,6 @@ pub(crate) struct Catalog {
     /// shard that it does not know may hold slots in higher epochs, so a reconciliation raises the epoch of no slot.
     #[serde(default)]
     pub(crate) may_lack_shards: bool,
-}
-
-/// The catalog of release 0.1.2. The table is created with it, so that programs of that release can use the table.
-#[derive(Record, Serialize, Deserialize)]
-#[record(table = "shards.catalog", copy = "disc")]
-pub(crate) struct FirstCatalog {
-    #[key]
-    key: u8,
-    id: String,
-    is_complete: bool,
-    shards: BTreeMap<String, Listed>,
-    tables: BTreeMap<String, u32>,
-    dropped: BTreeMap<String, u32>,
-    epoch: u64,
-    attempt: Option<Move>,
-    moves: Vec<Move>,
 }
 
 #[derive(FieldShape, Serialize, Deserialize, Debug, Clone, PartialEq)]
@@ -92,7 +76,7 @@ pub(crate) struct Retired {
 /// Which slots a shard can hold at most. It tells which slots are in doubt while that shard does not answer.
 #[derive(FieldShape, Serialize, Deserialize, Debug, Clone, PartialEq)]
 pub(crate) struct PossibleSlots {
-    /// The lists count only while the catalog has this epoch: a mover of release 0.1.2 does not update them.
+    /// The lists count only while the catalog has this epoch. A stored catalog may have moves that the lists have missed.
     epoch: u64,
     /// Sorted. A shard without a list may hold any slot.
     slots: BTreeMap<String, Vec<u16>>,
@@ -261,7 +245,7 @@ impl Catalog {
         &mut possible.slots
     }
 
-    /// `None` while only release 0.1.2 has written the catalog.
+    /// `None` while the catalog names no home.
     pub(crate) fn directory(&self) -> Option<Directory> {
         Some(Directory {
             key: ONLY,
@@ -307,7 +291,7 @@ pub(crate) fn epoch_of_takeover(epoch: u64) -> u64 {
     (takeovers(epoch) + 1).saturating_mul(EPOCHS_PER_HOME)
 }
 
-/// Opens a table of the home, and first expands it if release 0.1.2 has created it.
+/// Opens a table of the home, and first expands it if it is stored in a former record version.
 pub(crate) async fn open_expanded<R: Record>(home: &Client) -> Result<Option<RemoteTable<R>>, ShardError> {
     match home.table().await {
         Err(ReadError::NoSuchTable(_)) => Ok(None),

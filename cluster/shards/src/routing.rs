@@ -297,7 +297,7 @@ impl Router {
                 }
                 Some(shard) => shard.client.at_seeds(&listed.seeds)?,
                 None if is_pinned => self.home.pinned(&listed.seeds, listed.id())?,
-                // Release 0.1.2 has followed its shards through their recoveries, and never listed their new ids.
+                // A catalog without a home follows its shards through their recoveries, and does not list their new ids.
                 None => self.home.beside(&listed.seeds, Some(listed.id()))?,
             };
             let shard = Shard::over(client, name, listed.clone());

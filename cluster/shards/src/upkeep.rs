@@ -35,7 +35,7 @@ impl Shards {
         let mut version_before = None;
         loop {
             if let Ok(catalog) = self.catalog().await {
-                // A write between the commands of a script would fail a command of a release up to 0.1.5, so the catalog must have rested.
+                // A write would make a command or the mover repeat its checks, so the catalog must have rested.
                 let has_rested = version_before.replace(catalog.version) == Some(catalog.version);
                 if has_rested {
                     self.refresh(&catalog.record).await;
@@ -62,8 +62,7 @@ impl Shards {
         Ok((catalog, ()))
     }
 
-    /// A catalog of release 0.1.2 also gets its home here, and the present ids of the shards that it has followed through
-    /// recoveries.
+    /// A catalog without a home gets its home here, and the present ids of the shards that it has followed through recoveries.
     async fn follow_voters(&self, catalog: &mut Catalog) {
         let home = &self.router.home;
         let home_seeds = catalog.home.as_ref().map_or(&[][..], |listed| &listed.seeds);
@@ -90,7 +89,7 @@ impl Shards {
         }
     }
 
-    /// Release 0.1.2 does not note the slots. While the catalog is idle and unchanged, no shard gets a slot.
+    /// A stored catalog may lack the lists of slots. While the catalog is idle and unchanged, no shard gets a slot.
     async fn note_unknown_slots(&self, catalog: &mut Catalog) {
         let is_idle = catalog.check_idle().is_ok() && catalog.check_reconciled().is_ok();
         if !is_idle || catalog.shards.keys().all(|name| catalog.possible_slots(name).is_some()) {

@@ -81,7 +81,7 @@ impl MoveEnds {
 
         let moved = Footprint {
             records: tally.records,
-            bytes: if tally.bytes > 0 { tally.bytes } else { whole.bytes / whole.records * tally.records },
+            bytes: tally.bytes,
             stored_index_bytes: whole.stored_index_bytes / whole.records * tally.records,
         };
         Ok(self.target_check().needed_bytes(&part.shape(), moved))

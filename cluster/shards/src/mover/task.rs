@@ -122,7 +122,7 @@ impl Shards {
     /// Divides the first move into steps, and enters the first step as the attempt. False if there is no move, or an
     /// attempt already.
     ///
-    /// Each step is a move of its own in the catalog, so a mover of release 0.1.2 can continue with the others.
+    /// Each step is a move of its own in the catalog, so another mover can continue with the others.
     async fn with_attempt(&self, mut catalog: Catalog) -> Edited<bool> {
         let Some(wanted) = catalog.moves.first().filter(|_| catalog.attempt.is_none()) else {
             return Ok((catalog, false));

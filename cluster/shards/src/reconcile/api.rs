@@ -46,7 +46,8 @@ impl Shards {
     }
 
     /// Makes this cluster the home of shards whose home is lost, and [reconciles](Self::reconcile) them. One shard in
-    /// [`ReconcileOptions::seeds`] tells of the others and of the tables; shards of release 0.1.2 must all be named.
+    /// [`ReconcileOptions::seeds`] tells of the others and of the tables. Shards without the table `shards.directory`
+    /// must all be named.
     ///
     /// # Errors
     /// As [`reconcile`](Self::reconcile).

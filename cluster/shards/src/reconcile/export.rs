@@ -90,7 +90,7 @@ impl Leftovers {
             after = Some(next);
         }
 
-        // The pages of release 0.1.2 can skip records of a bag, and its count cannot. The count may be lower, since records expire.
+        // The records are deleted next, so a count without a cursor checks the pages. It may be lower, since records expire.
         if written < self.count().await? {
             return Err(self.altered());
         }

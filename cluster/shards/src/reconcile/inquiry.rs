@@ -182,7 +182,7 @@ impl Inquiry {
         let name = &found.shard.name;
         let knows_its_id = match &found.directory {
             Some(directory) => directory.shards.get(name).is_some_and(|own| own.cluster == found.cluster()),
-            // A shard of release 0.1.2 cannot tell.
+            // A shard without a directory cannot tell.
             None => !self.catalog.shards.contains_key(name),
         };
         knows_its_id || self.is_listed(found)

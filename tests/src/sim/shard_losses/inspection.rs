@@ -91,7 +91,7 @@ fn changed_record<T: DeserializeOwned>(view: &View, table: &str, version: &mut u
 
     let record = copy.record_bytes(&stored).expect("the simulated disk damages nothing");
     let json = copy.layout().to_json(&record).expect("a record has the shape of its table");
-    Some(serde_json::from_value(json).expect("the fields of the released records stay"))
+    Some(serde_json::from_value(json).expect("the fields of stored records stay"))
 }
 
 /// The tables in a shard's copy of the catalog.

@@ -1,7 +1,5 @@
 //! Courses that random events seldom take.
 
-use tabularaft::store::feature_level::NEWEST;
-
 use super::inspection::tables_in_directory;
 use super::operator::Operator;
 use super::records::declare_sessions;
@@ -17,7 +15,7 @@ fn lacks_sessions(site: &Site) -> bool {
 #[test]
 fn a_delayed_copy_of_the_catalog_replaces_no_newer_copy() {
     for created_after_ms in (2_000..6_000).step_by(500) {
-        let mut operator = Operator::new(Site::new(1, "home", NEWEST));
+        let mut operator = Operator::new(Site::new(1, "home"));
         operator.begin(None).unwrap();
         operator.site.world.apply(&Fault::Part(machines_of("home").start, machines_of("a").start));
         operator.site.pass(created_after_ms).unwrap();

@@ -46,8 +46,6 @@ pub(super) struct Site {
     pub(super) catalog: StoredCatalog,
     /// Where the records come from that the operator is giving to slots without a holder.
     pub(super) filling: Option<Histories>,
-    /// The newest feature level that the nodes understand.
-    level: u8,
     /// The processes that offer a mover.
     movers: BTreeSet<(Host, u64)>,
 }
@@ -69,7 +67,7 @@ fn config() -> NodeConfig {
 }
 
 impl Site {
-    pub(super) fn new(seed: u64, home: Name, level: u8) -> Self {
+    pub(super) fn new(seed: u64, home: Name) -> Self {
         let mut world = WorldDriver::new(seed, OUTSIDE + 1, config());
         world.machine(OUTSIDE).is_diskless = true;
         Self {
@@ -81,7 +79,6 @@ impl Site {
             ownership: Ownership::new((0..OWNERS).map(|owner| (owner, slot_of_owner(owner))).collect()),
             catalog: StoredCatalog::default(),
             filling: None,
-            level,
             movers: BTreeSet::new(),
         }
     }
@@ -120,10 +117,9 @@ impl Site {
 
     /// Starts a node on its machine's disk. On an empty disk the node joins `peer`, or founds a cluster.
     pub(super) fn start(&mut self, host: Host, peer: Option<Host>) {
-        let level = self.level;
         let peer = peer.map(|peer| self.world.machine(peer).address.to_string());
         self.world.machine(host).start(u64::MAX, |builder| {
-            let builder = builder.config(config()).understands_level(level);
+            let builder = builder.config(config());
             match peer {
                 Some(peer) => builder.join(peer),
                 None => builder,

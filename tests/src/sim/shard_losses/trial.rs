@@ -61,13 +61,12 @@ pub(in crate::sim) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figur
 fn run_events(seed: u64, bug: Option<Mutation>, events: &[Event]) -> Result<Figures, String> {
     let mut random = Random::new(seed, "clusters");
     let home = if random.once_in(2) { "a" } else { "home" };
-    let level = if random.once_in(4) { 3 } else { tabularaft::store::feature_level::NEWEST };
     let trio = random.pick(&[home, "b"]).copied().filter(|_| random.once_in(5));
-    let mut operator = Operator::new(Site::new(seed, home, level));
+    let mut operator = Operator::new(Site::new(seed, home));
     simulation::mutate(bug);
     simulation::slow_rewrites();
 
-    operator.site.note(format!("the home is {home}, the level is {level}, and three voters are in {trio:?}"));
+    operator.site.note(format!("the home is {home}, and three voters are in {trio:?}"));
     let outcome = operator.begin(trio).and_then(|()| operator.carry_out_all(events));
 
     let site = &mut operator.site;

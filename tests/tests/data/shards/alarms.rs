@@ -6,9 +6,7 @@ use tabularaft::schema::TableOption;
 use tabularaft_shards::{Shards, run_mover};
 use tabularaft_tests::{PATIENCE, retry, wait_for};
 
-use super::fleet::{
-    Holding, Line, OldCatalog, back_up, change, clusters, create, open, restored, start_mover,
-};
+use super::fleet::{Catalog, Holding, Line, back_up, change, clusters, create, open, restored, start_mover};
 use super::{Room, start};
 
 const HEALTHY: &str = "shards_watched=1 shard_unreachable{a}=0 shard_unreachable{b}=0";
@@ -132,7 +130,7 @@ async fn verify_finds_the_records_of_a_table_that_the_home_has_forgotten() {
     let [home, a] = clusters().await;
     let shards = create(&home, &[("a", &a)]).await;
     shards.create_table::<Line>(&["order"]).await.unwrap();
-    change(&home, |catalog: &mut OldCatalog| catalog.tables.clear()).await;
+    change(&home, |catalog: &mut Catalog| catalog.tables.clear()).await;
 
     let faults = shards.verify().await.unwrap();
     assert!(

@@ -33,7 +33,7 @@ pub(super) struct Line {
     pub(super) number: u64,
 }
 
-/// As release 0.1.2 declares it.
+/// As the shards declare it.
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
 #[record(table = "shards.holding", copy = "disc")]
 pub(super) struct Holding {
@@ -47,10 +47,10 @@ pub(super) struct Holding {
     pub(super) decided: u64,
 }
 
-/// As release 0.1.2 declares it.
+/// As the home declares it.
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
-#[record(table = "shards.catalog", copy = "disc")]
-pub(super) struct OldCatalog {
+#[record(table = "shards.catalog", copy = "disc", version = 2)]
+pub(super) struct Catalog {
     #[key]
     key: u8,
     id: String,
@@ -61,6 +61,41 @@ pub(super) struct OldCatalog {
     pub(super) epoch: u64,
     pub(super) attempt: Option<Move>,
     pub(super) moves: Vec<Move>,
+    home: Option<Listed>,
+    unreconciled: Vec<String>,
+    retired: Vec<Retired>,
+    may_hold: Option<PossibleSlots>,
+    #[serde(default)]
+    may_lack_shards: bool,
+}
+
+/// As release 0.1.2 has stored it.
+#[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]
+#[record(table = "shards.catalog", copy = "disc")]
+pub(super) struct OldCatalog {
+    #[key]
+    key: u8,
+    id: String,
+    is_complete: bool,
+    shards: BTreeMap<String, Listed>,
+    tables: BTreeMap<String, u32>,
+    dropped: BTreeMap<String, u32>,
+    epoch: u64,
+    attempt: Option<Move>,
+    moves: Vec<Move>,
+}
+
+#[derive(FieldShape, Serialize, Deserialize, Debug, Clone, PartialEq)]
+struct Retired {
+    name: String,
+    listed: Listed,
+    epoch: u64,
+}
+
+#[derive(FieldShape, Serialize, Deserialize, Debug, Clone, PartialEq)]
+struct PossibleSlots {
+    epoch: u64,
+    slots: BTreeMap<String, Vec<u16>>,
 }
 
 #[derive(FieldShape, Serialize, Deserialize, Debug, Clone, PartialEq)]

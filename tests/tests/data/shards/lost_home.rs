@@ -1,12 +1,11 @@
 //! A home that is restored, recovered or rebuilt.
 
-use tabularaft::backup::RestoreOptions;
 use tabularaft_shards::Shards;
 use tabularaft_tests::{PATIENCE, TestCluster, retry};
 
 use super::fleet::{
-    Holding, Item, Line, OldCatalog, back_up, change, check_rounds, client, clusters, create, fill, holding,
-    items, move_slots, open, options, reconcile, recover, restart, restored, seeds, start_mover,
+    Catalog, Holding, Item, Line, OldCatalog, back_up, change, check_rounds, client, clusters, create, fill,
+    holding, items, move_slots, open, options, reconcile, recover, restart, restored, seeds, start_mover,
 };
 use crate::remote::errors::says;
 
@@ -27,7 +26,8 @@ async fn drop_table(cluster: &TestCluster, table: &str) {
 /// Leaves what release 0.1.2 would have stored.
 async fn downgrade(home: &TestCluster, shards: &[&TestCluster]) {
     let client = client(home).await;
-    let catalog = client.table::<OldCatalog>().await.unwrap().get(0).await.unwrap().unwrap();
+    let catalog = client.table::<Catalog>().await.unwrap().get(0).await.unwrap().unwrap();
+    let catalog: OldCatalog = serde_json::from_value(serde_json::to_value(catalog).unwrap()).unwrap();
     drop_table(home, "shards.catalog").await;
     client.create_table::<OldCatalog>().await.unwrap();
     client.table::<OldCatalog>().await.unwrap().insert(&catalog).await.unwrap();
@@ -175,17 +175,15 @@ async fn a_shard_that_no_backup_lists_keeps_its_slots_when_it_is_added_last() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_home_that_the_former_release_has_restored_keeps_serving_and_a_drill_of_its_backup_does_not() {
+async fn a_catalog_without_a_home_keeps_serving_and_a_drill_of_its_backup_does_not() {
     let dir = tempfile::tempdir().unwrap();
-    let [first, mut a] = clusters().await;
-    create(&first, &[("a", &a)]).await;
-    downgrade(&first, &[&a]).await;
-    let backup = back_up(&first, dir.path(), "home").await;
+    let [mut home, mut a] = clusters().await;
+    create(&home, &[("a", &a)]).await;
+    downgrade(&home, &[&a]).await;
+    let backup = back_up(&home, dir.path(), "home").await;
     let drill = restored(&backup).await;
     says(open(&drill).await.table::<Item>().await, "shards reconcile");
 
-    let mut home = TestCluster::builder(1).adapt(|node| node.understands_level(3)).start().await;
-    home[0].node().restore(&backup, &RestoreOptions::default()).await.unwrap();
     recover(&mut a).await;
     check_rounds(&open(&home).await, |_| Some(1)).await;
 
@@ -195,7 +193,7 @@ async fn a_home_that_the_former_release_has_restored_keeps_serving_and_a_drill_o
         client(&a).await.admin().await.unwrap().table(&directory).await
     })
     .await;
-    change(&home, |catalog: &mut OldCatalog| catalog.epoch += 1).await;
+    change(&home, |catalog: &mut Catalog| catalog.epoch += 1).await;
     check_rounds(&open(&home).await, |_| Some(1)).await;
     recover(&mut home).await;
     says(open(&home).await.table::<Item>().await, "shards reconcile");

@@ -7,7 +7,7 @@ use tabularaft::BackupReader;
 use tabularaft_tests::{PATIENCE, retry};
 
 use super::fleet::{
-    Holding, ITEMS, Item, Line, Move, OldCatalog, back_up, change, check_rounds, clusters, create, fill,
+    Catalog, Holding, ITEMS, Item, Line, Move, back_up, change, check_rounds, clusters, create, fill,
     holding, ids_in, items, move_slots, open, options, reconcile, recover, restart, restored, seeds,
     start_mover,
 };
@@ -99,7 +99,7 @@ async fn a_target_that_is_lost_after_the_seal_is_given_up_and_the_source_serves_
     let shards = create(&home, &[("a", &a)]).await;
     shards.add("b", seeds(&b)).await.unwrap();
     let attempt = Move { from: "a".into(), to: "b".into(), slots: (0..512).collect() };
-    change(&home, |catalog: &mut OldCatalog| {
+    change(&home, |catalog: &mut Catalog| {
         catalog.epoch += 1;
         catalog.attempt = Some(attempt.clone());
         catalog.moves = vec![attempt.clone()];
