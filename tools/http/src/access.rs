@@ -12,7 +12,6 @@ use axum::middleware::Next;
 use axum::response::Response;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
-use tabularaft::Cause;
 use tabularaft::Node;
 use tabularaft::admin::gateway::Session;
 use tabularaft::admin::{AdminError, AdminErrorKind};
@@ -23,6 +22,8 @@ use crate::shared::Access;
 const URI_BYTES_MAX: usize = 16 << 10;
 /// An address may send this many wrong tokens in a period. Its valid tokens keep working: many callers may share a proxy.
 const WRONG_TOKENS_MAX: u32 = 10;
+/// The field `limit` of the refusal beyond that number, by which a client tells it from a refusal for load.
+pub(crate) const WRONG_TOKENS: &str = "wrong-tokens";
 const PERIOD: Duration = Duration::from_secs(60);
 /// Further addresses of a period are counted together.
 const ADDRESSES_MAX: usize = 1_024;
@@ -75,10 +76,8 @@ impl Gate {
             tracing::warn!(from, "a request with a wrong token was refused");
         }
         match *count > WRONG_TOKENS_MAX {
-            true => Problem::too_many(format!(
-                "too many {} from this address; send a valid one",
-                Cause::WrongTokens
-            )),
+            true => Problem::too_many("too many wrong tokens from this address; send a valid one")
+                .with("limit", WRONG_TOKENS),
             false => wrong_token(),
         }
     }

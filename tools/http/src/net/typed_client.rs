@@ -7,7 +7,6 @@ use axum::http::StatusCode;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde_json::Value;
-use tabularaft::Cause;
 use tabularaft::RemoteError;
 use tabularaft::admin::{AdminError, AdminErrorKind};
 use tabularaft::remote::{Client, Tunnel};
@@ -16,6 +15,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::client::check_url;
 use super::endpoint::{Endpoint, Failure, NO_ANSWER, OpenConnection};
+use crate::access::WRONG_TOKENS;
 
 /// How long connecting may take, so that a write has time for another attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
@@ -57,8 +57,8 @@ struct HttpTunnel {
 /// ```
 ///
 /// # Errors
-/// [`RemoteError::Forbidden`] for a token that is not valid, [`RemoteError::OlderRelease`] for nodes that serve no typed clients
-/// over HTTP, and [`RemoteError::Unavailable`] if no node answers for 10 s.
+/// [`RemoteError::Forbidden`] for a token that is not valid, [`RemoteError::OlderRelease`] for nodes that speak an older
+/// protocol, and [`RemoteError::Unavailable`] if no node answers for 10 s.
 ///
 /// # Cancel safety
 /// Safe: dropping the future changes nothing.
@@ -138,14 +138,19 @@ impl HttpTunnel {
         let told = self.endpoint.message_in(status, body);
         let is_of_node = told.is_ok();
         let (Ok(message) | Err(message)) = told;
+        let document: Value = serde_json::from_slice(body).unwrap_or_default();
+        let field = |name| document.get("error").and_then(|error| error.get(name)).and_then(Value::as_str);
         let kind = match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => AdminErrorKind::Forbidden,
-            StatusCode::TOO_MANY_REQUESTS if Cause::told_by(&message, &[Cause::WrongTokens]).is_some() => {
+            StatusCode::TOO_MANY_REQUESTS if field("limit") == Some(WRONG_TOKENS) => {
                 AdminErrorKind::Forbidden
             }
             StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT => AdminErrorKind::NotReady,
-            // Some proxies answer 503 also when the node's connection breaks after the request.
-            StatusCode::SERVICE_UNAVAILABLE if is_nodes_not_ready(body) => AdminErrorKind::NotReady,
+            // Some proxies answer 503 also when the node's connection breaks after the request, and their error may be
+            // JSON with a message too. Only these kinds say that a node has not run the request.
+            StatusCode::SERVICE_UNAVAILABLE if matches!(field("kind"), Some("not-ready" | "unreachable")) => {
+                AdminErrorKind::NotReady
+            }
             StatusCode::PAYLOAD_TOO_LARGE if is_of_node => AdminErrorKind::Invalid,
             StatusCode::PAYLOAD_TOO_LARGE => {
                 return AdminError::invalid(format!(
@@ -170,12 +175,6 @@ fn trim_token(token: &str) -> Result<&str, AdminError> {
         )),
         token => Ok(token),
     }
-}
-
-/// Whether a node says that it has not run the request. A gateway's own error may be JSON with a message too.
-fn is_nodes_not_ready(body: &[u8]) -> bool {
-    let document: Value = serde_json::from_slice(body).unwrap_or_default();
-    matches!(document.pointer("/error/kind").and_then(Value::as_str), Some("not-ready" | "unreachable"))
 }
 
 impl Tunnel for HttpTunnel {
