@@ -6,20 +6,22 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft_engine::base::encoding::encode_message;
 use tabularaft_engine::base::host::Host;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transport::listen::metered::ADMIN_REQUEST_BYTES_MAX;
-use tabularaft_engine::transport::{ConnectError, Lane, Pool};
+use tabularaft_engine::transport::{ConnectError, Lane, NoSeat, Pool, Refusal};
+use tabularaft_schema::NodeName;
 
-use super::failure::Failure;
-use super::message::{Ask, Head, Reply, decode_reply, encode_request};
+use super::failure::{Failure, full_text};
+use super::message::{Ask, Head, Reply};
 use super::seen::Seen;
 use super::tunnel;
+use crate::admin::client::replies::FromReply as _;
 use crate::admin::handlers::response::with_sources;
-use crate::admin::protocol::{ADMIN_VERSION, AdminReply, AdminRequest};
+use crate::admin::protocol::{AdminReply, AdminRequest};
 use crate::admin::{AdminError, AdminErrorKind, ClusterStatus};
 use crate::node::shared::NodeShared;
 
@@ -76,12 +78,12 @@ impl Carrier<'_> {
         until: Instant,
     ) -> Result<Reply, Failure> {
         let changes = ask.changes();
-        let request = Bytes::from(encode_request(head, ask).map_err(Failure::invalid)?);
+        let request = Bytes::from(encode_message(&(head, ask)).map_err(Failure::invalid)?);
         let answer = if let Self::Tunnel(route) = self {
             let body = post(route, tunnel::encode_request(request), Some(ask), until).await?;
             match tunnel::answer_in(&body) {
                 Some(answer) => body.slice_ref(answer),
-                None if body.first() == Some(&ADMIN_VERSION) => return Err(older_release(address)),
+                None if tunnel::is_of_older_node(&body) => return Err(older_release(address)),
                 // A proxy may have put a page of its own in place of the node's answer.
                 None => return Err(lost(changes, format!("{address} does not answer as a node does"))),
             }
@@ -90,8 +92,10 @@ impl Carrier<'_> {
         };
 
         let reply = match postcard::from_bytes(&answer) {
-            Ok(Answer::Remote(reply)) => decode_reply(&reply).ok(),
-            Ok(Answer::NotUnderstood(_)) => return Err(older_release(address)),
+            Ok(Answer::Remote(reply)) => postcard::from_bytes(&reply).ok(),
+            Ok(Answer::NotUnderstood(why)) => {
+                return Err(Failure::Remote(RemoteError::Refused(format!("{address}: {why}"))));
+            }
             Ok(Answer::Failed(why)) => return Err(Failure::unavailable(format!("{address}: {why}"))),
             _ => None,
         };
@@ -122,7 +126,7 @@ impl Carrier<'_> {
         }
     }
 
-    /// What `store-admin cluster status` shows. Nodes of every release answer this.
+    /// What `store-admin cluster status` shows.
     pub(super) async fn status(self, address: &str, until: Instant) -> Result<ClusterStatus, Failure> {
         let request = AdminRequest::Status.encode();
         let reply = if let Self::Tunnel(route) = self {
@@ -134,10 +138,8 @@ impl Carrier<'_> {
             }
         };
 
-        match AdminReply::decode(&reply).map_err(|error| failure_of(error, false))? {
-            AdminReply::Status(status) => Ok(status),
-            _ => Err(Failure::unexpected()),
-        }
+        let reply = AdminReply::decode(&reply).map_err(|error| failure_of(error, false))?;
+        ClusterStatus::from_reply(reply).map_err(|_| Failure::unexpected())
     }
 
     /// A call on the node's own port. Without `ask` it is an administrative read.
@@ -216,6 +218,12 @@ fn lost(may_have_happened: bool, why: String) -> Failure {
 
 fn not_connected(error: ConnectError) -> Failure {
     let error = if let ConnectError::BackingOff { last, .. } = error { *last } else { error };
+    if let ConnectError::Refused { addr, refusal: Refusal::ProtocolVersion { acceptor, dialer } } = &error
+        && acceptor < dialer
+    {
+        return older_release(addr);
+    }
+
     let mut why = with_sources(&error);
     if matches!(error, ConnectError::NotOurProtocol { .. }) {
         why +=
@@ -237,14 +245,19 @@ fn failure_of(AdminError { kind, message }: AdminError, changes: bool) -> Failur
 /// What a node has answered says more than that another one is away.
 pub(super) fn most_telling(failures: Vec<Failure>) -> Failure {
     let mut reasons = Vec::new();
+    let mut full = Vec::new();
     let mut answers = Vec::new();
     for failure in failures {
         match failure {
             Failure::Remote(RemoteError::Unavailable(why)) if reasons.contains(&why) => {}
             Failure::Remote(RemoteError::Unavailable(why)) => reasons.push(why),
+            Failure::Full { node, why } if full.contains(&(node.clone(), why)) => {}
+            Failure::Full { node, why } => full.push((node, why)),
             other => answers.push(other),
         }
     }
+    reasons.splice(..0, sentences_of_full(full));
+
     let best = answers
         .into_iter()
         .max_by_key(|failure| (matches!(failure, Failure::Compacted { .. }), failure.may_pass()));
@@ -252,40 +265,78 @@ pub(super) fn most_telling(failures: Vec<Failure>) -> Failure {
         Failure::unavailable(if reasons.is_empty() {
             "the timeout has passed".to_owned()
         } else {
-            join_reasons(&reasons)
+            reasons.join("; ")
         })
     })
 }
 
 /// Nodes that are full for the same cause share one sentence.
-fn join_reasons(reasons: &[String]) -> String {
-    let mut sentences: Vec<(&str, Option<&str>, Vec<&str>)> = Vec::new();
-    for reason in reasons {
-        let (node, limit) = Cause::TooManyClients.split(reason).unzip();
-        match sentences.iter_mut().find(|(_, reached, _)| limit.is_some() && *reached == limit) {
-            Some((.., others)) => others.extend(node),
-            None => sentences.push((reason, limit, Vec::new())),
+fn sentences_of_full(mut full: Vec<(NodeName, NoSeat)>) -> Vec<String> {
+    let mut sentences = Vec::new();
+    while !full.is_empty() {
+        let (first, why) = full.remove(0);
+        let others = full.extract_if(.., |(_, other)| *other == why);
+        let others: Vec<_> = others.map(|(node, _)| format!("node {node}")).collect();
+        sentences.push(full_text(&first, why));
+        if !others.is_empty() {
+            sentences.push(format!("the same holds for {}", others.join(", ")));
         }
     }
-
-    let sentences = sentences.into_iter().map(|(first, _, others)| match others.as_slice() {
-        [] => first.to_owned(),
-        _ => format!("{first}; the same holds for {}", others.join(", ")),
-    });
-    sentences.collect::<Vec<_>>().join("; ")
+    sentences
 }
 
 #[cfg(test)]
 mod tests {
+    use tabularaft_engine::error::ReadError;
+
     use super::*;
-    use crate::remote::failure::TAKES_NO_CLIENTS;
 
     #[test]
-    fn full_nodes_share_one_sentence() {
-        let full = |node: &str| format!("node {node}{TAKES_NO_CLIENTS}it is full");
-        assert_eq!(
-            join_reasons(&[full("a"), "d is away".to_owned(), full("b"), full("c")]),
-            "node a takes no more clients: it is full; the same holds for node b, node c; d is away"
+    fn nodes_that_are_full_for_the_same_cause_share_one_sentence() {
+        let (clients, files) = (NoSeat::Clients(1), NoSeat::OpenFiles(64));
+        let full = |node: &str, why| Failure::Full { node: node.parse().unwrap(), why };
+        let failures = vec![
+            full("a@h", clients),
+            Failure::unavailable("d is away"),
+            full("e@h", files),
+            full("b@h", clients),
+            full("a@h", clients),
+            full("c@h", clients),
+        ];
+        let expected = format!(
+            "node a@h takes no more clients: {clients}; the same holds for node b@h, node c@h; node e@h takes no more \
+             clients: {files}; d is away"
         );
+        assert_eq!(ReadError::from(most_telling(failures)), RemoteError::Unavailable(expected).into());
+    }
+
+    /// Answers every request with this body.
+    struct Answering(&'static [u8]);
+
+    impl Tunnel for Answering {
+        fn post(&self, _: Bytes, _: bool, _: Duration) -> BoxFuture<'_, Result<Bytes, AdminError>> {
+            Box::pin(async { Ok(Bytes::from_static(self.0)) })
+        }
+
+        fn disconnect(&self) {}
+
+        fn set_token(&self, _: &str) -> Result<(), AdminError> {
+            Ok(())
+        }
+    }
+
+    #[tokio::test]
+    async fn the_error_of_a_node_with_the_first_protocol_is_told_from_the_page_of_a_proxy() {
+        let greet = async |body| {
+            let until = runtime::after(ATTEMPT);
+            let head = Head::new(None, false, until);
+            Carrier::Tunnel(&Answering(body)).exchange("url", head, &Ask::Greet, until).await.unwrap_err()
+        };
+        let older = greet(b"\x01\x01").await;
+        assert!(
+            matches!(&older, Failure::Remote(RemoteError::OlderRelease(url)) if url == "url"),
+            "{older:?}"
+        );
+        assert!(!older.may_pass() && greet(b"<html>").await.may_pass());
     }
 }

@@ -3,11 +3,11 @@
 use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::{LogicalType, time_value};
 use tabularaft_schema::{Condition, Filter, Subject};
-use tabularaft_store::IndexBounds;
+use tabularaft_store::{ContentDigest, IndexBounds};
 
 use super::failure::Failure;
 use super::message::{Found, Tally, What};
-use super::selection::Selection;
+use super::selection::{Path, Selection, Test};
 use super::shape::Shape;
 use super::slots::Slotted;
 use super::source::Source;
@@ -16,12 +16,8 @@ use crate::data::events::ClusterPosition;
 /// A summary of some records of one view.
 #[derive(Debug, Clone)]
 pub struct Content {
-    /// How many records there are.
-    pub records: u64,
-    /// The sum of their hashes. A node of release 0.1.2 only counts.
-    pub sum: Option<u128>,
-    /// The bytes of their keys and values; known whenever `sum` is.
-    pub bytes: Option<u64>,
+    /// How many records there are, and the sum of their hashes.
+    pub digest: ContentDigest,
     /// The shape in which the records were hashed.
     pub shape: Shape,
     /// The position of the view.
@@ -32,22 +28,23 @@ impl Source {
     /// Counts page by page, so that no request takes longer as the table grows.
     pub(super) async fn tally(&self, selection: Selection) -> Result<Tally, ReadError> {
         let limit = selection.count_limit();
-        let paged = selection.for_tally();
         let mut sum = Tally::default();
         let mut after = None;
-        while let Some(paged) = &paged {
+        loop {
             let is_first = after.is_none();
-            let found =
-                match self.read(What::Page(paged.clone(), after.take())).await.map_err(ReadError::from) {
-                    // The table was replaced or altered between two pages.
-                    Err(ReadError::Cursor) if !is_first => {
-                        sum = Tally::default();
-                        continue;
-                    }
-                    fetched => fetched?.found,
-                };
-            // A node of a release up to 0.1.3 sends the records, and counts only in one request.
-            let Found::Tally { tally, next } = found else { break };
+            let found = match self
+                .read(What::Tally(selection.clone(), after.take()))
+                .await
+                .map_err(ReadError::from)
+            {
+                // The table was replaced or altered between two pages.
+                Err(ReadError::Cursor) if !is_first => {
+                    sum = Tally::default();
+                    continue;
+                }
+                fetched => fetched?.found,
+            };
+            let Found::Tally { tally, next } = found else { return Err(Failure::unexpected().into()) };
 
             sum.records = limit.min(sum.records + tally.records);
             sum.bytes += tally.bytes;
@@ -56,7 +53,6 @@ impl Source {
             }
             after = next;
         }
-        Ok(Tally { records: self.count(selection).await?, bytes: 0 })
     }
 
     pub(super) async fn content(
@@ -67,17 +63,12 @@ impl Source {
     ) -> Result<Content, ReadError> {
         let shape = self.opened().shape.clone();
         let lasting = shape.layout.expires().map(|field| lasting(field, ends_after_unix_ms)).transpose()?;
-        let mut selection = Selection::for_digest(shape, keys, lasting);
-        selection.slots = Some(slots);
+        let path = Path::Planned { filters: lasting.into_iter().map(Test::from).collect(), order: None };
+        let selection = Selection { slots: Some(slots), ..Selection::along(shape, &path, keys) };
 
-        let fetched = self.read(What::Count(selection)).await?;
-        let (records, sum, bytes) = match fetched.found {
-            Found::Digest { content, bytes } => (content.records, Some(content.sum), Some(bytes)),
-            Found::Count(records) => (records, None, None),
-            _ => return Err(Failure::unexpected().into()),
-        };
-        let shape = fetched.table.shape.clone();
-        Ok(Content { records, sum, bytes, shape, at: fetched.at.to_position() })
+        let fetched = self.read(What::Digest(selection)).await?;
+        let Found::Digest(digest) = fetched.found else { return Err(Failure::unexpected().into()) };
+        Ok(Content { digest, shape: fetched.table.shape.clone(), at: fetched.at.to_position() })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Brings a request to a node that serves it. A write is sent again only if it has certainly not happened.
 
 use std::pin::pin;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,6 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::error::fate::Classified;
 use tabularaft_engine::transport::TransportConfig;
-use tabularaft_store::feature_level;
 
 use super::carrier::{ATTEMPT, Tunnel, most_telling, silent};
 use super::failure::Failure;
@@ -43,8 +42,6 @@ pub(super) struct Link {
     /// Held while the cluster is chosen.
     choosing: tokio::sync::Mutex<()>,
     pub(super) order: WriteOrder,
-    /// The cluster's level, as the last reply has told it; 0 before the first reply.
-    feature_level: AtomicU8,
 }
 
 /// An outcome, and the state that it is of.
@@ -52,8 +49,7 @@ pub(super) type Answered = Result<(Outcome, Seen), Failure>;
 
 impl Link {
     fn new(route: Route, seen: SharedSeen, is_pinned: bool, order: WriteOrder) -> Arc<Self> {
-        let (choosing, feature_level) = Default::default();
-        Arc::new(Self { route, seen, is_pinned, choosing, order, feature_level })
+        Arc::new(Self { route, seen, is_pinned, choosing: tokio::sync::Mutex::default(), order })
     }
 
     /// The one link of this node.
@@ -108,10 +104,6 @@ impl Link {
 
     pub(super) fn newest_seen(&self) -> Option<Seen> {
         *self.seen.lock()
-    }
-
-    pub(super) fn feature_level(&self) -> Option<u8> {
-        Some(self.feature_level.load(Ordering::Relaxed)).filter(|level| *level > 0)
     }
 
     pub(super) fn to_url(url: &str, tunnel: Box<dyn Tunnel>) -> Arc<Self> {
@@ -278,9 +270,6 @@ impl Link {
         let mut head = self.head(until);
         let write = ask.writes_records().then(|| self.order.stamp());
         head.stamp = write.as_ref().map(|write| write.stamp);
-        if ask.carries_floor() {
-            head.stamp = Some(self.order.stamp_with_floor());
-        }
 
         // Pinned, so that this future has room for the exchange only once.
         let exchange = pin!(self.route.carrier().exchange(address, head, ask, until));
@@ -334,7 +323,7 @@ impl Link {
         }
     }
 
-    fn take(&self, Reply { at, outcome, feature_level, .. }: Reply) -> Answered {
+    fn take(&self, Reply { at, outcome, .. }: Reply) -> Answered {
         let mut seen = self.seen.lock();
         let is_lost = matches!(outcome, Err(Failure::Remote(RemoteError::PositionLost)));
         if self.is_pinned && is_lost && at.zip(*seen).is_some_and(|(at, seen)| at.cluster != seen.cluster) {
@@ -342,10 +331,6 @@ impl Link {
         }
 
         *seen = at.max(*seen);
-        if at.is_some() {
-            // A node up to release 0.1.5 tells no level, and none of its levels makes a difference here.
-            self.feature_level.store(feature_level.unwrap_or(feature_level::FIRST), Ordering::Relaxed);
-        }
         Ok((outcome?, at.unwrap_or_default()))
     }
 }

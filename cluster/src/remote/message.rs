@@ -3,9 +3,7 @@
 //! A node keeps nothing between two requests. Each says what its sender has seen, and in which shape it knows its tables.
 
 use bytes::Bytes;
-use postcard::de_flavors::Flavor;
 use serde::{Deserialize, Serialize};
-use tabularaft_engine::base::encoding::encode_message;
 use tabularaft_engine::write::{Committed, Guard, Op, Request, WriteStamp};
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{ContentDigest, IndexBounds};
@@ -25,24 +23,8 @@ pub(super) struct Head {
     /// How long the sender waits.
     pub(super) wait_ms: u32,
     pub(super) wants_voters: bool,
-    /// Of a write, since release 0.1.5. The stamp travels behind the [`Ask`], where older nodes do not look.
-    #[serde(skip)]
+    /// Present if the request [writes records](Ask::writes_records).
     pub(super) stamp: Option<WriteStamp>,
-}
-
-pub(super) fn encode_request(head: Head, ask: &Ask) -> postcard::Result<Vec<u8>> {
-    let bytes = encode_message(&(head, ask))?;
-    match head.stamp {
-        Some(stamp) => postcard::to_io(&stamp, bytes),
-        None => Ok(bytes),
-    }
-}
-
-pub(super) fn decode_request<'de>(source: impl Flavor<'de> + 'de) -> postcard::Result<(Head, Ask)> {
-    let mut source = postcard::Deserializer::from_flavor(source);
-    let (head, ask) = <(Head, Ask)>::deserialize(&mut source)?;
-    let stamp = WriteStamp::deserialize(&mut source).ok();
-    Ok((Head { stamp, ..head }, ask))
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -97,11 +79,6 @@ impl Ask {
         matches!(self, Self::Write { tables, .. } if tables.is_empty())
     }
 
-    /// Whether the request only brings the client's floor to a leader below feature level 6.
-    pub(super) fn carries_floor(&self) -> bool {
-        matches!(self, Self::Write { request, .. } if matches!(*request.ops, [Op::Nothing]))
-    }
-
     /// Whether the node holds the request until there is a change.
     pub(super) fn is_poll(&self) -> bool {
         matches!(self, Self::Watch { waits: true, .. })
@@ -132,6 +109,23 @@ pub(super) enum What {
     /// As `Page`, after a place that another shard may have given.
     PageAfter(Selection, Vec<u8>),
     Count(Selection),
+    /// The size of a page, whose records do not travel.
+    Tally(Selection, Option<Cursor>),
+    /// The count and the hashes of the records, from one scan.
+    Digest(Selection),
+}
+
+impl What {
+    pub(super) fn selection(&self) -> Option<&Selection> {
+        match self {
+            Self::Keys(_) => None,
+            Self::Page(selection, _)
+            | Self::PageAfter(selection, _)
+            | Self::Count(selection)
+            | Self::Tally(selection, _)
+            | Self::Digest(selection) => Some(selection),
+        }
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -143,18 +137,6 @@ pub(super) struct Reply {
     /// The addresses of the voters that serve, the leader's first. Empty unless they were wanted, or the term is new.
     pub(super) voters: Vec<String>,
     pub(super) outcome: Result<Outcome, Failure>,
-    /// The cluster's level, since release 0.1.6. It travels behind the reply, where older clients do not look.
-    #[serde(skip)]
-    pub(super) feature_level: Option<u8>,
-}
-
-pub(super) fn encode_reply(reply: &Reply) -> postcard::Result<Vec<u8>> {
-    encode_message(&(reply, reply.feature_level))
-}
-
-pub(super) fn decode_reply(bytes: &[u8]) -> postcard::Result<Reply> {
-    let (reply, rest) = postcard::take_from_bytes(bytes)?;
-    Ok(Reply { feature_level: postcard::from_bytes(rest).unwrap_or_default(), ..reply })
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -171,7 +153,6 @@ pub(super) enum Outcome {
 pub(super) struct Opened {
     pub(super) known: Known,
     pub(super) shape: Shape,
-    pub(super) feature_level: u8,
     /// The node's limits of a transaction.
     pub(super) records_max: u32,
     pub(super) bytes_max: u32,
@@ -184,12 +165,7 @@ pub(super) enum Found {
     Keys(Vec<Option<(Bytes, u64)>>),
     Page(Page<Placed>),
     Count(u64),
-    /// Only for a count whose selection wants it. `bytes` are those of the keys and the records.
-    Digest {
-        content: ContentDigest,
-        bytes: u64,
-    },
-    /// In place of a page whose selection only counts. Since release 0.1.4.
+    Digest(ContentDigest),
     Tally {
         tally: Tally,
         next: Option<Cursor>,
@@ -207,7 +183,7 @@ pub(super) struct Changes {
 pub struct Tally {
     /// How many records there are.
     pub records: u64,
-    /// The bytes of their keys and values; 0 from a node of a release up to 0.1.3.
+    /// The bytes of their keys and values.
     pub bytes: u64,
 }
 
@@ -236,8 +212,8 @@ pub(super) struct StoredChange {
 /// For the fuzzer.
 #[cfg(feature = "test-hooks")]
 pub(crate) fn decode_any(bytes: &[u8]) {
-    let _ = decode_request(postcard::de_flavors::Slice::new(bytes));
-    let _ = decode_reply(bytes);
+    let _ = postcard::from_bytes::<(Head, Ask)>(bytes);
+    let _ = postcard::from_bytes::<Reply>(bytes);
 }
 
 #[cfg(test)]
@@ -245,34 +221,6 @@ mod tests {
     use tabularaft_engine::rpc::fixtures::check_fixtures;
 
     use super::*;
-
-    #[test]
-    fn a_stamp_follows_the_bytes_that_older_nodes_read() {
-        let stamp = Some(WriteStamp { client: 7, number: 9, floor: Some(8) });
-        let head = Head { after: None, wait_ms: 5, wants_voters: false, stamp };
-        let bytes = encode_request(head, &Ask::Linearize).unwrap();
-        assert_eq!(bytes, [0, 5, 0, 1, 7, 9, 1, 8]);
-
-        for (sent, expected) in [(&bytes[..], stamp), (&bytes[..4], None)] {
-            assert_eq!(decode_request(postcard::de_flavors::Slice::new(sent)).unwrap().0.stamp, expected);
-        }
-    }
-
-    #[test]
-    fn the_feature_level_follows_the_bytes_that_older_clients_read() {
-        let reply = Reply {
-            at: None,
-            is_fit: true,
-            voters: Vec::new(),
-            outcome: Ok(Outcome::Done),
-            feature_level: Some(6),
-        };
-        let bytes = encode_reply(&reply).unwrap();
-        assert_eq!(bytes, [0, 1, 0, 0, 0, 1, 6]);
-
-        assert_eq!(decode_reply(&bytes).unwrap().feature_level, Some(6));
-        assert_eq!(decode_reply(&bytes[..5]).unwrap().feature_level, None);
-    }
 
     #[test]
     fn each_request_and_reply_is_encoded_as_in_its_fixture() {
@@ -283,10 +231,10 @@ mod tests {
             Reply(Box<Reply>),
             Path(crate::remote::selection::Path),
         }
-        check_fixtures::<Frame>("remote-v1", "frames");
-        check_fixtures::<Ask>("remote-v1", "asks");
-        check_fixtures::<What>("remote-v1", "reads");
-        check_fixtures::<Outcome>("remote-v1", "outcomes");
-        check_fixtures::<Failure>("remote-v1", "failures");
+        check_fixtures::<Frame>("remote-v2", "frames");
+        check_fixtures::<Ask>("remote-v2", "asks");
+        check_fixtures::<What>("remote-v2", "reads");
+        check_fixtures::<Outcome>("remote-v2", "outcomes");
+        check_fixtures::<Failure>("remote-v2", "failures");
     }
 }

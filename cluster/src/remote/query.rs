@@ -34,7 +34,7 @@ pub struct RemoteScan<R> {
     path: Path,
     keys: IndexBounds,
     reverse: bool,
-    /// This handle skips the records itself, so that it works with nodes of every release.
+    /// This handle skips the records itself, since no shard knows how many of them the other shards have.
     offset: usize,
     limit: usize,
     record: PhantomData<fn() -> R>,
@@ -59,10 +59,10 @@ impl<R: Record> RemoteScan<R> {
     }
 
     /// Only records that have a value in each field of the scanned index. See
-    /// [`IndexScan::without_none`](crate::IndexScan::without_none). A node of a release up to 0.1.3 refuses the scan.
+    /// [`IndexScan::without_none`](crate::IndexScan::without_none).
     pub fn without_none(mut self) -> Self {
-        if let Path::Index { values, .. } = &mut self.path {
-            *values = Values::WithoutNone(Box::new(values.clone()));
+        if let Path::Index { skips_none, .. } = &mut self.path {
+            *skips_none = true;
         }
         self
     }
@@ -184,10 +184,12 @@ impl<R: Record> RemoteScan<R> {
         selection: Selection,
         cursor: Option<&Cursor>,
     ) -> Result<Page<R>, ReadError> {
+        // Persistent: programs may store their cursors.
         let order = match &self.path {
-            Path::Planned { order, .. } => format!("by {order:?}"),
-            Path::Ordered { order, .. } if order.len() <= 1 => format!("by {:?}", order.first()),
-            Path::Ordered { order, .. } => format!("by {order:?}"),
+            Path::Planned { order, .. } => match order.as_deref().unwrap_or_default() {
+                fields @ ([] | [_]) => format!("by {:?}", fields.first()),
+                fields => format!("by {fields:?}"),
+            },
             Path::Index { name, .. } => name.clone(),
         };
         let index = Some(format!("{:x}", crc32c::crc32c(format!("{} {order}", R::TABLE).as_bytes())));
@@ -204,7 +206,8 @@ impl<R: Record> RemoteScan<R> {
         Selection {
             reverse: self.reverse,
             limit,
-            ..Selection::along(Shape::of(R::declaration()), &self.path, self.keys.clone(), stops_at_limit)
+            stops_at_limit,
+            ..Selection::along(Shape::of(R::declaration()), &self.path, self.keys.clone())
         }
     }
 }
@@ -226,7 +229,7 @@ impl<R: Record> RemoteQuery<R> {
 
     /// Only records that meet this filter and those set before.
     pub fn filter(mut self, filter: Filter /* no closure: use `R::fields()` */) -> Self {
-        if let Path::Planned { filters, .. } | Path::Ordered { filters, .. } = &mut self.0.path {
+        if let Path::Planned { filters, .. } = &mut self.0.path {
             filters.push(filter.into());
         }
         self
@@ -265,10 +268,9 @@ impl<R: Record> RemoteQuery<R> {
         self.ordered_by(vec![field.into()])
     }
 
-    /// Records that are equal in the order so far come in the order of this field. A node of a release up to 0.1.3 refuses
-    /// an order of several fields.
+    /// Records that are equal in the order so far come in the order of this field.
     pub fn then_by(self, field: impl Into<String>) -> Self {
-        let so_far = if let Path::Ordered { order, .. } = &self.0.path { Some(order.clone()) } else { None };
+        let so_far = if let Path::Planned { order, .. } = &self.0.path { order.clone() } else { None };
         self.ordered_by(then_by(so_far, &R::declaration().def, field.into()))
     }
 
@@ -277,9 +279,9 @@ impl<R: Record> RemoteQuery<R> {
         self.ordered_by(Vec::new())
     }
 
-    fn ordered_by(mut self, order: Vec<String>) -> Self {
-        if let Path::Planned { filters, .. } | Path::Ordered { filters, .. } = &mut self.0.path {
-            self.0.path = Path::Ordered { filters: std::mem::take(filters), order };
+    fn ordered_by(mut self, fields: Vec<String>) -> Self {
+        if let Path::Planned { order, .. } = &mut self.0.path {
+            *order = Some(fields);
         }
         self
     }
@@ -362,6 +364,6 @@ impl<R: Record, V> RemoteIndex<R, V> {
     }
 
     fn of(self, values: Values) -> RemoteScan<R> {
-        RemoteScan::new(self.source, Path::Index { name: self.name, values })
+        RemoteScan::new(self.source, Path::Index { name: self.name, values, skips_none: false })
     }
 }

@@ -29,8 +29,6 @@ pub use super::shape::Shape;
 pub use super::slots::{SLOTS, Slotted, partition_of, slot_of};
 use super::source::Source;
 use super::transaction::Run;
-// The name under which the `store-admin` of release 0.1.2 imports the trait.
-pub use super::untyped::UntypedTable as Merged;
 pub use super::untyped::{Row, Rows, UntypedTable, Writes};
 use super::{Client, RemoteIndex, RemoteQuery, RemoteSubscription, RemoteTable, RemoteTx};
 use crate::admin::protocol::{WatchCursor, WatchedKind};

@@ -11,7 +11,6 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use tabularaft_engine::base::backoff::Backoff;
 use tabularaft_engine::base::concurrent::join_all;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::RemoteError;
 use tabularaft_schema::__private::LeanCollect;
@@ -318,10 +317,7 @@ impl GreetedSeed {
     }
 
     fn has_left(&self) -> bool {
-        self.status
-            .iter()
-            .flat_map(|status| &status.warnings)
-            .any(|warning| Cause::told_by(warning, &[Cause::LeftCluster]).is_some())
+        self.status.as_ref().is_some_and(ClusterStatus::has_left_cluster)
     }
 
     fn describe(&self) -> String {

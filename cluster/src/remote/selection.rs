@@ -13,7 +13,7 @@ use tabularaft_store::IndexBounds;
 use super::shape::Shape;
 use super::slots::Slotted;
 use crate::admin::protocol::{Comparison, FieldFilter};
-use crate::data::indexes::walk::{IndexWalk, Narrowing};
+use crate::data::indexes::walk::Narrowing;
 
 /// The records of a scan, and their order.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -33,12 +33,14 @@ pub struct Selection {
     /// At most this many.
     #[serde(with = "portable_limit")]
     pub limit: usize,
+    /// The client wants no record beyond the limit, so the node need not find out whether there is such a record.
+    pub(super) stops_at_limit: bool,
 }
 
 impl Selection {
     /// The records between the bounds, in the order of their keys.
     pub fn of_keys(own: Shape, keys: IndexBounds) -> Self {
-        Self::along(own, &Path::ALL, keys, false)
+        Self::along(own, &Path::ALL, keys)
     }
 
     /// The limit of a count, which can exceed the `usize` of a 32-bit machine.
@@ -46,127 +48,43 @@ impl Selection {
         portable_limit::widen(self.limit)
     }
 
-    /// See [`Paging`] for `stops_at_limit`.
-    pub(super) fn along(own: Shape, path: &Path, keys: IndexBounds, stops_at_limit: bool) -> Self {
-        let paging = Paging { follows_empty_pages: true, stops_at_limit, ..Paging::default() };
-        Self::new(own, path, keys, paging)
-    }
-
-    /// For a count that also returns a digest of the records, unless its node is of release 0.1.2.
-    pub(super) fn for_digest(own: Shape, keys: IndexBounds, filter: Option<Filter>) -> Self {
-        let path = Path::Planned { filters: filter.into_iter().map(Test::from).collect(), order: None };
-        Self::new(own, &path, keys, Paging { wants_digest: true, ..Paging::default() })
-    }
-
-    fn new(own: Shape, path: &Path, keys: IndexBounds, paging: Paging) -> Self {
-        let path = match path {
-            Path::Planned { filters, order } => SentPath::Planned { filters, order: order.as_ref(), paging },
-            Path::Ordered { filters, order } if order.len() <= 1 => {
-                SentPath::Planned { filters, order: order.first(), paging }
-            }
-            Path::Ordered { filters, order } => SentPath::Ordered { filters, order, paging },
-            Path::Index { name, values } => SentPath::Index { name, values, paging },
-        };
-        let path = serde_json::to_string(&path).expect("it has plain values");
+    pub(super) fn along(own: Shape, path: &Path, keys: IndexBounds) -> Self {
         Self {
             own,
-            path,
+            path: serde_json::to_string(path).expect("it has plain values"),
             keys,
             slots: None,
             conditions: Default::default(),
             reverse: false,
             limit: usize::MAX,
-        }
-    }
-
-    /// The same records, in pages of which only the sizes travel. `None` if no node could read the path.
-    pub(super) fn for_tally(&self) -> Option<Self> {
-        let path = match serde_json::from_str(&self.path).ok()? {
-            Path::Planned { filters, .. } | Path::Ordered { filters, .. } => {
-                Path::Planned { filters, order: None }
-            }
-            index @ Path::Index { .. } => index,
-        };
-        let paging = Paging { follows_empty_pages: true, only_counts: true, ..Paging::default() };
-        let Self { path, .. } = Self::new(self.own.clone(), &path, IndexBounds::ALL, paging);
-        Some(Self { path, ..self.clone() })
-    }
-
-    /// How the sender reads pages.
-    pub(super) fn paging(&self) -> Paging {
-        match serde_json::from_str(&self.path) {
-            Ok(
-                ReceivedPaging::Planned { paging }
-                | ReceivedPaging::Index { paging }
-                | ReceivedPaging::Ordered { paging },
-            ) => paging,
-            Err(_) => Paging::default(),
+            stops_at_limit: false,
         }
     }
 }
 
-/// How a client reads pages and counts. It travels as a field of the path's JSON: a node of 0.1.2 ignores that field, and a client of
-/// 0.1.2 gets the default.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Paging {
-    /// The client continues after an empty page that has a cursor.
-    pub(super) follows_empty_pages: bool,
-    /// The client wants no record beyond the limit, so the node need not find out whether there is such a record.
-    pub(super) stops_at_limit: bool,
-    /// A count is answered with a digest.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) wants_digest: bool,
-    /// A page is answered with its size.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub(super) only_counts: bool,
-}
-
-/// A [`Path`] with its [`Paging`].
-#[derive(Serialize)]
-enum SentPath<'p> {
-    Planned { filters: &'p [Test], order: Option<&'p String>, paging: Paging },
-    Index { name: &'p str, values: &'p Values, paging: Paging },
-    Ordered { filters: &'p [Test], order: &'p [String], paging: Paging },
-}
-
-/// What a [`SentPath`] has beside its [`Path`].
-#[derive(Deserialize)]
-enum ReceivedPaging {
-    Planned { paging: Paging },
-    Index { paging: Paging },
-    Ordered { paging: Paging },
+/// Wire format, in JSON. A reader ignores a field that it does not know, so whatever changes the answer needs a new variant.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Path {
+    /// `order` has the fields that come before the key.
+    Planned {
+        filters: Vec<Test>,
+        order: Option<Vec<String>>,
+    },
+    Index {
+        name: String,
+        values: Values,
+        skips_none: bool,
+    },
 }
 
 impl Path {
     pub(super) const ALL: Self = Self::Planned { filters: Vec::new(), order: None };
 }
 
-/// Wire format. An older node ignores a field that it does not know, so whatever changes the answer needs a new variant,
-/// which that node refuses.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) enum Path {
-    Planned {
-        filters: Vec<Test>,
-        order: Option<String>,
-    },
-    Index {
-        name: String,
-        values: Values,
-    },
-    /// Since release 0.1.4. It travels as `Planned` unless it has several fields.
-    Ordered {
-        filters: Vec<Test>,
-        order: Vec<String>,
-    },
-}
-
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Values {
     Between(Bound<Term>, Bound<Term>),
     Prefix(String),
-    /// Since release 0.1.4.
-    WithoutNone(Box<Values>),
 }
 
 /// A [`Filter`].
@@ -278,17 +196,11 @@ impl From<Test> for Filter {
     }
 }
 
-impl Values {
-    pub(super) fn narrow(self, walk: &mut IndexWalk) {
-        match self {
-            Self::Between(low, high) => {
-                walk.wanted.push(Narrowing::Values(low.map(Value::from), high.map(Value::from)));
-            }
-            Self::Prefix(prefix) => walk.wanted.push(Narrowing::Prefix(prefix)),
-            Self::WithoutNone(values) => {
-                walk.skips_none = true;
-                values.narrow(walk);
-            }
+impl From<Values> for Narrowing {
+    fn from(values: Values) -> Self {
+        match values {
+            Values::Between(low, high) => Self::Values(low.map(Value::from), high.map(Value::from)),
+            Values::Prefix(prefix) => Self::Prefix(prefix),
         }
     }
 }

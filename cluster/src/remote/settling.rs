@@ -5,9 +5,8 @@ use std::time::Instant;
 use futures::future::BoxFuture;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
-use tabularaft_engine::error::{RemoteError, WriteError};
-use tabularaft_engine::write::{Guard, Op, Request};
-use tabularaft_store::feature_level::GIVEN_UP_WRITES;
+use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::{Guard, Request};
 
 use super::failure::Failure;
 use super::link::Link;
@@ -36,15 +35,7 @@ impl Link {
             return Ok(node.settle(deadline).await?);
         }
 
-        match self.settle_for_write(deadline).await {
-            // Below feature level 6, settling needs the right to write. A token without that right has sent no write that could happen.
-            Err(Failure::Remote(RemoteError::Forbidden(_)))
-                if self.feature_level() < Some(GIVEN_UP_WRITES) =>
-            {
-                Ok(())
-            }
-            settled => settled,
-        }
+        self.settle_for_write(deadline).await
     }
 
     async fn settle_for_write(&self, deadline: Instant) -> Result<(), Failure> {
@@ -53,18 +44,9 @@ impl Link {
 
     fn tell_leader(&self, deadline: Instant) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async move {
-            if self.feature_level().is_none() {
-                self.ask(&Ask::Greet, deadline).await?;
-            }
-
             let unsettled = self.order.unsettled();
-            let request = if self.feature_level() >= Some(GIVEN_UP_WRITES) {
-                Request::transaction(vec![Guard::GivenUp(unsettled.numbers.clone())], Vec::new(), None)
-            } else {
-                // An older leader notes only the floor of a request that has an operation.
-                Request::one(Op::Nothing)
-            };
-
+            let request =
+                Request::transaction(vec![Guard::GivenUp(unsettled.numbers.clone())], Vec::new(), None);
             let ask = Ask::Write { tables: Vec::new(), request };
             loop {
                 match self.ask(&ask, deadline).await {

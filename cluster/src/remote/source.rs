@@ -6,15 +6,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
-use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::write::{Committed, Durability, Guard, Op, Rejection, Request, not_applicable};
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{TableDef, TableId, TableKind, TableName};
 use tabularaft_store::IndexBounds;
-use tabularaft_store::feature_level::{DECLARATIONS, LAYOUTS};
 
 use super::attempt::Attempt;
 use super::failure::Failure;
@@ -24,10 +21,9 @@ use super::route::Route;
 use super::seen::Seen;
 use super::selection::Selection;
 use super::shape::Shape;
-use crate::admin::protocol::{PAGE_RECORDS_MAX, WatchCursor};
+use crate::admin::protocol::PAGE_RECORDS_MAX;
 use crate::data::ddl::record_types::InUse;
 use crate::data::ddl::wanted::unmigrated_version;
-use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::changes::{Checker, checker};
 use crate::data::table::{Cursor, Page, Placed};
 
@@ -160,40 +156,6 @@ impl Source {
         })
     }
 
-    /// Why the changes after a position have failed. No failure on the wire says that the position belongs to another
-    /// cluster id, so this asks for the present id.
-    pub(super) async fn explain(&self, failure: Failure, position: ClusterPosition) -> Failure {
-        use RemoteError::{Invalid, PositionLost};
-        if !matches!(failure, Failure::Lost(_) | Failure::Remote(PositionLost | Invalid(_))) {
-            return failure;
-        }
-        let Ok((_, present)) = self.link.ask(&Ask::Greet, self.deadline()).await else { return failure };
-        let present = present.to_position();
-        if present.cluster_id() == position.cluster_id() {
-            return failure;
-        }
-
-        // The link has seen the present cluster by now, so the node judges only the position.
-        let watch = Ask::Watch {
-            table: self.opened().known,
-            keys: IndexBounds::ALL,
-            after: WatchCursor { position, given: 0 },
-            waits: false,
-            fence: None,
-        };
-        let is_recovered = match self.link.ask(&watch, self.deadline()).await {
-            Err(Failure::Lost(_)) => true,
-            // Nodes of release 0.1.2 send only the message of the error.
-            Err(Failure::Remote(Invalid(why))) => Cause::told_by(&why, &[Cause::BeforeRecovery]).is_some(),
-            _ => position.recoveries() < present.recoveries(),
-        };
-        Failure::Subscription(if is_recovered {
-            SubscribeError::BeforeRecovery(position)
-        } else {
-            SubscribeError::OtherCluster(position)
-        })
-    }
-
     /// The guards of each write.
     pub(super) fn required(&self) -> Vec<Guard> {
         let fence = self.fence.clone().filter(|_| !simulation::has(Mutation::WritesUnfenced));
@@ -295,26 +257,18 @@ impl Source {
         let Some(own) = own else { return request };
         let needs_check = |op: &Op| matches!(op, Op::Update { change, .. } if checker(own, layout, change) != Checker::Table);
         if !layout.encodes_as(&own.layout) || request.ops.iter().any(needs_check) {
-            let own = if table.is_decided_at(DECLARATIONS) { &own.layout } else { &own.bare };
-            request.guards.insert(0, Guard::Writes { table: table.known.id, layout: Arc::clone(own) });
+            request
+                .guards
+                .insert(0, Guard::Writes { table: table.known.id, layout: Arc::clone(&own.layout) });
         }
         request
     }
 }
 
 impl Opened {
-    fn is_decided_at(&self, level: u8) -> bool {
-        self.feature_level >= level || self.shape.def.options.local_content
-    }
-
     /// Whether the node that decides a change can check its outcome.
     pub(super) fn can_check(&self, checker: Checker) -> bool {
-        match checker {
-            Checker::Table => true,
-            Checker::Layout => self.is_decided_at(LAYOUTS),
-            Checker::Path => self.is_decided_at(DECLARATIONS),
-            Checker::Type => self.shape.def.options.local_content,
-        }
+        checker != Checker::Type || self.shape.def.options.local_content
     }
 }
 

@@ -11,7 +11,7 @@ use futures::future::{BoxFuture, poll_fn};
 use futures::{FutureExt as _, Stream};
 use parking_lot::Mutex;
 use tabularaft_engine::base::debug::impl_debug;
-use tabularaft_engine::error::ReadError;
+use tabularaft_engine::error::{ReadError, RemoteError};
 use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, TableKind};
 use tabularaft_store::{IndexBounds, LogIndex, key_of_storage_key};
 
@@ -269,15 +269,22 @@ impl<R: Record> RemoteSubscription<R> {
             fence: self.source.fence.clone(),
         };
         let source = self.source.clone();
-        let position = self.cursor.position;
+        let cluster = self.cursor.position.cluster_id();
         let wait = if waits { self.idle_wait } else { Duration::ZERO };
         let deadline = self.source.deadline() + wait + POLL_TIME;
         Box::pin(async move {
-            match source.link.poll(&ask, wait, deadline).await {
+            let mut answered = source.link.poll(&ask, wait, deadline).await;
+            // The link has followed a recovery by now, so a node judges only the position of this subscription.
+            if matches!(answered, Err(Failure::Remote(RemoteError::PositionLost)))
+                && source.link.newest_seen().is_some_and(|seen| seen.cluster != cluster)
+            {
+                answered = source.link.poll(&ask, wait, deadline).await;
+            }
+            match answered {
                 Ok((Outcome::Changes(changes), _)) => Ok(changes),
                 Ok(_) => Err(Failure::unexpected()),
                 Err(Failure::Stale) => Err(Failure::NoSuchTable(source.name.clone())),
-                Err(failure) => Err(source.explain(failure, position).await),
+                Err(failure) => Err(failure),
             }
         })
     }

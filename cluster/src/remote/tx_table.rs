@@ -77,8 +77,8 @@ impl<R: Record> RemoteTxTable<R> {
         "let users = client.table::<User>().await?;"
         "let outcome = client.transaction(async |tx| {"
         "    let users = tx.open(&users)?;"
-        r#"    users.insert_or_fail(&User { id: 2, name: "bob".into(), visits: 0 }).await?;"#
-        r#"    users.insert_or_fail(&User { id: 1, name: "eve".into(), visits: 0 }).await // Ann has this id."#
+        r#"    users.insert_new(&User { id: 2, name: "bob".into(), visits: 0 }).await?;"#
+        r#"    users.insert_new(&User { id: 1, name: "eve".into(), visits: 0 }).await // Ann has this id."#
         "})"
         ".await;"
         "assert!(matches!(outcome, Err(TransactionError::Closure(TxError::Refused(Rejection::KeyExists { .. })))));"
@@ -87,16 +87,24 @@ impl<R: Record> RemoteTxTable<R> {
     ///
     /// # Errors
     /// [`TxError::Refused`] with [`Rejection::KeyExists`] if the key is taken; see
-    /// [`TxTable::insert_or_fail`](crate::TxTable::insert_or_fail).
+    /// [`TxTable::insert_new`](crate::TxTable::insert_new).
     ///
     /// # Cancel safety
     /// Safe: if the future is dropped, the transaction does not have the write.
-    pub async fn insert_or_fail(&self, record: &R) -> Result<(), TxError> {
+    pub async fn insert_new(&self, record: &R) -> Result<(), TxError> {
         if let Some((_, version)) = self.row(&bytes(record.key())).await? {
             let table = self.table.shape.def.name.to_string();
             return Err(Rejection::KeyExists { table, version }.into());
         }
         self.insert(record).await
+    }
+
+    /// Another name for [`insert_new`](Self::insert_new).
+    ///
+    /// # Cancel safety
+    /// Safe: if the future is dropped, the transaction does not have the write.
+    pub async fn insert_or_fail(&self, record: &R) -> Result<(), TxError> {
+        self.insert_new(record).await
     }
 
     /// Inserts the record if its key is free, and returns whether it did. A taken key is no error: the existing
@@ -120,16 +128,6 @@ impl<R: Record> RemoteTxTable<R> {
             return Ok(false);
         }
         self.insert(record).await.map(|()| true)
-    }
-
-    /// The former name of [`insert_if_absent`](Self::insert_if_absent). Unlike
-    /// [`RemoteTable::insert_new`](super::RemoteTable::insert_new), this method does not fail on a taken key.
-    ///
-    /// # Cancel safety
-    /// Safe: if the future is dropped, the transaction does not have the write.
-    #[deprecated(since = "0.1.3", note = "use `insert_or_fail`, or `insert_if_absent`")]
-    pub async fn insert_new(&self, record: &R) -> Result<bool, TxError> {
-        self.insert_if_absent(record).await
     }
 
     /// Inserts records in their order, and returns their number.

@@ -59,21 +59,12 @@ impl WriteOrder {
 
     pub(super) fn stamp(&self) -> StampedWrite<'_> {
         let mut numbers = self.caller.numbers.lock();
-        let number = numbers.take_next();
+        let number = numbers.next;
+        numbers.next += 1;
         numbers.awaited.push_back(number);
 
         let stamp = WriteStamp { client: self.caller.id(), number, floor: None };
         StampedWrite { caller: &self.caller, stamp, is_known: false }
-    }
-
-    /// For a leader below feature level 6, which then also refuses the earlier writes that are still awaited.
-    pub(super) fn stamp_with_floor(&self) -> WriteStamp {
-        let mut numbers = self.caller.numbers.lock();
-        WriteStamp {
-            client: self.caller.id(),
-            number: numbers.take_next(),
-            floor: Some(numbers.above_given_up),
-        }
     }
 
     pub(super) fn is_settled(&self) -> bool {
@@ -105,11 +96,6 @@ impl Caller {
 }
 
 impl WriteNumbers {
-    fn take_next(&mut self) -> u64 {
-        self.next += 1;
-        self.next - 1
-    }
-
     fn raise_floor(&mut self) {
         let oldest_awaited = self.awaited.front().copied().unwrap_or(u64::MAX);
         self.floor = self.floor.max(self.above_given_up.min(oldest_awaited));
@@ -164,7 +150,6 @@ mod tests {
         drop(order.stamp());
         assert_eq!(settle(&order), (1, vec![3]));
         assert_eq!(settle(&other), (1, vec![2, 3]));
-        assert_eq!(order.stamp_with_floor().floor, Some(4));
 
         awaited.is_known = true;
         drop(awaited);

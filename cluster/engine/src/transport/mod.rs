@@ -42,7 +42,7 @@ pub use handshake::secret::{Secret, SecretError, SharedSecret};
 pub use handshake::witness::{CurrentWitness, RolledBack, Witness};
 pub use listen::listener::Listener;
 pub use listen::reply::Reply;
-pub use listen::seats::{CLIENTS_MAX_DEFAULT, Seat, Seats};
+pub use listen::seats::{CLIENTS_MAX_DEFAULT, NoSeat, Seat, Seats};
 pub use listen::session::{Peer, Session, SessionFactory};
 pub use net::address::{check_address, split_address};
 pub use net::config::TransportConfig;

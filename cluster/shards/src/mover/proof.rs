@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tabularaft::Durability;
 use tabularaft::remote::raw::{self, Content, RawTable, Slotted};
-use tabularaft::store::IndexBounds;
+use tabularaft::store::{ContentDigest, IndexBounds};
 
 use crate::error::ShardError;
 use crate::routing::Shard;
@@ -47,24 +47,21 @@ impl RangeProof {
         let ttl = at_target.shape.def.options.ttl_ms.map(Duration::from_millis);
         // The shards measure a time to live with other clocks than the mover's.
         let may_have_expired = ttl.is_some_and(|ttl| import_age >= ttl / 2);
-        if agree((at_source.records, at_source.sum), (at_target.records, at_target.sum), may_have_expired) {
+        if agree(at_source.digest, at_target.digest, may_have_expired) {
             return Ok(());
         }
         Err(ShardError::Busy(format!(
             "the copy of table {table} in shard {} differs from shard {}, with {} records in a range that has {}; shard {1} \
              keeps the slots, and the copy starts again",
-            target.name, source.name, at_target.records, at_source.records
+            target.name, source.name, at_target.digest.records, at_source.digest.records
         )))
     }
 }
 
-/// Each side is a count, and a sum of hashes unless the node is of release 0.1.2. A record's time to live begins again at the
-/// target, but the source may be later in deleting the record. So the target may lack records that have expired there.
-fn agree(source: (u64, Option<u128>), target: (u64, Option<u128>), may_have_expired: bool) -> bool {
-    if source.0 != target.0 {
-        return may_have_expired && target.0 < source.0;
-    }
-    source.1.zip(target.1).is_none_or(|(ours, theirs)| ours == theirs)
+/// A record's time to live begins again at the target, but the source may be later in deleting the record. So the target may
+/// lack records that have expired there.
+fn agree(source: ContentDigest, target: ContentDigest, may_have_expired: bool) -> bool {
+    source == target || (may_have_expired && target.records < source.records)
 }
 
 #[cfg(test)]
@@ -72,19 +69,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_old_node_excuses_a_missing_hash_and_only_expiry_excuses_missing_records() {
-        let source = (5, Some(77));
+    fn only_expiry_excuses_missing_records_and_nothing_excuses_other_records() {
+        let source = ContentDigest { records: 5, sum: 77 };
         let cases = [
-            ((5, Some(77)), false, true),
-            ((5, Some(78)), false, false),
-            ((5, Some(78)), true, false),
-            ((5, None), false, true),
-            ((4, None), false, false),
-            ((4, Some(60)), false, false),
-            ((4, Some(60)), true, true),
-            ((6, Some(90)), true, false),
+            ((5, 77), false, true),
+            ((5, 78), false, false),
+            ((5, 78), true, false),
+            ((4, 60), false, false),
+            ((4, 60), true, true),
+            ((6, 90), true, false),
         ];
-        for (target, may_have_expired, expected) in cases {
+        for ((records, sum), may_have_expired, expected) in cases {
+            let target = ContentDigest { records, sum };
             assert_eq!(agree(source, target, may_have_expired), expected, "{target:?}, {may_have_expired}");
         }
     }

@@ -1,19 +1,16 @@
 //! The errors of remote requests as they travel, and as callers get them.
 
 use serde::{Deserialize, Serialize};
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::error::fate::{Classified, Fate, Retry};
 use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
+use tabularaft_engine::transport::NoSeat;
 use tabularaft_engine::write::Rejection;
-use tabularaft_schema::{Difference, TableName};
+use tabularaft_schema::{Difference, NodeName, TableName};
 use tabularaft_store::{IndexReadError, LogIndex};
 
 use super::shape::Known;
 use crate::data::events::{ClusterPosition, SubscribeError};
 use crate::data::table::write::write_error;
-
-/// Stands between the node and the cause in the refusal of a full node.
-pub(super) const TAKES_NO_CLIENTS: &str = Cause::TooManyClients.words();
 
 /// Wire format: add, never change or reuse a variant.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -38,10 +35,15 @@ pub(super) enum Failure {
     Lost(ClusterPosition),
     /// The node's store has failed.
     Store(String),
-    /// What the client has found out about a subscription. It never travels, and stays last: a variant after it would
-    /// be written with another number than it is read with.
-    #[serde(skip)]
-    Subscription(SubscribeError),
+    /// The position of a subscription is of the history that a recovery has ended.
+    BeforeRecovery(ClusterPosition),
+    /// The position of a subscription is of another cluster.
+    ForeignPosition(ClusterPosition),
+    /// The node takes no more clients.
+    Full {
+        node: NodeName,
+        why: NoSeat,
+    },
 }
 
 impl Failure {
@@ -83,6 +85,11 @@ impl Failure {
     }
 }
 
+/// The words for [`Failure::Full`].
+pub(super) fn full_text(node: &NodeName, why: NoSeat) -> String {
+    format!("node {node} takes no more clients: {why}")
+}
+
 impl Classified for Failure {
     fn fate(&self) -> Fate {
         match self {
@@ -90,7 +97,7 @@ impl Classified for Failure {
             Self::Remote(error) => error.fate(),
             Self::Index(error) => error.fate(),
             Self::Rejected(rejection) => rejection.fate(),
-            Self::NoLeader => Fate::not_applied(Retry::Anywhere),
+            Self::NoLeader | Self::Full { .. } => Fate::not_applied(Retry::Anywhere),
             Self::Stale => Fate::not_applied(Retry::Later),
             Self::Compacted { .. } | Self::Store(_) => Fate::not_applied(Retry::Elsewhere),
             Self::NoSuchTable(_)
@@ -98,7 +105,8 @@ impl Classified for Failure {
             | Self::Query(_)
             | Self::Cursor
             | Self::Lost(_)
-            | Self::Subscription(_) => Fate::REFUSED,
+            | Self::BeforeRecovery(_)
+            | Self::ForeignPosition(_) => Fate::REFUSED,
         }
     }
 }
@@ -144,10 +152,9 @@ impl From<SubscribeError> for Failure {
         match error {
             SubscribeError::Read(error) => error.into(),
             SubscribeError::Compacted { wanted, oldest } => Self::Compacted { wanted, oldest },
-            // Older clients cannot read a new variant. `Source::explain` tells a recovery from the other losses.
-            SubscribeError::Lost(position)
-            | SubscribeError::Ahead { position, .. }
-            | SubscribeError::BeforeRecovery(position) => Self::Lost(position),
+            SubscribeError::Lost(position) | SubscribeError::Ahead { position, .. } => Self::Lost(position),
+            SubscribeError::BeforeRecovery(position) => Self::BeforeRecovery(position),
+            SubscribeError::OtherCluster(position) => Self::ForeignPosition(position),
             SubscribeError::OtherTable { .. } => Self::Cursor,
             SubscribeError::Off => Self::Remote(RemoteError::Refused(error.to_string())),
             other => Self::invalid(other),
@@ -170,10 +177,12 @@ impl From<Failure> for ReadError {
             Failure::Query(why) => Self::Query(why),
             Failure::Cursor => Self::Cursor,
             Failure::Rejected(rejection) => Self::Refused(rejection),
-            Failure::Compacted { .. } | Failure::Lost(_) | Failure::Subscription(_) => {
-                RemoteError::PositionLost.into()
-            }
+            Failure::Compacted { .. }
+            | Failure::Lost(_)
+            | Failure::BeforeRecovery(_)
+            | Failure::ForeignPosition(_) => RemoteError::PositionLost.into(),
             Failure::Store(why) => Self::Store(why),
+            Failure::Full { node, why } => RemoteError::Unavailable(full_text(&node, why)).into(),
         }
     }
 }
@@ -189,7 +198,8 @@ impl From<Failure> for SubscribeError {
         match failure {
             Failure::Compacted { wanted, oldest } => Self::Compacted { wanted, oldest },
             Failure::Lost(position) => Self::Lost(position),
-            Failure::Subscription(error) => error,
+            Failure::BeforeRecovery(position) => Self::BeforeRecovery(position),
+            Failure::ForeignPosition(position) => Self::OtherCluster(position),
             other => Self::Read(other.into()),
         }
     }

@@ -9,13 +9,7 @@ use crate::remote::message::Outcome;
 const IDLE: Duration = Duration::from_secs(15);
 
 fn fit() -> Reply {
-    Reply {
-        at: None,
-        is_fit: true,
-        voters: vec!["a".into(), "b".into()],
-        outcome: Ok(Outcome::Done),
-        feature_level: None,
-    }
+    Reply { at: None, is_fit: true, voters: vec!["a".into(), "b".into()], outcome: Ok(Outcome::Done) }
 }
 
 /// Runs the greetings that are due, which only these nodes answer. Returns who was greeted.

@@ -5,10 +5,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use postcard::de_flavors::Slice;
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_engine::base::encoding::encode_message;
-use tabularaft_engine::base::released_texts::Cause;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::{ReadError, RemoteError, WriteError};
 use tabularaft_engine::replica::Replica;
@@ -22,7 +20,7 @@ use crate::admin::auth::admission::Admitted;
 use crate::admin::auth::caller::Caller;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
-use crate::remote::message::{self, Ask, Head, Outcome, Reply, decode_request};
+use crate::remote::message::{Ask, Head, Outcome, Reply};
 use crate::remote::seen::Seen;
 
 /// How long a node tries to reach the sender's position, before the sender tries another.
@@ -33,7 +31,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 /// Serves a request that has come through the node's own port. The encoded [`Answer`] holds its share of the budget until it
 /// is sent.
 pub(crate) async fn serve(node: &Arc<NodeShared>, from: &str, request: Bytes) -> Bytes {
-    let Ok((head, ask)) = decode_request(Slice::new(&request)) else {
+    let Ok((head, ask)) = postcard::from_bytes::<(Head, Ask)>(&request) else {
         return not_understood().into();
     };
     drop(request);
@@ -78,9 +76,9 @@ pub(in crate::remote) fn answer_sender<'a>(
     })
 }
 
-/// The encoded [`Answer`] to a request of a newer release.
+/// The encoded [`Answer`] to a request that cannot be decoded.
 pub(in crate::remote) fn not_understood() -> Vec<u8> {
-    let answer = Answer::NotUnderstood(Cause::UnknownRemoteRequest.to_string());
+    let answer = Answer::NotUnderstood("this node does not understand the request".to_owned());
     encode_message(&answer).expect("text can be encoded")
 }
 
@@ -90,12 +88,12 @@ pub(in crate::remote) fn encode_refusal(failure: Failure) -> Vec<u8> {
 }
 
 fn encode_reply(reply: &Reply) -> Vec<u8> {
-    let answer = Answer::Remote(message::encode_reply(reply).expect("it has plain values").into());
+    let answer = Answer::Remote(encode_message(reply).expect("it has plain values").into());
     encode_message(&answer).expect("bytes can be encoded")
 }
 
 fn refusal(failure: Failure) -> Reply {
-    Reply { at: None, is_fit: false, voters: Vec::new(), outcome: Err(failure), feature_level: None }
+    Reply { at: None, is_fit: false, voters: Vec::new(), outcome: Err(failure) }
 }
 
 /// A request on a node that has reached the state which the sender has seen.
@@ -193,9 +191,7 @@ impl<'a> Serving<'a> {
     /// `read_at` is the state that a read has seen.
     fn reply(&self, outcome: Result<Outcome, Failure>, read_at: Option<Seen>) -> Reply {
         let Self { node, replica, head, .. } = self;
-        let view = replica.store.read();
-        let (at, feature_level) = (read_at.unwrap_or_else(|| seen(&view)), view.system().feature_level());
-        drop(view);
+        let at = read_at.unwrap_or_else(|| seen(&replica.store.read()));
         let is_fit = self.sender.is_some() && is_fit(node, replica);
 
         // Only a holder of the secret can dial the voters.
@@ -203,7 +199,7 @@ impl<'a> Serving<'a> {
             head.wants_voters || head.after.is_some_and(|after| after.applied.term < at.applied.term);
         let tells_voters = wants_voters && !matches!(self.sender, Some(Sender::Tunnel(_)));
         let voters = if tells_voters { voters(node, replica) } else { Vec::new() };
-        Reply { at: Some(at), is_fit, voters, outcome, feature_level: Some(feature_level) }
+        Reply { at: Some(at), is_fit, voters, outcome }
     }
 
     fn has_leader(&self) -> bool {

@@ -27,7 +27,7 @@ use crate::remote::shape::{Known, Shape};
 /// How long a poll waits for a change, at least and at most.
 const POLL_WAIT_MIN: Duration = Duration::from_secs(1);
 const POLL_WAIT_MAX: Duration = Duration::from_secs(30);
-/// The part of the sender's patience that is left for the reply. A client of release 0.1.2 has a patience of 1.8 s.
+/// The part of the sender's patience that is left for the reply.
 const REPLY_TIME: Duration = Duration::from_millis(800);
 /// How often a waiting poll checks that its node still serves.
 const CHECK_INTERVAL_MS: u64 = 1_000;

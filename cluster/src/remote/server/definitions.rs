@@ -6,7 +6,6 @@ use tabularaft_engine::error::TableError;
 use tabularaft_engine::write::Rejection;
 use tabularaft_schema::{Difference, TableName};
 use tabularaft_store::View;
-use tabularaft_store::feature_level::LAYOUTS;
 
 use crate::admin::AdminErrorKind;
 use crate::admin::handlers::layouts;
@@ -43,8 +42,8 @@ pub(super) fn effect_of(view: &View, name: &TableName, own: &Shape, is_admin: bo
         Err(why) => return DeclarationEffect::Fails(why),
         Ok(Missing::Table) => return DeclarationEffect::Creates,
         Ok(Missing::Nothing) => true,
-        // A cluster at the first feature level stores no ranges. The program can use the table without them.
-        Ok(Missing::Ranges) => !is_admin || view.system().feature_level() < LAYOUTS,
+        // The program can use the table without its ranges.
+        Ok(Missing::Ranges) => !is_admin,
         Ok(Missing::Expansion) => false,
     };
     let table = view.schema().table(name.as_str());

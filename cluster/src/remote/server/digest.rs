@@ -27,14 +27,12 @@ pub(super) fn digest(
         Ok(is_selected)
     })?;
 
-    let Digester { content, bytes, .. } = digester.into_inner();
-    Ok(Found::Digest { content, bytes })
+    Ok(Found::Digest(digester.into_inner().content))
 }
 
 #[derive(Default)]
 struct Digester {
     content: ContentDigest,
-    bytes: u64,
     /// In a bag that is being rewritten: the last key, and the hashes of its records so far.
     key: Vec<u8>,
     hashes: BTreeSet<u128>,
@@ -44,7 +42,6 @@ impl Digester {
     fn add(&mut self, copy: &TableView, storage_key: &[u8], record: &[u8]) {
         if !self.is_repeated(copy, storage_key, record) {
             self.content.add(record);
-            self.bytes += (storage_key.len() + record.len()) as u64;
         }
     }
 

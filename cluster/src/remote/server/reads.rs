@@ -71,7 +71,11 @@ fn read_in(node: &NodeShared, view: &View, read: &Read, origin: Origin) -> Resul
 fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
     let selection = match what {
         What::Keys(keys) => return by_keys(reading, keys),
-        What::Page(selection, _) | What::PageAfter(selection, _) | What::Count(selection) => selection,
+        What::Page(selection, _)
+        | What::PageAfter(selection, _)
+        | What::Count(selection)
+        | What::Tally(selection, _)
+        | What::Digest(selection) => selection,
     };
     let Selection { keys, slots, conditions: (equalities, comparisons), .. } = selection;
     let copy = reading.copy;
@@ -87,7 +91,6 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         *keys == IndexBounds::ALL && slots.is_none() && conditions.is_none() && !reading.is_in_transaction();
     let own = selection.own.declaration();
     let plan = plan(&own, selection)?;
-    let paging = selection.paging();
     let cursor = match (what, &plan) {
         (What::Page(_, cursor), _) => cursor.clone(),
         (What::PageAfter(_, place), Plan::Query(query)) => Some(query.cursor_at(copy, place.clone())?),
@@ -97,7 +100,13 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
             index: Some(walk.index.clone()),
             key: place.clone(),
         }),
-        (_, Plan::Query(query)) if paging.wants_digest => return digest(query, reading, &passes),
+        (What::Tally(_, cursor), _) => {
+            return plan.unordered().tally(&own, reading, cursor.as_ref(), selection.limit, &passes);
+        }
+        (What::Digest(_), Plan::Query(query)) => return digest(query, reading, &passes),
+        (What::Digest(_), Plan::Index(_)) => {
+            return Err(ReadError::Query("the scan of an index has no digest".to_owned()));
+        }
         (_, Plan::Query(query)) if is_whole && query.filter.conjuncts().is_empty() => {
             return Ok(Found::Count(copy.len().min(selection.count_limit())));
         }
@@ -105,13 +114,8 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         (_, Plan::Index(walk)) => return walk.count(&own, reading, &passes).map(Found::Count),
     };
 
-    if paging.only_counts {
-        return plan.tally(&own, reading, cursor.as_ref(), selection.limit, &passes);
-    }
-
     let mut limits = PageLimits::of_request(selection.limit.min(PAGE_RECORDS_MAX as usize), PAGE_BYTES_MAX);
-    limits.may_be_empty = paging.follows_empty_pages;
-    limits.looks_ahead = !paging.stops_at_limit;
+    limits.looks_ahead = !selection.stops_at_limit;
     plan.page(&own, reading, cursor.as_ref(), limits, &passes).map(Found::Page)
 }
 
@@ -167,6 +171,14 @@ enum Plan<'d> {
 }
 
 impl Plan<'_> {
+    /// The same records, without the work of sorting them.
+    fn unordered(self) -> Self {
+        match self {
+            Self::Query(query) => Self::Query(Wanted { order: None, ..query }),
+            index @ Self::Index(_) => index,
+        }
+    }
+
     fn page(
         &self,
         own: &Declaration,
@@ -223,14 +235,13 @@ fn plan<'d>(own: &'d Declaration, selection: &Selection) -> Result<Plan<'d>, Rea
         ReadError::Query(format!("the query is nested too deeply, or is of a newer release: {error}"))
     };
     let (filters, order) = match serde_json::from_str(path).map_err(unreadable)? {
-        Path::Planned { filters, order } => (filters, order.map(|field| vec![field])),
-        Path::Ordered { order, .. } if order.len() > ORDER_FIELDS_MAX => {
+        Path::Planned { order: Some(order), .. } if order.len() > ORDER_FIELDS_MAX => {
             return Err(ReadError::Query(format!("a query is ordered by at most {ORDER_FIELDS_MAX} fields")));
         }
-        Path::Ordered { filters, order } => (filters, Some(order)),
-        Path::Index { name, values } => {
-            let mut walk = IndexWalk { reverse, limit, ..IndexWalk::all(&name) };
-            values.narrow(&mut walk);
+        Path::Planned { filters, order } => (filters, order.filter(|fields| !fields.is_empty())),
+        Path::Index { name, values, skips_none } => {
+            let mut walk = IndexWalk { reverse, limit, skips_none, ..IndexWalk::all(&name) };
+            walk.wanted.push(values.into());
             return Ok(Plan::Index(walk));
         }
     };

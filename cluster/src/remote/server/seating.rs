@@ -4,17 +4,17 @@ use tabularaft_engine::transport::{Reply, Seat};
 
 use super::encode_refusal;
 use crate::node::shared::NodeShared;
-use crate::remote::failure::{Failure, TAKES_NO_CLIENTS};
+use crate::remote::failure::Failure;
 use crate::remote::message::Head;
 
 /// The place of `Ask::Watch` among the variants.
 const WATCH_TAG: u32 = 6;
 
-/// Returns the way back if the request is to be served. A node that has no seat for the client answers here, in a form that
-/// every release of the client reports, and after which the client tries another node.
+/// Returns the way back if the request is to be served. A node that has no seat for the client answers here, and the
+/// client then tries another node.
 pub(crate) fn seat_client(node: &NodeShared, seat: &Seat, request: &[u8], mut reply: Reply) -> Option<Reply> {
     if let Err(why) = seat.admit_client() {
-        let failure = Failure::unavailable(format!("node {}{TAKES_NO_CLIENTS}{why}", node.name));
+        let failure = Failure::Full { node: node.name.clone(), why };
         reply.send(encode_refusal(failure).into());
         return None;
     }

@@ -59,7 +59,6 @@ pub(super) fn open(replica: &Replica, name: &TableName, known: Option<Known>) ->
     Ok(Outcome::Opened(Opened {
         known: known_as(&view, table),
         shape: Shape { def: Arc::clone(&table.def), layout: schema.layout(table) },
-        feature_level: view.system().feature_level(),
         records_max: replica.config.transaction_records_max,
         bytes_max: replica.config.transaction_bytes_max,
     }))

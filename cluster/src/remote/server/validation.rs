@@ -13,7 +13,7 @@ use tabularaft_schema::__private::{Fit, LeanCollect};
 use tabularaft_schema::{Layout, Schema, TableDef, TableId};
 
 use crate::remote::failure::Failure;
-use crate::remote::message::{Ask, Read, What};
+use crate::remote::message::{Ask, Read};
 use crate::remote::shape::{Known, Shape};
 
 /// Checks a request against the schema in which its sender knows the tables.
@@ -34,11 +34,8 @@ fn check_shape(shape: &Shape) -> Result<(), Failure> {
 }
 
 fn check_read(schema: &Schema, read: &Read) -> Result<(), Failure> {
-    match &read.what {
-        What::Keys(_) => {}
-        What::Page(selection, _) | What::PageAfter(selection, _) | What::Count(selection) => {
-            check_shape(&selection.own)?;
-        }
+    if let Some(selection) = read.what.selection() {
+        check_shape(&selection.own)?;
     }
 
     let table = WrittenTable::of(schema, read.table.id)?;

@@ -6,8 +6,8 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::write::{Guard, Op, Rejection, Request, WriteStamp};
-use tabularaft_store::{Position, View, feature_level};
+use tabularaft_engine::write::{Guard, Op, Rejection, Request};
+use tabularaft_store::View;
 
 use super::tables::{Origin, table_of};
 use crate::node::shared::NodeShared;
@@ -37,11 +37,14 @@ pub(super) async fn write(
     node.record_types.cautions.note_updates(replica, request);
 
     let mut request = request.clone();
-    let is_of_client = origin == Origin::Elsewhere && !request.ops.is_empty();
-    if let Some(seen) =
-        head.after.filter(|_| is_of_client && !simulation::has(Mutation::LateClientWritesDecided))
+    if let Some((after, stamp)) = head.after.zip(head.stamp)
+        && !simulation::has(Mutation::LateClientWritesDecided)
     {
-        request.guards.insert(0, order_guard(&replica.store.read(), seen.applied, head.stamp)?);
+        let seen = after.applied;
+        if replica.store.read().applied().is_some_and(|applied| applied.term > seen.term) {
+            return Err(too_late());
+        }
+        request.guards.insert(0, Guard::InOrder { seen, stamp });
     }
 
     match node.write_lent(&mut request, deadline).await {
@@ -61,19 +64,7 @@ fn has_local_content(view: &View, tables: &[Known]) -> bool {
         .any(|table| table.def.options.local_content)
 }
 
-/// An older client sends no stamp, and an older leader reads none. The write is then bound only to its term.
-fn order_guard(view: &View, seen: Position, stamp: Option<WriteStamp>) -> Result<Guard, Failure> {
-    if view.applied().is_some_and(|applied| applied.term > seen.term) {
-        return Err(too_late());
-    }
-
-    Ok(match stamp.filter(|_| view.system().feature_level() >= feature_level::WRITE_ORDER) {
-        Some(stamp) => Guard::InOrder { seen, stamp },
-        None => Guard::Term(seen.term),
-    })
-}
-
-/// Clients of every release repeat a write after this failure, if they still wait for the write.
+/// A client repeats a write after this failure, if it still waits for the write.
 fn too_late() -> Failure {
     simulation::mark!("client's write that came too late");
     Failure::unavailable("a failover or a later write of this client has overtaken the write")
@@ -92,11 +83,6 @@ fn check(view: &View, tables: &[Known], request: &Request, origin: Origin) -> Re
                 def.name
             )));
         }
-    }
-    // An older leader could not read the batch, and so would decide no write of this node.
-    if request.guards.iter().any(|guard| matches!(guard, Guard::GivenUp(_))) {
-        let level = view.system().require_level(feature_level::GIVEN_UP_WRITES, "naming single writes");
-        level.map_err(Failure::unavailable)?;
     }
 
     let is_allowed = |op: &Op| match op {

@@ -3,8 +3,9 @@
 //! An operation can be one byte in a request, and more than a hundred in memory. So the size of a body bounds too little.
 
 use postcard::de_flavors::{Flavor, Slice};
+use serde::Deserialize as _;
 
-use crate::remote::message::{Ask, Head, What, decode_request};
+use crate::remote::message::{Ask, Head, What};
 
 /// The most bytes of tags, numbers and lengths that an operation or a guard of a typed handle has, on average.
 const STRUCTURE_BYTES_PER_ITEM: usize = 24;
@@ -22,14 +23,8 @@ pub(super) fn decode_bounded(bytes: &[u8], items_max: u32) -> Result<(Head, Ask)
     let mut structure_left =
         (items_max as usize).max(ITEMS_ALWAYS_ALLOWED).saturating_mul(STRUCTURE_BYTES_PER_ITEM);
     let source = BoundedSlice { slice: Slice::new(bytes), structure_left: &mut structure_left };
-    let decoded = decode_request(source);
-
-    // The bound may also have cut the stamp off.
-    if structure_left == 0 {
-        Err(Undecodable::TooManyItems)
-    } else {
-        decoded.map_err(|_| Undecodable::Unknown)
-    }
+    let decoded = <(Head, Ask)>::deserialize(&mut postcard::Deserializer::from_flavor(source));
+    decoded.map_err(|_| if structure_left == 0 { Undecodable::TooManyItems } else { Undecodable::Unknown })
 }
 
 /// What the items of a decoded request take beside their keys and records.
@@ -44,10 +39,10 @@ pub(super) fn decoded_bytes(ask: &Ask) -> usize {
         Ask::Read(read) => {
             let asked = match &read.what {
                 What::Keys(keys) => size_of_val(keys.as_slice()),
-                What::Page(selection, _) | What::PageAfter(selection, _) | What::Count(selection) => {
+                other => other.selection().map_or(0, |selection| {
                     let (equalities, comparisons) = &selection.conditions;
                     size_of_val(equalities.as_slice()) + size_of_val(comparisons.as_slice())
-                }
+                }),
             };
             asked + read.written.as_deref().map_or(0, size_of_val)
         }

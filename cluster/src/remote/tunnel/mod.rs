@@ -7,8 +7,8 @@
 //! answer:  0xff | the `Answer` that the node's own port would send
 //! ```
 //!
-//! A node of release 0.1.2 knows no request of that name. It answers with an administrative error, which begins with the
-//! version of that protocol instead of 0xff.
+//! HTTP has no preamble, so the first byte of the request is all that tells the client's protocol version. A node that takes
+//! the request for an administrative one answers with an error, which begins with the node's version instead of 0xff.
 
 mod decoding;
 #[cfg(feature = "test-hooks")]
@@ -38,9 +38,14 @@ pub(super) fn encode_request(request: Bytes) -> Bytes {
     confirmed::encode(ADMIN_VERSION, NAME, &request).expect("bytes can be encoded").into()
 }
 
-/// The encoded `Answer` in the body of an HTTP response. `None`: the node does not know such requests.
+/// The encoded `Answer` in the body of an HTTP response. `None`: the body is something else.
 pub(super) fn answer_in(body: &[u8]) -> Option<&[u8]> {
     body.strip_prefix(&[ANSWER_MARK])
+}
+
+/// Whether the body of an HTTP response is that of a node with a lower protocol version, which has not run the request.
+pub(super) fn is_of_older_node(body: &[u8]) -> bool {
+    body.first().is_some_and(|version| (1..ADMIN_VERSION).contains(version))
 }
 
 /// A request of a typed client that has come through HTTP.

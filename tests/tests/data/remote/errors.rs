@@ -7,6 +7,8 @@ use tabularaft::remote::Client;
 use tabularaft::system_tables::ServiceRecord;
 use tabularaft::{Record, RemoteError, Secret, WriteError};
 use tabularaft_tests::tables::RamWord;
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpListener;
 
 use super::records::{Player, builder, served};
 
@@ -33,6 +35,23 @@ async fn a_wrong_secret_or_seed_is_refused() {
     says(Client::connect([""; 0], None).await, "at least one");
     says(Client::connect(["localhost"], None).await, "localhost");
     Client::connect([node.listen_address()], Some(secret)).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_of_the_first_protocol_is_named_with_the_steps_of_the_upgrade() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move {
+        let mut open = Vec::new();
+        while let Ok((mut stream, _)) = listener.accept().await {
+            stream.write_all(b"TABRAFT\n\x01\0\0\0").await.unwrap();
+            open.push(stream);
+        }
+    });
+
+    let connected = Client::connect([&address], None).await;
+    assert_eq!(connected.as_ref().err(), Some(&RemoteError::OlderRelease(address)));
+    says(connected, "stop all nodes");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::known_addresses::KnownAddresses;
@@ -71,8 +72,8 @@ enum Standing {
     Guest(Rank, u64),
 }
 
-/// Why a client gets no seat.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+/// Why a client gets no seat. Wire format: add, never change or reuse a variant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error, Serialize, Deserialize)]
 pub enum NoSeat {
     #[error("it serves its limit of {0} clients; raise its setting clients_max, or add a voter")]
     Clients(u32),

@@ -13,7 +13,7 @@ use tabularaft_store::IndexBounds;
 use crate::admin::TokenRole;
 use crate::admin::auth::tokens;
 use crate::admin::gateway::{Body, Part, Session};
-use crate::admin::protocol::{AdminReply, TokenRequest, TokenScope, WatchCursor};
+use crate::admin::protocol::{TokenRequest, TokenScope, WatchCursor};
 use crate::node::handle::Node;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Head, Outcome, Read, Reply, What};
@@ -119,10 +119,7 @@ impl Fixture {
 
     pub(super) async fn token(&self, token: &str, role: TokenRole, tables: &[&str]) -> Session {
         let scope = TokenScope { tables: tables.iter().copied().map(name).collect(), expires_unix_ms: None };
-        let request = TokenRequest::CreateScoped { name: token.to_owned(), role, scope };
-        let Ok(AdminReply::Token(text)) = tokens::answer(&self.node.inner, request).await else {
-            panic!("no token {token}");
-        };
+        let text = tokens::create(&self.node.inner, token.to_owned(), role, scope).await.unwrap();
         Session::of_token(&self.node, &text, "a test".to_owned()).unwrap().unwrap()
     }
 

@@ -30,7 +30,7 @@ const SENDERS: [&str; 10] = [
 ];
 
 /// Who may send each request: if it is about the table `mine`, and if it is about `other`.
-const ALLOWED: [(&str, &str, &str); 30] = [
+const ALLOWED: [(&str, &str, &str); 32] = [
     ("greet", "YYYYYYY---", "YYYYYYY---"),
     ("linearize", "YYYYYYY---", "YYYYYYY---"),
     ("open by name", "YYYYYYY---", "YYYYY-----"),
@@ -45,6 +45,8 @@ const ALLOWED: [(&str, &str, &str); 30] = [
     ("page", "YYYYYYY---", "YYYYY-----"),
     ("page after", "YYYYYYY---", "YYYYY-----"),
     ("count", "YYYYYYY---", "YYYYY-----"),
+    ("tally", "YYYYYYY---", "YYYYY-----"),
+    ("digest", "YYYYYYY---", "YYYYY-----"),
     ("fence of a read", "YYYYYYY---", "YYYYY-----"),
     ("watch", "YYYYYYY---", "YYYYY-----"),
     ("fence of a watch", "YYYYYYY---", "YYYYY-----"),
@@ -80,6 +82,8 @@ const fn example_of(ask: &Ask) -> &'static str {
             What::Page(..) => "page",
             What::PageAfter(..) => "page after",
             What::Count(_) => "count",
+            What::Tally(..) => "tally",
+            What::Digest(_) => "digest",
         },
     }
 }
@@ -106,6 +110,8 @@ fn request(fixture: &Fixture, row: &str, table: &str) -> Ask {
         "page" => Ask::Read(Box::new(fixture.read(table, What::Page(all, None)))),
         "page after" => Ask::Read(Box::new(fixture.read(table, What::PageAfter(all, key(0).to_vec())))),
         "count" => Ask::Read(Box::new(fixture.read(table, What::Count(all)))),
+        "tally" => Ask::Read(Box::new(fixture.read(table, What::Tally(all, None)))),
+        "digest" => Ask::Read(Box::new(fixture.read(table, What::Digest(all)))),
         "fence of a read" => {
             Ask::Read(Box::new(Read { fence, ..fixture.read("mine", What::Keys(vec![key(1)])) }))
         }

@@ -13,9 +13,8 @@ use tabularaft::{Error, Node, Record};
 use tabularaft_shards::Shards;
 
 use self::calls::{Call, Login, login};
-use super::basics::{fast, form_of};
+use super::basics::form_of;
 use super::dropped_calls::{in_time, node};
-use crate::sim::marks::counting_world;
 use crate::sim::network::Host;
 use crate::sim::world::World;
 
@@ -150,22 +149,6 @@ fn after_each_call_of_a_client_the_write_that_was_given_up_is_refused() {
     assert!(
         unsettled_at_client(&mut formed(Some(Mutation::UnsettledAtClients))).contains(&"RemoteTable::take")
     );
-}
-
-#[test]
-fn a_client_settles_at_feature_level_5_too() {
-    let mut world = counting_world(0, 4, fast());
-    world.machine(LEADER).start(u64::MAX, |builder| builder.config(fast()).understands_level(5));
-    for host in 1..OUTSIDE {
-        assert!(world.wait(20_000, |world| world.nodes().count() == host));
-        world.start(host, Some(LEADER));
-    }
-    assert!(world.wait(20_000, |world| world.nodes().count() == OUTSIDE));
-    let mut world = with_machine_for_clients(world);
-    in_time(&mut world, LEADER, |node| async move { node.create_table::<Login>().await }).unwrap();
-
-    assert_eq!(node(&world, LEADER).unwrap().feature_level().unwrap(), 5);
-    assert_eq!(unsettled_at_client(&mut world), [""; 0]);
 }
 
 #[test]

@@ -182,7 +182,7 @@ async fn count(
     let mut count = 0;
     loop {
         if scan.reverse {
-            let slice = admin.slice_where(&scan, comparisons).await?.unwrap();
+            let slice = admin.next_slice(&scan, comparisons).await?;
             if slice.is_interrupted {
                 (count, scan.after) = (0, None);
                 continue;
@@ -190,7 +190,7 @@ async fn count(
             count += slice.records.len() as u64;
             scan.after = slice.next;
         } else {
-            let part = admin.count_where(&scan, comparisons).await?.unwrap();
+            let part = admin.next_count(&scan, comparisons).await?;
             count += part.records;
             scan.after = part.next;
         }
