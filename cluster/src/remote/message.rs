@@ -71,7 +71,7 @@ impl Ask {
     }
 
     pub(super) fn writes_records(&self) -> bool {
-        matches!(self, Self::Write { request, .. } if request.ops.iter().any(|op| !matches!(op, Op::Nothing)))
+        matches!(self, Self::Write { request, .. } if !request.ops.is_empty())
     }
 
     /// Whether the request only tells the leader of the writes that were given up.

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::fate::{Classified, Fate, Retry};
+use crate::transport::UPGRADE_STEPS;
 
 /// Why no node has served a request. Nothing was written.
 // Wire format: add, never change or reuse a variant.
@@ -15,10 +16,8 @@ pub enum RemoteError {
     /// The connection was refused for good, as for a wrong secret.
     #[error("{0}")]
     Refused(String),
-    /// The node at this address does not know the request.
-    #[error(
-        "the node at {0} runs an older release, which does not know this request of a remote table; upgrade the nodes"
-    )]
+    /// The node at this address speaks a lower version of the protocol.
+    #[error("the node at {0} runs an older release, with another protocol version; {UPGRADE_STEPS}")]
     OlderRelease(String),
     /// The nodes belong to another cluster than the one that the client has connected to.
     #[error("the nodes belong to another cluster by now; connect again")]

@@ -81,7 +81,7 @@ fn check_write(schema: &Schema, known: &[Known], request: &Request) -> Result<()
         }
     }
 
-    for op in request.ops.iter().filter(|op| !matches!(op, Op::Nothing)) {
+    for op in &request.ops {
         let table = op.table().ok_or_else(only_records)?;
         tables.get(&table).ok_or_else(unnamed)?.check_op(op)?;
     }

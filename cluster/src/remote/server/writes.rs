@@ -86,7 +86,6 @@ fn check(view: &View, tables: &[Known], request: &Request, origin: Origin) -> Re
     }
 
     let is_allowed = |op: &Op| match op {
-        Op::Nothing => true,
         Op::DeleteIfUnchanged { .. } | Op::Rewrite { .. } => false,
         other => tables.iter().any(|known| other.table() == Some(known.id)),
     };

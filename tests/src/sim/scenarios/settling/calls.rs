@@ -63,7 +63,6 @@ macro_rules! table_calls {
     };
 }
 
-#[expect(deprecated, reason = "programs still call these methods")]
 pub(super) fn of_table() -> Vec<Call<Table<Login>>> {
     let mut calls = table_calls!("Table", 1, |table: Table<Login>| {
         insert_many: table.insert_many(NO_RECORDS),
