@@ -91,7 +91,7 @@ impl<'a> RollCall<'a> {
         self.view.system().members.get(&node)
     }
 
-    pub(super) fn report(&self, node: NodeId) -> Option<&Reported> {
+    pub(in crate::admin) fn report(&self, node: NodeId) -> Option<&Reported> {
         let name = &self.member(node)?.name;
         self.reports.iter().find(|report| report.details.name == *name)
     }

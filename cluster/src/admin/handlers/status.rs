@@ -26,7 +26,7 @@ use crate::admin::protocol::document::{CopyState, CopyStatus, TableInfo, TableSu
 use crate::data::events::ClusterPosition;
 use crate::membership::roster::details::{self, Reported};
 use crate::membership::roster::{clocks, needed_functions, placement, settings_drift};
-use crate::membership::rules::cluster_facts::ClusterFacts;
+use crate::membership::rules::cluster_facts::{ClusterFacts, MemberFacts};
 use crate::node::health::{self, quorum};
 use crate::node::readiness::{self, VoterCount};
 use crate::node::shared::NodeShared;
@@ -124,18 +124,7 @@ async fn of_member(
     });
     let voters = voters(replica, &view);
     let reported = |member: &Member| reports.iter().find(|it| it.details.name == member.name);
-    let nodes = facts.members.iter().filter_map(|member| {
-        let id = member.node;
-        let role = if voters.has(id) { NodeRole::Voter } else { NodeRole::Learner };
-        let health = system
-            .members
-            .get(&id)
-            .and_then(reported)
-            .and_then(|it| health_note(it, voters.has(id) && !voters.is_only(id)));
-        let note = health.into_iter().chain(call.note_on(id, facts)).reduce(both);
-        Some(NodeStatus { note, ..call.status_of(member, role, committed_for_lag)? })
-    });
-    let mut nodes: Vec<NodeStatus> = nodes.collect();
+    let nodes = members(call, facts, &voters, committed_for_lag);
     let is_fit = |id| {
         let description = descriptions.get(&id).and_then(MemberReport::description);
         let both = system.members.get(&id).and_then(reported).zip(description);
@@ -146,7 +135,6 @@ async fn of_member(
     let answers =
         |id| !facts.is_stuck(id) && descriptions.get(&id).and_then(MemberReport::description).is_some();
     let has_quorum = verdict.quorum.is_none() && voters.has_majority(answers);
-    nodes.lean_sort_by(|a, b| a.name.cmp(&b.name));
     ClusterStatus {
         leader: leader.map(|member| member.name.clone()),
         term: status.map_or(0, |status| status.term),
@@ -162,6 +150,25 @@ async fn of_member(
         feature_level: Some(system.feature_level().into()),
         ..blank(node)
     }
+}
+
+/// By name. `committed` is the index from which the lag counts, if this node knows that index.
+fn members(
+    call: &RollCall<'_>,
+    facts: &ClusterFacts,
+    voters: &Voters,
+    committed: Option<u64>,
+) -> Vec<NodeStatus> {
+    let with_note = |member: &MemberFacts| {
+        let id = member.node;
+        let role = if voters.has(id) { NodeRole::Voter } else { NodeRole::Learner };
+        let health = call.report(id).and_then(|it| health_note(it, voters.has(id) && !voters.is_only(id)));
+        let note = health.into_iter().chain(call.note_on(id, facts)).reduce(both);
+        Some(NodeStatus { note, ..call.status_of(member, role, committed)? })
+    };
+    let mut nodes: Vec<_> = facts.members.iter().filter_map(with_note).collect();
+    nodes.lean_sort_by(|a, b| a.name.cmp(&b.name));
+    nodes
 }
 
 fn voters(replica: &Replica, view: &View) -> Voters {
