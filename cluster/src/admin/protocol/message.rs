@@ -1,12 +1,11 @@
 //! The bytes of administrative requests and replies.
 
 use bytes::Bytes;
+use tabularaft_engine::transport::UPGRADE_STEPS;
 use tabularaft_engine::transport::wire::confirmed;
 
 use super::error::AdminError;
 use super::{ADMIN_VERSION, AdminReply, AdminRequest, LayoutRequest, TokenRequest};
-
-const UPGRADE_STEPS: &str = "stop all nodes, then start them with 0.2, and rebuild the clients";
 
 impl AdminRequest {
     /// The bytes of this request.

@@ -1,6 +1,6 @@
 //! What each member reports about itself beyond its description.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
 use litemap::LiteMap;
@@ -17,7 +17,7 @@ use tabularaft_engine::rpc::message::{Answer, Call, Description};
 use tabularaft_engine::system::backup_record::{BACKUP_JOB, BackupRecord, SHARDS_BACKUP_JOB};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::{NodeName, TableName};
-use tabularaft_store::{Incarnation, View, feature_level};
+use tabularaft_store::{Incarnation, View};
 
 use super::advice_report::{AdviceReport, absolute, advice_report};
 use crate::membership::changes::held_tables;
@@ -84,10 +84,6 @@ pub(crate) struct Reported {
     /// Whether it has lately given way as a stalled leader.
     #[serde(default)]
     pub(crate) has_given_way: bool,
-    /// The feature level of its cluster.
-    pub(crate) cluster_level: Option<u8>,
-    /// Its `hold_only` list, as long as its cluster stores no such lists.
-    pub(crate) hold_only: Option<BTreeSet<TableName>>,
     /// `None` if it has not answered.
     pub(crate) standing: Option<AdviceReport>,
 }
@@ -141,8 +137,6 @@ impl Reported {
             drift: Vec::new(),
             functions: None,
             has_given_way: false,
-            cluster_level: None,
-            hold_only: None,
             standing: None,
         }
     }
@@ -178,7 +172,6 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         emptied_by_rejoin: node.membership.rejoins.lock().emptied.clone(),
         ..NodeDetails::unknown(node.name.clone())
     };
-    let cluster_level = replica.map(|replica| replica.store.view().system().feature_level());
     Reported {
         details,
         of: replica.map(|replica| replica.incarnation),
@@ -199,12 +192,6 @@ fn own(node: &NodeShared, replica: Option<&Replica>) -> Reported {
         drift: replica.map(|replica| drift(node, &replica.store.view())).unwrap_or_default(),
         has_given_way: replica.and_then(Replica::raft).is_some_and(RaftHandle::has_given_way),
         functions: replica.map(|replica| Functions::of_this_program(&replica.store.view())),
-        cluster_level,
-        hold_only: node
-            .membership
-            .held_tables
-            .clone()
-            .filter(|_| cluster_level < Some(feature_level::HOLD_ONLY)),
     }
 }
 
