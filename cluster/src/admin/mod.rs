@@ -32,5 +32,3 @@ pub(crate) use state::AdminState;
 pub use tabularaft_engine::replica::held_views::HeldView;
 
 pub use crate::membership::roster::status_advice::{AdvisedAction, NextStep, StatusWarning};
-#[doc(hidden)]
-pub use ClusterStatus as StatusDetails;

@@ -57,10 +57,10 @@ pub(super) fn action(request: &AdminRequest) -> Action<'_> {
         Ask::Coordination(request) => return of_coordination(request),
         Ask::Control(request) => return of_control(request),
         Ask::BackupBegin { tables, .. } => format!("backup {}", joined(tables, " ")).trim_end().to_owned(),
-        Ask::Tokens(TokenRequest::CreateScoped { name, role, scope }) if *scope == TokenScope::default() => {
+        Ask::Tokens(TokenRequest::Create { name, role, scope }) if *scope == TokenScope::default() => {
             format!("token create {name} --role {role}")
         }
-        Ask::Tokens(TokenRequest::CreateScoped { name, role, scope }) => {
+        Ask::Tokens(TokenRequest::Create { name, role, scope }) => {
             format!("token create {name} --role {role} {}", serde_json::json!(scope))
         }
         Ask::Tokens(TokenRequest::Revoke(name)) => format!("token revoke {name}"),

@@ -105,7 +105,7 @@ pub(crate) fn check_watched(node: &NodeShared, caller: &Caller, page: &WatchPage
 pub(super) fn would_outlast(request: &TokenRequest, caller: &Caller) -> bool {
     let Some(own) = caller.scope.expires_unix_ms else { return false };
     match request {
-        TokenRequest::CreateScoped { scope, .. } => scope.expires_unix_ms.is_none_or(|end| end > own),
+        TokenRequest::Create { scope, .. } => scope.expires_unix_ms.is_none_or(|end| end > own),
         TokenRequest::Revoke(_) | TokenRequest::List => false,
     }
 }
@@ -113,7 +113,7 @@ pub(super) fn would_outlast(request: &TokenRequest, caller: &Caller) -> bool {
 pub(crate) async fn answer(node: &NodeShared, request: TokenRequest) -> AdminResult {
     replica(node)?;
     match request {
-        TokenRequest::CreateScoped { name, role, scope } => {
+        TokenRequest::Create { name, role, scope } => {
             create(node, name, role, scope).await.map(AdminReply::Token)
         }
         TokenRequest::Revoke(name) => revoke(node, &name).await.map(|()| AdminReply::Done),

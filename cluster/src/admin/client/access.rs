@@ -31,7 +31,7 @@ impl AdminClient {
         role: TokenRole,
         scope: TokenScope,
     ) -> Result<String, AdminError> {
-        let request = TokenRequest::CreateScoped { name: name.to_owned(), role, scope };
+        let request = TokenRequest::Create { name: name.to_owned(), role, scope };
         match self.ask(&AdminRequest::Tokens(request)).await? {
             AdminReply::Token(token) => Ok(token),
             other => Err(self.unexpected(&other)),

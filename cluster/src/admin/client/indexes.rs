@@ -108,28 +108,4 @@ impl AdminClient {
     ) -> Result<ScanPlan, AdminError> {
         self.ask_for(&AdminRequest::Layouts(LayoutRequest::Explain(scan.clone(), comparisons.to_vec()))).await
     }
-
-    /// # Cancel safety
-    ///
-    /// It only reads.
-    #[doc(hidden)]
-    pub async fn count_where(
-        &self,
-        scan: &ScanRequest,
-        comparisons: &[Comparison],
-    ) -> Result<Option<PartialCount>, AdminError> {
-        self.next_count(scan, comparisons).await.map(Some)
-    }
-
-    /// # Cancel safety
-    ///
-    /// It only reads.
-    #[doc(hidden)]
-    pub async fn slice_where(
-        &self,
-        scan: &ScanRequest,
-        comparisons: &[Comparison],
-    ) -> Result<Option<Slice>, AdminError> {
-        self.next_slice(scan, comparisons).await.map(Some)
-    }
 }

@@ -133,18 +133,6 @@ impl AdminClient {
         self.ask_for_json(&AdminRequest::Layouts(LayoutRequest::Check(table.clone(), change.clone()))).await
     }
 
-    /// # Cancel safety
-    ///
-    /// It only reads.
-    #[doc(hidden)]
-    pub async fn check_change(
-        &self,
-        table: &TableName,
-        change: &TableChange,
-    ) -> Result<Option<Vec<Loss>>, AdminError> {
-        self.losses_of(table, change).await.map(Some)
-    }
-
     /// Makes a change, unless it loses more than [`AdminClient::losses_of`] has said.
     ///
     /// # Cancel safety

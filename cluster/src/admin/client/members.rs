@@ -9,16 +9,6 @@ use crate::membership::failure_detector::reachability::Reachability;
 use crate::membership::formation::DiscoveryStatus;
 
 impl AdminClient {
-    /// # Cancel safety
-    ///
-    /// Safe: dropping the future changes nothing.
-    #[doc(hidden)]
-    pub async fn detailed_status(
-        &self,
-    ) -> Result<(crate::admin::ClusterStatus, crate::admin::ClusterStatus), AdminError> {
-        self.status().await.map(|status| (status.clone(), status))
-    }
-
     /// The members, as far as the node has applied the log.
     ///
     /// # Cancel safety

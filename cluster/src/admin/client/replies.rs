@@ -72,7 +72,7 @@ replies! {
     AdminReply::ContentDigest(digest) => digest, ContentDigest;
     AdminReply::Layout(layout) => layout, TableLayout;
     AdminReply::Versions(members) => members, Vec<MemberVersions>;
-    AdminReply::Status(status) => status, ClusterStatus;
+    AdminReply::Status(status) => *status, ClusterStatus;
     AdminReply::Tokens(tokens) => tokens, Vec<TokenInfo>;
     AdminReply::Page(page) => page, Page;
     AdminReply::Counted(count) => count, PartialCount;

@@ -32,7 +32,7 @@ pub(crate) fn answer<'a>(
             await_restart(node).await;
         }
         match request {
-            Ask::Status => status::cluster(node).await.map(AdminReply::Status),
+            Ask::Status => status::cluster(node).await.map(|status| AdminReply::Status(Box::new(status))),
             Ask::Join { peer, on_local_data } => members::join(node, peer, on_local_data),
             Ask::Leave => members::leave(node),
             Ask::Remove { name, live, force } => members::remove(node, name, RemoveOptions { live, force }),

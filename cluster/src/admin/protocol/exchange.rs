@@ -217,7 +217,7 @@ pub enum AdminRequest {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum AdminReply {
     /// To [`AdminRequest::Status`].
-    Status(#[serde(with = "super::as_json")] ClusterStatus),
+    Status(#[serde(with = "super::as_json")] Box<ClusterStatus>),
     /// To [`AdminRequest::TableList`], by name.
     Tables(Vec<TableSummary>),
     /// To [`AdminRequest::TableInfo`].

@@ -13,7 +13,7 @@ use crate::admin::protocol::token_role::TokenRole;
 #[cfg_attr(not(feature = "test-hooks"), non_exhaustive)]
 pub enum TokenRequest {
     /// A token is made.
-    CreateScoped {
+    Create {
         /// Its name.
         name: String,
         /// Its role.

@@ -121,7 +121,7 @@ impl Site {
             "the status",
             |node| async move { node.administer(&AdminRequest::Status).await },
         )? {
-            Ok(AdminReply::Status(status)) => Ok(status),
+            Ok(AdminReply::Status(status)) => Ok(*status),
             other => Err(format!("machine {host} gives no status: {other:?}")),
         }
     }

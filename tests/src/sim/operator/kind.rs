@@ -49,7 +49,7 @@ pub(super) fn classify(request: &AdminRequest) -> Result<&'static str, &'static 
         Ask::MayVote { may_vote: true, .. } => NodeKind::Promote.accepted(),
         Ask::MayVote { may_vote: false, .. } => NodeKind::Demote.accepted(),
         Ask::Verify { .. } => NodeKind::Verify.accepted(),
-        Ask::Tokens(TokenRequest::CreateScoped { .. }) => NodeKind::CreateToken.accepted(),
+        Ask::Tokens(TokenRequest::Create { .. }) => NodeKind::CreateToken.accepted(),
         Ask::Tokens(TokenRequest::Revoke(_)) => NodeKind::RevokeToken.accepted(),
         Ask::Control(request) => of_control(request)?.accepted(),
         Ask::Coordination(request) => of_coordination(request)?.accepted(),

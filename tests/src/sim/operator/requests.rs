@@ -148,9 +148,9 @@ pub(super) async fn about_node(session: Session, kind: NodeKind, mut any: Argume
             let role = any.one_of(&[TokenRole::Write, TokenRole::Metrics]);
             scope.tables.extend(any.flag().then(|| table_name(FAMILIES[0], 0)));
             scope.expires_unix_ms = any.one_of(&[None, Some(0), Some(u64::MAX)]);
-            Ask::Tokens(TokenRequest::CreateScoped { name, role, scope })
+            Ask::Tokens(TokenRequest::Create { name, role, scope })
         }
-        NodeKind::CreateToken => Ask::Tokens(TokenRequest::CreateScoped {
+        NodeKind::CreateToken => Ask::Tokens(TokenRequest::Create {
             name: any.word(),
             role: any.one_of(&[TokenRole::Read, TokenRole::Admin]),
             scope: TokenScope::default(),

@@ -38,7 +38,7 @@ pub(crate) async fn details_of(node: Node) -> ClusterStatus {
     let Ok(AdminReply::Status(status)) = node.administer(&AdminRequest::Status).await else {
         panic!("{} gives no status", node.name())
     };
-    status
+    *status
 }
 
 /// The next step at this node, or at the node to which this node refers.
