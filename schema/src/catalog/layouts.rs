@@ -35,23 +35,15 @@ impl Schema {
     }
 
     /// The change after which there is a table for the records of a program; `None` if there is one already.
-    /// `has_details` says whether the cluster has feature level 3.
     #[doc(hidden)]
-    pub fn declare(
-        &self,
-        def: &TableDef,
-        program: &Layout,
-        has_details: bool,
-    ) -> Result<Option<LayoutChange>, SchemaError> {
+    pub fn declare(&self, def: &TableDef, program: &Layout) -> Result<Option<LayoutChange>, SchemaError> {
         def.validate()?;
         program.check_table(def)?;
-        let at_level =
-            |layout: &Layout| Arc::new(if has_details { layout.clone() } else { layout.without_details() });
         let Some(table) = self.table(&def.name) else {
-            return Ok(Some(LayoutChange::Create(Box::new(def.clone()), at_level(program))));
+            return Ok(Some(LayoutChange::Create(Box::new(def.clone()), Arc::new(program.clone()))));
         };
         let expanded = expansion(table, &self.layout(table), def, program)?;
-        let change = LayoutChange::Expand(def.name.clone(), at_level(&expanded));
+        let change = LayoutChange::Expand(def.name.clone(), Arc::new(expanded));
         Ok(reshape(table, self.layouts_of(table), &change)?.map(|_| change))
     }
 

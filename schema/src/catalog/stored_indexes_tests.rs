@@ -40,7 +40,7 @@ fn reread(schema: &Schema) -> Schema {
 }
 
 fn deploy(schema: &Schema, own: &Declaration) -> Schema {
-    match schema.declare(&own.def, &own.declared, true).unwrap() {
+    match schema.declare(&own.def, &own.declared).unwrap() {
         Some(change) => reread(&schema.apply_layout(&change).unwrap().unwrap()),
         None => schema.clone(),
     }

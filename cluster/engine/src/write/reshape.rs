@@ -23,7 +23,7 @@ pub(super) fn declare(
 ) -> Result<OpResult, Rejection> {
     let schema = pending.state.view.schema();
     let is_new = schema.table(def.name.as_str()).is_none();
-    if let Some(change) = schema.declare(def, layout, true).map_err(refused)? {
+    if let Some(change) = schema.declare(def, layout).map_err(refused)? {
         reshape(pending, &def.name, Effect::Layout(change), None)?;
     }
     Ok(OpResult::HadEffect(is_new))

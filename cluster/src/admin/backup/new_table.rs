@@ -74,7 +74,7 @@ fn declared_by(table: &FullDefinition, program: &ProgramType) -> Result<Option<F
     if table.layout.version() < program.last_migration {
         schema = changed(schema, &LayoutChange::Transform(name.clone(), Arc::clone(&program.layout)))?;
     }
-    if let Some(expansion) = schema.declare(&program.def, &program.layout, true)? {
+    if let Some(expansion) = schema.declare(&program.def, &program.layout)? {
         schema = changed(schema, &expansion)?;
     }
 

@@ -7,7 +7,6 @@ use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{Difference, IndexDef, Layout, TableDef, TableId, TableName};
 use tabularaft_store::View;
-use tabularaft_store::feature_level::{DECLARATIONS, STORED_INDEXES};
 
 use super::sharded::declared_for;
 
@@ -129,7 +128,7 @@ pub(crate) fn missing(view: &View, def: &TableDef, layout: Option<&Arc<Layout>>)
             )),
         };
     };
-    let change = schema.declare(&def_in(view, def), layout, true).map_err(|error| error.to_string())?;
+    let change = schema.declare(&def_in(view, def), layout).map_err(|error| error.to_string())?;
     let present = table.map(|table| schema.layout(table));
     Ok(match (&present, change) {
         (_, None) => Missing::Nothing,
@@ -165,25 +164,6 @@ pub(crate) fn unmigrated_version(
         ours: format!("{} after a migration", program.version()),
         theirs: format!("{} without that migration", present.version()),
     })
-}
-
-pub(crate) fn has_details(view: &View) -> bool {
-    view.system().feature_level() >= DECLARATIONS
-}
-
-/// Refuses a layout that would mean something else without its details.
-pub(crate) fn check_level(view: &View, table: &TableName, layout: &Layout) -> Result<(), String> {
-    if layout.stores_indexes() {
-        let what = format!("the option stored_indexes of table {table}");
-        view.system().require_level(STORED_INDEXES, &what).map_err(|error| error.to_string())?;
-    }
-
-    let what = match (layout.expires(), layout.fields().iter().find(|field| field.of.has_date())) {
-        (Some(field), _) => format!("table {table}, whose records expire by the field {field},"),
-        (None, Some(field)) => format!("table {table}, with a date in the field {},", field.name),
-        (None, None) => return Ok(()),
-    };
-    view.system().require_level(DECLARATIONS, &what).map_err(|error| error.to_string())
 }
 
 /// In which state of the cluster a table was brought up to date for a record type.

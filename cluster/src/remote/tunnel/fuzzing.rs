@@ -33,7 +33,7 @@ struct Present {
 
 static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
     [Former::declaration(), Present::declaration()].into_iter().fold(Schema::default(), |schema, own| {
-        let change = schema.declare(&own.def, &own.declared, true).ok().flatten().expect("the type is new");
+        let change = schema.declare(&own.def, &own.declared).ok().flatten().expect("the type is new");
         schema.apply_layout(&change).ok().flatten().expect("the change was planned for this schema")
     })
 });
@@ -50,7 +50,7 @@ pub(crate) fn fuzz(bytes: &[u8]) {
     match &ask {
         Ask::Declare { own, .. } | Ask::Contract { own, .. } | Ask::Create(own) => {
             let own = own.declaration();
-            if let Ok(Some(change)) = SCHEMA.declare(&own.def, &own.declared, true) {
+            if let Ok(Some(change)) = SCHEMA.declare(&own.def, &own.declared) {
                 let _ = SCHEMA.apply_layout(&change);
             }
         }

@@ -235,7 +235,7 @@ fn changed_declarations_leave_the_same_schemas_in_every_build() {
     let mut schemas = vec![Schema::default()];
     for own in [<Old as tabularaft_schema::Record>::declaration(), new, new] {
         let schema = schemas.last().unwrap();
-        let expansion = schema.declare(&own.def, &own.declared, true).unwrap();
+        let expansion = schema.declare(&own.def, &own.declared).unwrap();
         let change = expansion.unwrap_or(LayoutChange::Contract(own.def.name.clone(), own.declared.clone()));
         schemas.push(schema.apply_layout(&change).unwrap().unwrap());
         changes.push(change);
@@ -263,7 +263,7 @@ fn a_planned_contraction_leaves_the_same_schema_in_every_build() {
     let new = <New as tabularaft_schema::Record>::declaration();
     let mut schema = Schema::default();
     for own in [<Old as tabularaft_schema::Record>::declaration(), new] {
-        let change = schema.declare(&own.def, &own.declared, true).unwrap().unwrap();
+        let change = schema.declare(&own.def, &own.declared).unwrap().unwrap();
         schema = schema.apply_layout(&change).unwrap().unwrap();
     }
     let contraction = LayoutChange::Contract(new.def.name.clone(), new.declared.clone());
