@@ -30,8 +30,6 @@ pub struct Declaration {
     pub layout: Arc<Layout>,
     /// The same with what the table is to remember of the definition.
     pub declared: Arc<Layout>,
-    /// The same as feature level 2 knows it.
-    pub bare: Arc<Layout>,
     /// Decodes a record of its own encoding; `None` if the layout says which ones the type can read.
     pub reader: Option<Reader>,
     /// Whether a field has a type whose `Serialize` may not write what the derive has seen.
@@ -105,7 +103,6 @@ impl Declaration {
         let is_opaque = layout.root.has(LogicalType::is_json) || !by_hand.as_ref().is_some_and(Vec::is_empty);
         Self {
             declared: Arc::new(layout.clone().with_history(History::of(&def, of.stored_indexes))),
-            bare: Arc::new(layout.without_details()),
             reader: is_opaque.then_some(of.reader),
             has_derived: serde.has_derived,
             def,
@@ -122,7 +119,6 @@ impl Declaration {
         let history = History::of(&def, layout.stores_indexes());
         Self {
             declared: Arc::new((*layout).clone().with_history(history).with_declared(true)),
-            bare: Arc::new(layout.without_details()),
             reader: None,
             has_derived: false,
             def,

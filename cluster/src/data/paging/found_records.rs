@@ -39,11 +39,6 @@ impl<R> FoundRecords<R> {
         }
     }
 
-    pub(super) fn first_place(&self) -> Option<&Vec<u8>> {
-        let sorted = if self.reverse { self.sorted.keys().next_back() } else { self.sorted.keys().next() };
-        sorted.or(self.in_order.first().map(|(place, _)| place))
-    }
-
     pub(super) fn last(&self) -> Option<(&Vec<u8>, &R)> {
         let sorted = if self.reverse { self.sorted.first_key_value() } else { self.sorted.last_key_value() };
         sorted.or(self.in_order.last().map(|(place, record)| (place, record)))
@@ -104,7 +99,6 @@ mod tests {
                 }
 
                 prop_assert_eq!(found.len(), model.len());
-                prop_assert_eq!(found.first_place(), model.first().map(|(place, _)| place));
                 prop_assert_eq!(found.last(), model.last().map(|(place, record)| (place, record)));
             }
             prop_assert_eq!(found.into_vec(), model);

@@ -23,12 +23,10 @@ pub(crate) struct PageLimits {
     pub(crate) records: usize,
     /// The page ends after the record with which it reaches this size.
     bytes: usize,
-    /// The page ends after this many records have been read, unless they have to be sorted.
+    /// The page ends after this many records have been read, even if it is empty, unless they have to be sorted.
     pub(super) examined: usize,
     /// The same for the bytes of those records, if the copy is read from a disk.
     examined_bytes: usize,
-    /// Whether the page may end so without any record. A client of 0.1.2 would take an empty page for the last one.
-    pub(crate) may_be_empty: bool,
     /// Whether one more record is read, to learn if there is another page. Otherwise every full page has a cursor.
     pub(crate) looks_ahead: bool,
 }
@@ -46,7 +44,6 @@ impl PageLimits {
             bytes,
             examined: EXAMINED_MAX,
             examined_bytes: EXAMINED_BYTES_MAX,
-            may_be_empty: true,
             looks_ahead: true,
         }
     }
@@ -295,9 +292,7 @@ impl<'t> Pager<'t> {
     /// Ends the page where this run has got to. Every record of the run up to that place has been offered.
     fn end_at_furthest(&mut self) {
         let furthest = self.run.furthest.clone();
-        let has_record = self.found.first_place().is_some_and(|first| !self.is_beyond(first, &furthest));
-        let ends_earlier = self.end.as_ref().is_some_and(|end| !self.is_beyond(end, &furthest));
-        if ends_earlier || !(has_record || self.limits.may_be_empty) {
+        if self.end.as_ref().is_some_and(|end| !self.is_beyond(end, &furthest)) {
             return;
         }
 

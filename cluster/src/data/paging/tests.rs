@@ -162,14 +162,13 @@ proptest! {
         runs in prop::collection::vec(prop::collection::btree_set(0..100u8, 0..60), 1..4),
         wanted in prop::collection::btree_set(0..100u8, 0..30),
         records in 1..8usize,
-        (reverse, may_be_empty, looks_ahead) in any::<(bool, bool, bool)>(),
+        (reverse, looks_ahead) in any::<(bool, bool)>(),
     ) {
         let table = Tagged::new(TableKind::OrderedSet);
         let view = table.store.view();
         let copy = view.table(TABLE).unwrap();
         let mut limits = PageLimits::local(records);
         limits.examined = 5;
-        limits.may_be_empty = may_be_empty;
         limits.looks_ahead = looks_ahead;
 
         let mut found = Vec::new();
@@ -184,12 +183,11 @@ proptest! {
                 let read = directed(&left, reverse)
                     .take_while(|key| pager.offer(Arrival::ByPlace, &[***key], &[], &passes).unwrap().is_continue())
                     .count();
-                prop_assert!(!may_be_empty || read <= 5, "{} records were read", read);
+                prop_assert!(read <= 5, "{} records were read", read);
             }
 
             let page = pager.finish();
             prop_assert!(page.records.len() <= records);
-            prop_assert!(may_be_empty || page.next.is_none() || !page.records.is_empty());
             found.extend(page.records.iter().map(|(place, _)| place[0]));
             after = page.next;
             if after.is_none() {

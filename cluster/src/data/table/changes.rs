@@ -18,10 +18,8 @@ use crate::data::transaction::{TransactionError, TxError};
 pub(crate) enum Checker {
     /// The table has the ranges of the type.
     Table,
-    /// The layout of the type is narrower than the table's, or the table has none.
+    /// The layout of the type is narrower than the table's, the table has none, or the change is at a path inside a field.
     Layout,
-    /// As `Layout`, for a change that only leaders of feature level 3 know.
-    Path,
     /// Only decoding tells, because the field's type implements `FieldShape` by hand.
     Type,
 }
@@ -31,7 +29,7 @@ pub(crate) fn checker(own: &Declaration, table: &Layout, change: &Update) -> Che
         Update::Combine { field, .. } | Update::Append { field, .. } => *field as usize,
         Update::CombineAt { path, .. } | Update::AppendAt { path, .. } => {
             let is_by_hand = own.layout.path(path).is_ok_and(|path| own.is_by_hand(path.first_field()));
-            return if is_by_hand { Checker::Type } else { Checker::Path };
+            return if is_by_hand { Checker::Type } else { Checker::Layout };
         }
         Update::Call { .. } => return Checker::Table,
     };

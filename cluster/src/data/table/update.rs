@@ -212,7 +212,7 @@ impl<R: Record> Table<R> {
             Checker::Type if !self.own.def.options.local_content => {
                 return Box::pin(self.change_here(key, change)).await.map(Some);
             }
-            Checker::Layout | Checker::Path | Checker::Type => target.names_layout = true,
+            Checker::Layout | Checker::Type => target.names_layout = true,
         }
         let committed = self.send(Request::one(Op::Update { table: target.id, key, change }), target).await?;
         Ok(committed.results.first().cloned())

@@ -138,7 +138,7 @@ impl<R: Record> TxTable<'_, R> {
         self.note_edit(&key);
         match checker(R::declaration(), self.copy().layout(), &change) {
             Checker::Table => self.push(Op::Update { table: self.id(), key, change }),
-            Checker::Layout | Checker::Path | Checker::Type => self.change_here(&key, &change).map(drop),
+            Checker::Layout | Checker::Type => self.change_here(&key, &change).map(drop),
         }
     }
 

@@ -45,7 +45,7 @@ async fn check_insert_new<R: Record + Debug + PartialEq>(node: &Node, [stored, r
     let remote_table = client.table::<R>().await.unwrap();
     let remote = client.transaction(async |tx| {
         let table = tx.open(&remote_table)?;
-        table.insert_new(&free).await?;
+        let () = table.insert_new(&free).await?;
         table.insert_new(&rival).await
     });
     assert_eq!(refusal(remote.await), expected);
