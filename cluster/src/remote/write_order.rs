@@ -63,7 +63,7 @@ impl WriteOrder {
         numbers.next += 1;
         numbers.awaited.push_back(number);
 
-        let stamp = WriteStamp { client: self.caller.id(), number, floor: None };
+        let stamp = WriteStamp { client: self.caller.id(), number };
         StampedWrite { caller: &self.caller, stamp, is_known: false }
     }
 

@@ -105,18 +105,6 @@ impl NodeBuilder {
         self
     }
 
-    /// The node understands only the first feature level, so a cluster that it founds has that level.
-    pub fn understands_first_level_only(mut self) -> Self {
-        self.transport.feature_level = feature_level::FIRST;
-        self
-    }
-
-    /// The node understands no feature level above this one, as an older release.
-    pub fn understands_level(mut self, level: u8) -> Self {
-        self.transport.feature_level = level;
-        self
-    }
-
     /// Switches off the rule that a crashed machine's node must not vote; a test shows the loss that follows.
     pub fn forget_crashes(mut self) -> Self {
         self.seams.forget_crashes = true;

@@ -33,12 +33,6 @@ pub const FORMER_STARTS: u8 = 5;
 /// Members may be disposable.
 pub const DISPOSABLE_MEMBERS: u8 = 6;
 
-/// The leader keeps the order of each client's writes.
-pub const WRITE_ORDER: u8 = FORMER_STARTS;
-
-/// The leader notes single writes that a client has given up.
-pub const GIVEN_UP_WRITES: u8 = DISPOSABLE_MEMBERS;
-
 /// The oldest level at which a cluster serves. A leader raises a cluster that was stored at a lower level before any other work.
 ///
 /// Release 0.1.6 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.

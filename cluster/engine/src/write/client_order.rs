@@ -10,8 +10,6 @@
 //!                                             gets 7 from the follower, and refuses it
 //! ```
 //!
-//! Below feature level 6 a client can only name a *floor*, below which the leader refuses every number.
-//!
 //! The notes are kept only in memory. So a leader refuses each write whose client has seen nothing of the log since the notes
 //! began. A client that still waits for a refused write repeats the write, with a new number and a newer position.
 
@@ -37,8 +35,6 @@ pub struct WriteStamp {
     /// Drawn at random by the client.
     pub client: u64,
     pub number: u64,
-    /// No write with a lower number may follow this write.
-    pub floor: Option<u64>,
 }
 
 /// The writes for which a client no longer waits.
@@ -106,7 +102,7 @@ mod tests {
     use super::*;
 
     fn stamp(client: u64, number: u64) -> WriteStamp {
-        WriteStamp { client, number, floor: None }
+        WriteStamp { client, number }
     }
 
     fn given_up(client: u64, floor: u64, above_floor: &[u64]) -> GivenUpNumbers {

@@ -154,7 +154,7 @@ fn one_request_replaces_a_member_by_another_one_of_its_name() {
 
 #[test]
 fn the_leader_jumps_with_the_epoch_and_not_with_a_rejected_request() {
-    let level = MemberChange::RaiseLevel { level: feature_level::EPOCHS, understood_by: Vec::new() };
+    let level = MemberChange::RaiseLevel { level: feature_level::OLDEST_SERVED, understood_by: Vec::new() };
     let raise = |at_least| Op::Member(MemberChange::RaiseEpoch { at_least, at_unix_ms: 5 });
     assert!(matches!(leader().decide(&Request::one(raise(2))), Err(Rejection::Member(_))), "below level 4");
 

@@ -81,9 +81,6 @@ impl Request {
     pub(super) fn given_up(&self) -> Option<GivenUpNumbers> {
         match self.guards.first()? {
             Guard::GivenUp(numbers) => Some(numbers.clone()),
-            Guard::InOrder { stamp, .. } => {
-                Some(GivenUpNumbers { client: stamp.client, floor: stamp.floor?, above_floor: Vec::new() })
-            }
             _ => None,
         }
     }
