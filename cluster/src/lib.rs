@@ -137,8 +137,6 @@ pub use server::testing::{Entry, Remains, Standing};
 pub use tabularaft_discovery::text_file;
 #[doc(hidden)]
 pub use tabularaft_engine::base::backoff::Backoff;
-#[doc(hidden)]
-pub use tabularaft_engine::base::released_texts::Cause;
 #[cfg(any(test, feature = "test-hooks"))]
 #[doc(hidden)]
 pub use tabularaft_engine::base::simulation;

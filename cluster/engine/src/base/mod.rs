@@ -27,7 +27,6 @@ pub mod portable_limit;
 pub mod progress;
 pub mod progress_deadline;
 pub(crate) mod quickest;
-pub mod released_texts;
 mod relief;
 pub mod runtime;
 pub mod runtimes;

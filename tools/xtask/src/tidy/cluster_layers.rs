@@ -30,9 +30,6 @@ const STATES: [&str; 5] = [
     "remote/state.rs",
 ];
 
-/// `admin` exports `remote` under a path that released programs may use.
-const RELEASED_PATH: (&str, &str) = ("cluster/src/admin/mod.rs", "cluster/src/remote/mod.rs");
-
 /// A type, and the only layer that may add methods to it.
 const SHARED_TYPES: [(&str, &str); 1] = [("NodeShared", "node")];
 
@@ -52,7 +49,7 @@ fn height(path: &str) -> usize {
 
 fn is_exception(from: &str, to: &str) -> bool {
     let is_state = to.strip_prefix(ROOT).is_some_and(|state| STATES.contains(&state));
-    (from == HOLDER && is_state) || (from, to) == RELEASED_PATH
+    from == HOLDER && is_state
 }
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {

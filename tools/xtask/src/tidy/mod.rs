@@ -23,7 +23,6 @@ mod layers;
 mod length;
 mod links;
 mod log_targets;
-mod message_texts;
 mod one_home;
 mod pins;
 mod raft_adapter;
@@ -80,7 +79,6 @@ const RULES: &[Rule] = &[
     root_imports::findings,
     links::findings,
     contents::findings,
-    message_texts::findings,
     one_home::findings,
 ];
 

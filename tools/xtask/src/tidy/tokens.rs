@@ -39,10 +39,6 @@ impl Token {
         matches!(&self.kind, Kind::Word(own) | Kind::Sign(own) if own == spelling)
     }
 
-    pub(super) fn word(&self) -> Option<&str> {
-        if let Kind::Word(word) = &self.kind { Some(word) } else { None }
-    }
-
     /// The content of a group with this opening bracket.
     pub(super) fn group(&self, bracket: char) -> Option<&[Self]> {
         match &self.kind {
