@@ -106,58 +106,54 @@ pub mod admin;
 pub mod error;
 // For the documentation alone.
 pub mod guide;
+#[doc(hidden)]
+pub mod internal;
 pub mod remote;
 mod server;
 mod topics;
 
-#[doc(hidden)]
-pub use admin::backup::scheduled::{FileShare, ShardFileReader, ShardFiles, ShardsManifest};
-#[doc(hidden)]
-pub use admin::backup::sharded_rules;
-pub use coordination::{calls, locks, needs, registry as system_tables, services, singletons};
-// What most programs need.
-pub use data::events::Subscription;
+pub use coordination::{calls, locks, needs, services, singletons};
 pub use data::query;
+pub use tabularaft_schema as schema;
+pub use topics::{backup, config, discovery, events, lifecycle, recover, table, transaction, transport};
+
+// What most programs need. The empty lines keep the groups apart.
+pub use data::events::Subscription;
 pub use data::query::Query;
 pub use data::table::Table;
 pub use data::transaction::{ReadView, Tx, TxTable};
 #[doc(inline)]
 pub use error::{Error, ReadError, WriteError};
-#[doc(no_inline)]
-pub use locks::LockGuard;
 pub use node::handle::Node;
 pub use server::builder::NodeBuilder;
-#[cfg(feature = "test-hooks")]
-#[doc(hidden)]
-pub use server::decoders;
-#[cfg(any(test, feature = "test-hooks"))]
-#[doc(hidden)]
-pub use server::testing::{Entry, Remains, Standing};
-#[doc(hidden)]
-pub use tabularaft_discovery::text_file;
-#[doc(hidden)]
-pub use tabularaft_engine::base::backoff::Backoff;
-#[cfg(any(test, feature = "test-hooks"))]
-#[doc(hidden)]
-pub use tabularaft_engine::base::simulation;
 #[doc(inline)]
 pub use tabularaft_engine::config::node::NodeConfig;
 #[doc(inline)]
 pub use tabularaft_engine::replica::majority_time::MajorityTime;
-#[doc(hidden)]
-pub use tabularaft_engine::voters::majority_of;
-#[doc(hidden)]
-pub use tabularaft_engine::write::functions::{AnyFunction, Registered};
-pub use tabularaft_schema as schema;
 #[doc(inline)]
 pub use tabularaft_schema::{
     Boot, CopyMode, CopyModes, FieldShape, Module, NodeName, Record, TableName, register_module,
 };
-#[doc(hidden)]
-pub use tabularaft_store as store;
-pub use topics::{backup, config, discovery, events, lifecycle, recover, table, transaction, transport};
 #[doc(inline)]
 pub use transport::Secret;
-// Released programs find the other names at the root too. Hidden names would escape the compatibility check.
+
+// The further names that the manual and the examples import from here. Their pages are in their modules.
 #[doc(no_inline)]
-pub use {backup::*, config::*, error::*, events::*, lifecycle::*, membership::*, table::*, transaction::*};
+pub use {
+    backup::{
+        BackupOptions, BackupReader, BackupRecord, BackupSchedule, BackupWriter, FoundingOptions, OnExisting,
+        RestoreOptions, RestoreSettings,
+    },
+    error::{
+        CallError, InvalidPosition, JoinError, LockError, Rejection, RemoteError, SubscribeError, TableError,
+        TransactionError, TxError,
+    },
+    events::{ChangeKind, ClusterPosition},
+    lifecycle::{Lifecycle, Reason, ShutdownHook, ShutdownPhase, StopCause},
+    locks::LockGuard,
+    membership::{Incarnation, JoinCheck, Joined, LocalData, MemberStatus, NodeId, RemoveOptions, Ring},
+    table::{
+        Cursor, Durability, Function, LogIndex, Page, Records, Sequence, Sum, TableDef, Update, Versioned,
+    },
+    transaction::{ReadTable, Transacted, TransactionOptions},
+};

@@ -6,7 +6,7 @@ pub mod table {
     //! | to read | use | which returns |
     //! |---|---|---|
     //! | by key range or prefix | [`Table::range`], [`Table::prefix`], [`Table::under`], [`Table::iter`] | [`Records`], an iterator that can also be read in pages |
-    //! | the same in a transaction or a view | the methods of [`ReadTable`](crate::ReadTable) | a [`Scan`](crate::Scan), whose range the commit checks |
+    //! | the same in a transaction or a view | the methods of [`ReadTable`](crate::ReadTable) | a [`Scan`](crate::transaction::Scan), whose range the commit checks |
     //! | through one secondary index | [`Table::by`] | an [`IndexScan`] for a value or a range |
     //! | by several conditions, or sorted by a field | [`Table::query`] | a [`Query`](crate::Query), which chooses the key or an index |
     //!
@@ -115,8 +115,6 @@ pub mod recover {
     //! # Ok::<(), Box<dyn std::error::Error>>(())
     //! ```
 
-    #[doc(hidden)]
-    pub use crate::admin::client::member_answer::MemberAnswer;
     pub use crate::membership::recover::*;
 }
 
@@ -128,9 +126,6 @@ pub mod transport {
     //! One TCP connection per peer and lane carries pipelined requests one way and their replies the other way, so
     //! that a table copy on the bulk lane never delays a heartbeat on its own lane.
 
-    #[cfg(any(test, feature = "test-hooks"))]
-    #[doc(hidden)]
-    pub use tabularaft_engine::transport::{Accept, ByteStream, Links, Network};
     pub use tabularaft_engine::transport::{
         Closed, ConnectError, Refusal, Secret, SecretError, TransportError, check_address, split_address,
     };

@@ -1,7 +1,7 @@
 //! The checker of histories finds what the check of a transaction's reads prevents. The bug affects the whole
 //! process, so this file has no other test.
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft_tests::TestCluster;
 use tabularaft_tests::checker::check;
 use tabularaft_tests::clients::list_append::Appenders;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use tabularaft::TableName;
 use tabularaft::admin::AdminClient;
-use tabularaft::remote::raw::{RawTable, Shape, UntypedTable as _};
+use tabularaft::internal::raw::{RawTable, Shape, UntypedTable as _};
 use tabularaft::schema::TableDef;
 
 use crate::definitions::{check, lacks};

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tabularaft::remote::raw::{SLOTS, Slotted, UntypedTable as _};
+use tabularaft::internal::raw::{SLOTS, Slotted, UntypedTable as _};
 use tabularaft::schema::__private::LeanSort;
 
 use crate::catalog_change::{Edited, Needs};

@@ -1,6 +1,6 @@
 //! Writes edits in batches that a nearly full volume accepts.
 
-use tabularaft::remote::raw::{self, Edit};
+use tabularaft::internal::raw::{self, Edit};
 use tabularaft::{TransactionError, WriteError};
 
 /// The most records of a page or a batch. Writes of clients wait behind a batch.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use parking_lot::Mutex;
-use tabularaft::remote::raw::{Classified, Fate};
+use tabularaft::internal::raw::{Classified, Fate};
 use tabularaft::schema::Key;
 use tabularaft::{Record, TransactionError, WriteError};
 

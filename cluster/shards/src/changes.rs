@@ -3,8 +3,8 @@
 use std::future::ready;
 use std::path::PathBuf;
 
+use tabularaft::internal::raw::SLOTS;
 use tabularaft::remote::Client;
-use tabularaft::remote::raw::SLOTS;
 use tabularaft::{Rejection, WriteError};
 
 use crate::catalog_change::{Edited, Needs};

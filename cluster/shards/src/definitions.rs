@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tabularaft::remote::raw::{self, RawTable, Shape, UntypedTable as _};
+use tabularaft::internal::raw::{self, RawTable, Shape, UntypedTable as _};
 use tabularaft::schema::__private::Property;
 use tabularaft::schema::{Difference, TableDef};
 use tabularaft::{ReadError, TableName};

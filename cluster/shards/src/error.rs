@@ -4,11 +4,9 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tabularaft::admin::AdminError;
-use tabularaft::remote::raw::{Applied, Classified, Fate, Retry};
-use tabularaft::{
-    BackupError, BackupFailure, ReadError, RemoteError, SubscribeError, TableError, TransactionError,
-    WriteError,
-};
+use tabularaft::error::{BackupError, BackupFailure};
+use tabularaft::internal::raw::{Applied, Classified, Fate, Retry};
+use tabularaft::{ReadError, RemoteError, SubscribeError, TableError, TransactionError, WriteError};
 
 /// Why the shards or their tables were not opened or changed. Repeating a change is safe.
 #[derive(Debug)]

@@ -1,7 +1,7 @@
 //! Which cluster may use a catalog. A backup or a survivor of the home has the catalog too, from an earlier time.
 
+use tabularaft::internal::raw::{self, RawTable};
 use tabularaft::remote::Client;
-use tabularaft::remote::raw::{self, RawTable};
 use tabularaft::schema::__private::LeanSort;
 use tabularaft::{ClusterPosition, ReadError, Record as _, Versioned};
 

@@ -48,7 +48,7 @@ impl Inventory {
     /// Whether a majority of the voters has this table on disk. `None` if that depends on voters that have not answered.
     pub(crate) fn is_on_disks(&self, stored_name: &str) -> Option<bool> {
         let answers: Vec<_> = self.voters().map(|voter| has_on_disk(voter, stored_name)).collect();
-        let majority = tabularaft::majority_of(answers.len());
+        let majority = tabularaft::internal::majority_of(answers.len());
         let certain = answers.iter().filter(|answer| **answer == Some(true)).count();
         let possible = answers.iter().filter(|answer| **answer != Some(false)).count();
         (certain >= majority || possible < majority).then_some(certain >= majority)

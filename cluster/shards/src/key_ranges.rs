@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::time::Duration;
 
-use tabularaft::remote::raw;
+use tabularaft::internal::raw;
+use tabularaft::internal::store::IndexBounds;
 use tabularaft::schema::TableDef;
-use tabularaft::store::IndexBounds;
 
 /// A range ends when its pages have taken this long to read.
 const RANGE_TIME: Duration = Duration::from_millis(100);

@@ -80,6 +80,6 @@ pub use shards::Shards;
 pub use status::{ShardStatus, Status};
 pub use subscription::{Event, ShardedSubscription};
 pub use table::ShardedTable;
-pub use tabularaft::remote::raw::SLOTS;
+pub use tabularaft::internal::raw::SLOTS;
 pub use transaction::ShardedTx;
 pub use version::Version;

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use tabularaft::admin::AdminClient;
-use tabularaft::admin::protocol::TableChange;
-use tabularaft::remote::raw::{Row, Selection, Shape, UntypedTable as _};
+use tabularaft::internal::raw::{Row, Selection, Shape, UntypedTable as _};
+use tabularaft::internal::store::IndexBounds;
+use tabularaft::internal::wire::TableChange;
 use tabularaft::schema::__private::{Declaration, LayoutChange, Loss};
 use tabularaft::schema::{Layout, Schema, TableDef, Upgrade};
-use tabularaft::store::IndexBounds;
 use tabularaft::{Record, TableName};
 
 use crate::all_parts::ShardPart;

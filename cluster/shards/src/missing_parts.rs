@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tabularaft::remote::raw::{RawTable, UntypedTable as _};
+use tabularaft::internal::raw::{RawTable, UntypedTable as _};
 
 use crate::definitions::{disagreement, open_or_create};
 use crate::error::ShardError;

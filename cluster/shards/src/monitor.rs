@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tabularaft::Node;
-use tabularaft::admin::monitoring::ShardsFigures;
+use tabularaft::internal::ShardsFigures;
 
 use crate::checkup::Checkup;
 use crate::error::ShardError;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use tabularaft::remote::raw::{RawTable, Rows, Selection, Slotted, UntypedTable as _};
-use tabularaft::store::IndexBounds;
+use tabularaft::internal::raw::{RawTable, Rows, Selection, Slotted, UntypedTable as _};
+use tabularaft::internal::store::IndexBounds;
 use tabularaft::{ClusterPosition, ReadError};
 use tokio::time::Instant;
 

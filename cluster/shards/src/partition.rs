@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft::remote::raw::slot_of;
+use tabularaft::internal::raw::slot_of;
 use tabularaft::schema::FieldType;
 
 /// One value of a partition key. Its records are on one shard, in all tables whose partition keys have its types.

@@ -13,13 +13,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
-use tabularaft::remote::raw::{
+use tabularaft::internal::raw::{
     self, Classified, RawTable, Rows, SLOTS, Selection, Shape, Slotted, UntypedTable, Writes, partition_of,
     slot_of,
 };
+use tabularaft::internal::store::IndexBounds;
 use tabularaft::schema::__private::Declaration;
 use tabularaft::schema::FieldType;
-use tabularaft::store::IndexBounds;
 use tabularaft::{Durability, ReadError, RemoteError, WriteError};
 use tokio::time::Instant;
 

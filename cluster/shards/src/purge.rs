@@ -1,7 +1,7 @@
 //! Deletes a shard's records of slots that it does not hold.
 
 use futures::future::join;
-use tabularaft::remote::raw::{Edit, RawTable, Row, Rows, Slotted, UntypedTable as _};
+use tabularaft::internal::raw::{Edit, RawTable, Row, Rows, Slotted, UntypedTable as _};
 
 use crate::batches::Batches;
 use crate::error::ShardError;

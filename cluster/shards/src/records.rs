@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use tabularaft::remote::raw::SLOTS;
+use tabularaft::internal::raw::SLOTS;
 use tabularaft::remote::{Client, RemoteTable};
 pub(crate) use tabularaft::schema::__private::shard_tables::PART_SUFFIX;
 use tabularaft::{FieldShape, ReadError, Record, TableName};

@@ -14,11 +14,12 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
 use tabularaft::admin::AdminClient;
-use tabularaft::remote::raw::{self, Fence, RawTable, Selection, Slotted, UntypedTable as _};
+use tabularaft::internal::Backoff;
+use tabularaft::internal::raw::{self, Fence, RawTable, Selection, Slotted, UntypedTable as _};
+use tabularaft::internal::sharded_rules::{TableFacts, table_facts};
+use tabularaft::internal::store::IndexBounds;
 use tabularaft::remote::{Client, RemoteTable};
-use tabularaft::sharded_rules::{TableFacts, table_facts};
-use tabularaft::store::IndexBounds;
-use tabularaft::{Backoff, ReadError, Rejection, RemoteError, Versioned, WriteError};
+use tabularaft::{ReadError, Rejection, RemoteError, Versioned, WriteError};
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 

@@ -1,6 +1,6 @@
 //! What an error of one shard means for the routing. A request goes to another shard only if it has certainly not happened.
 
-use tabularaft::remote::raw::{self, Classified};
+use tabularaft::internal::raw::{self, Classified};
 use tabularaft::{ReadError, Record as _, Rejection, SubscribeError, TransactionError, TxError, WriteError};
 
 use crate::records::Holding;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures::future::join_all;
 use serde::Serialize;
-use tabularaft::remote::raw::{self, UntypedTable as _};
+use tabularaft::internal::raw::{self, UntypedTable as _};
 
 use crate::checkup::{ANSWER_WITHIN, Checkup};
 use crate::definitions::disagreement;

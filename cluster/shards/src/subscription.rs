@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use tabularaft::events::Change;
 use tabularaft::remote::RemoteSubscription;
-use tabularaft::{Change, ReadError, Record, SubscribeError};
+use tabularaft::{ReadError, Record, SubscribeError};
 
 use crate::partition::Partition;
 use crate::routing::Route;

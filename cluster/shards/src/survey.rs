@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tabularaft::RemoteError;
-use tabularaft::remote::raw::SLOTS;
+use tabularaft::internal::raw::SLOTS;
 
 use crate::error::ShardError;
 use crate::records::Catalog;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tabularaft::remote::raw::{self, Encoded, SLOTS};
+use tabularaft::internal::raw::{self, Encoded, SLOTS};
 use tabularaft::remote::{RemoteIndex, RemoteQuery, RemoteTable};
 use tabularaft::schema::{FieldUpdate, IndexHandle, Key, KeyFor, KeyPrefix};
 use tabularaft::{Durability, Function, ReadError, Record, RemoteError, Sum, TransactionError, WriteError};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::select_ok;
-use tabularaft::remote::raw::{RawTable, Shape, UntypedTable as _};
+use tabularaft::internal::raw::{RawTable, Shape, UntypedTable as _};
 use tabularaft::schema::__private::Declaration;
 use tabularaft::schema::{TableDef, TableKind};
 use tabularaft::{Record, TableName, WriteError};

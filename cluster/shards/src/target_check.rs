@@ -1,6 +1,6 @@
 //! Whether a shard has the room and the disks for further slots. Moves, refills and assignments all ask here.
 
-use tabularaft::remote::raw::{self, Shape};
+use tabularaft::internal::raw::{self, Shape};
 use tabularaft::{CopyMode, Record as _};
 
 use crate::definitions::less_durable;

@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tabularaft::remote::{Client, raw};
+use tabularaft::internal::raw;
+use tabularaft::remote::Client;
 use tokio::time::{sleep, timeout};
 
 use crate::catalog_change::{Edited, Needs};

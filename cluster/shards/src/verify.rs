@@ -1,6 +1,6 @@
 //! Checks the slots, the records and the definitions of all shards against each other.
 
-use tabularaft::remote::raw::Slotted;
+use tabularaft::internal::raw::Slotted;
 
 use crate::definitions::Definitions;
 use crate::error::ShardError;

@@ -5,8 +5,7 @@ pub(crate) mod auth;
 pub(crate) mod backup;
 pub(crate) mod client;
 pub(crate) mod founding;
-#[doc(hidden)]
-pub mod gateway;
+pub(crate) mod gateway;
 pub(crate) mod handlers;
 mod local;
 pub mod monitoring;

@@ -14,6 +14,6 @@ pub mod calls;
 pub(crate) mod error;
 pub mod locks;
 pub mod needs;
-pub mod registry;
+pub(crate) mod registry;
 pub mod singletons;
 pub(crate) mod state;

@@ -81,7 +81,7 @@ pub enum Lifecycle {
         /// Where the other one is.
         at: String,
     },
-    /// The application's services on this node must end: see [`DowningConfig`](crate::DowningConfig). Its hooks run next.
+    /// The application's services on this node must end: see [`DowningConfig`](crate::config::DowningConfig). Its hooks run next.
     Down {
         /// One sentence.
         why: String,

@@ -91,19 +91,6 @@ impl Client {
         Self::with_secret(addresses(seeds)?, secret).greet(Some(cluster)).await
     }
 
-    /// A client whose requests all go to one URL.
-    ///
-    /// # Cancel safety
-    /// Safe: dropping the future changes nothing.
-    #[doc(hidden)]
-    pub async fn over(
-        tunnel: Box<dyn Tunnel>,
-        url: &str,
-        cluster: Option<&str>,
-    ) -> Result<Self, RemoteError> {
-        Self { link: Link::to_url(url, tunnel), timeout: TIMEOUT, own_secret: None }.greet(cluster).await
-    }
-
     fn with_secret(seeds: Vec<Arc<str>>, secret: Option<Secret>) -> Self {
         let secret = SharedSecret::new(secret);
         let config = TransportConfig { secret: secret.clone(), ..TransportConfig::default() };
@@ -122,28 +109,9 @@ impl Client {
         }
     }
 
-    /// Another client with the secret and the network of this one, which dials at its first request. With the id of a cluster it
-    /// speaks to no other.
-    #[doc(hidden)]
-    pub fn beside(&self, seeds: &[String], cluster: Option<u128>) -> Result<Self, RemoteError> {
-        let config = self.transport()?.clone();
-        Ok(self.over_link(Link::to_seeds(
-            addresses(seeds)?,
-            config,
-            cluster,
-            self.link.order.for_another_link(),
-        )))
-    }
-
     /// A client with this time limit, whose link uses the secret of this client.
     pub(super) fn over_link(&self, link: Arc<Link>) -> Self {
         Self { link, timeout: self.timeout, own_secret: None }
-    }
-
-    /// Fails for a client with a URL, which cannot reach shards.
-    #[doc(hidden)]
-    pub fn check_secret(&self) -> Result<(), RemoteError> {
-        self.transport().map(drop)
     }
 
     pub(super) fn transport(&self) -> Result<&TransportConfig, RemoteError> {
@@ -246,31 +214,6 @@ impl Client {
         Ok(())
     }
 
-    /// Creates or expands a table.
-    ///
-    /// # Cancel safety
-    /// A write whose future is dropped may or may not happen, but never twice.
-    #[doc(hidden)]
-    pub async fn declare(&self, table: &TableName, own: Shape) -> Result<(), WriteError> {
-        let deadline = runtime::after(self.timeout);
-        // Only this program knows its migrations, and an expansion would skip them.
-        if let Ok((Outcome::Opened(present), _)) =
-            self.link.ask(&Ask::Open { name: table.clone(), known: None }, deadline).await
-        {
-            let present = &present.shape.layout;
-            let awaited = present.awaits_migration(&own.layout).then(|| {
-                format!(
-                    "table {table} needs a migration, which only a member can run, with `Node::transform`"
-                )
-            });
-            if let Some(why) = skipped_migration(table, present, &own.layout).or(awaited) {
-                return Err(RemoteError::Invalid(why).into());
-            }
-        }
-        self.link.ask(&Ask::Declare { name: table.clone(), own }, deadline).await?;
-        Ok(())
-    }
-
     /// Runs a strictly serializable transaction. The closure runs again, until the timeout, if something that it has read has changed.
     ///
     /// Its reads may come from several moments. So it must bear values that contradict each other; what it then returns, also an
@@ -294,6 +237,63 @@ impl Client {
     {
         let span = CallSpan::transaction(None);
         span.around(pin!(Run::new(Arc::clone(&self.link), self.timeout).repeat_in(&span, body))).await
+    }
+}
+
+/// For our other crates.
+#[doc(hidden)]
+impl Client {
+    /// A client whose requests all go to one URL.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn over(
+        tunnel: Box<dyn Tunnel>,
+        url: &str,
+        cluster: Option<&str>,
+    ) -> Result<Self, RemoteError> {
+        Self { link: Link::to_url(url, tunnel), timeout: TIMEOUT, own_secret: None }.greet(cluster).await
+    }
+
+    /// Another client with the secret and the network of this one, which dials at its first request. With the id of a cluster it
+    /// speaks to no other.
+    pub fn beside(&self, seeds: &[String], cluster: Option<u128>) -> Result<Self, RemoteError> {
+        let config = self.transport()?.clone();
+        Ok(self.over_link(Link::to_seeds(
+            addresses(seeds)?,
+            config,
+            cluster,
+            self.link.order.for_another_link(),
+        )))
+    }
+
+    /// Fails for a client with a URL, which cannot reach shards.
+    pub fn check_secret(&self) -> Result<(), RemoteError> {
+        self.transport().map(drop)
+    }
+
+    /// Creates or expands a table.
+    ///
+    /// # Cancel safety
+    /// A write whose future is dropped may or may not happen, but never twice.
+    pub async fn declare(&self, table: &TableName, own: Shape) -> Result<(), WriteError> {
+        let deadline = runtime::after(self.timeout);
+        // Only this program knows its migrations, and an expansion would skip them.
+        if let Ok((Outcome::Opened(present), _)) =
+            self.link.ask(&Ask::Open { name: table.clone(), known: None }, deadline).await
+        {
+            let present = &present.shape.layout;
+            let awaited = present.awaits_migration(&own.layout).then(|| {
+                format!(
+                    "table {table} needs a migration, which only a member can run, with `Node::transform`"
+                )
+            });
+            if let Some(why) = skipped_migration(table, present, &own.layout).or(awaited) {
+                return Err(RemoteError::Invalid(why).into());
+            }
+        }
+        self.link.ask(&Ask::Declare { name: table.clone(), own }, deadline).await?;
+        Ok(())
     }
 }
 

@@ -5,7 +5,7 @@
 mod table;
 
 mod attempt;
-mod carrier;
+pub(crate) mod carrier;
 mod client;
 mod content;
 mod distances;
@@ -15,8 +15,7 @@ mod link;
 pub(crate) mod message;
 mod operating;
 mod query;
-#[doc(hidden)]
-pub mod raw;
+pub(crate) mod raw;
 mod reader;
 mod route;
 mod seeds;
@@ -30,8 +29,7 @@ mod source;
 pub(crate) mod state;
 mod subscription;
 mod transaction;
-#[doc(hidden)]
-pub mod tunnel;
+pub(crate) mod tunnel;
 mod tx_table;
 
 mod tx_conditions;
@@ -39,8 +37,6 @@ mod untyped;
 mod watcher;
 mod write_order;
 
-#[doc(hidden)]
-pub use carrier::Tunnel;
 pub use client::Client;
 pub use query::{RemoteIndex, RemoteQuery, RemoteScan};
 pub use reader::RemoteReader;

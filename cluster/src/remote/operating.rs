@@ -15,34 +15,30 @@ use crate::admin::AdminClient;
 use crate::admin::client::link::Direct;
 use crate::data::events::ClusterPosition;
 
+#[doc(hidden)]
 impl Client {
     /// As [`Client::beside`], for one history of a cluster: a recovery gives the cluster another id, and this client then fails
     /// with [`RemoteError::OtherCluster`].
-    #[doc(hidden)]
     pub fn pinned(&self, seeds: &[String], cluster: u128) -> Result<Self, RemoteError> {
         Ok(self.over_link(self.link.pinned(addresses(seeds)?, self.transport()?.clone(), cluster)))
     }
 
     /// A client of the same cluster that begins at other seeds. The two read each other's writes.
-    #[doc(hidden)]
     pub fn at_seeds(&self, seeds: &[String]) -> Result<Self, RemoteError> {
         Ok(self.over_link(self.link.at_seeds(addresses(seeds)?, self.transport()?.clone())))
     }
 
     /// Whether the simulation lets every shard keep the slots that it claims.
-    #[doc(hidden)]
     pub fn trusts_restored_shards() -> bool {
         simulation::has(Mutation::RestoredShardTrusted)
     }
 
     /// The newest state that an answer has shown.
-    #[doc(hidden)]
     pub fn position(&self) -> Option<ClusterPosition> {
         self.link.newest_seen().map(Seen::to_position)
     }
 
     /// The addresses of the voters that serve, as of a recent request. Empty for a client with a URL.
-    #[doc(hidden)]
     pub fn voters(&self) -> Vec<String> {
         match &self.link.route {
             Route::Member(node) => {
@@ -58,7 +54,6 @@ impl Client {
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
-    #[doc(hidden)]
     pub async fn admin(&self) -> Result<AdminClient, ReadError> {
         let config = self.transport()?;
         let (_, at) = self.link.ask(&Ask::Greet, runtime::after(self.timeout)).await?;

@@ -59,7 +59,7 @@ impl<R: Record> RemoteScan<R> {
     }
 
     /// Only records that have a value in each field of the scanned index. See
-    /// [`IndexScan::without_none`](crate::IndexScan::without_none).
+    /// [`IndexScan::without_none`](crate::table::IndexScan::without_none).
     pub fn without_none(mut self) -> Self {
         if let Path::Index { skips_none, .. } = &mut self.path {
             *skips_none = true;
@@ -310,7 +310,7 @@ impl<R> Deref for RemoteQuery<R> {
     }
 }
 
-/// A [`TypedIndex`](crate::TypedIndex) of a remote table.
+/// A [`TypedIndex`](crate::table::TypedIndex) of a remote table.
 #[must_use]
 pub struct RemoteIndex<R, V> {
     source: Scanned,

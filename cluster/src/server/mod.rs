@@ -9,7 +9,6 @@ pub(crate) mod builder;
 mod compiler_hints;
 mod contained;
 #[cfg(feature = "test-hooks")]
-#[doc(hidden)]
 pub mod decoders;
 pub(crate) mod listen;
 mod overrides;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tabularaft::Membership;
 use tabularaft::admin::ClusterStatus;
+use tabularaft::membership::Membership;
 
 use super::node::{NodeProcess, poll};
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use serde::de::DeserializeOwned;
-use tabularaft::{MemberInfo, Membership};
+use tabularaft::membership::{MemberInfo, Membership};
 use tempfile::TempDir;
 
 use super::child::{OwnedChild, command_on};

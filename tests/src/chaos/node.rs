@@ -6,7 +6,7 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft::{LocalData, Node, NodeConfig, NodeName, Record, RemoveOptions, Secret};
 use tokio::sync::mpsc;
 use tracing_subscriber::EnvFilter;

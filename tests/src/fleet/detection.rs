@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use tabularaft::Reachability;
 use tabularaft::admin::AdminClient;
+use tabularaft::membership::Reachability;
 use tabularaft_processes::{NodeProcess, await_one_cluster, create_table, leader_of};
 
 use super::throttle::{self, CpuQuota};

@@ -4,8 +4,9 @@ use std::ops::Index;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tabularaft::transport::Links;
-use tabularaft::{JoinError, Joined, Node, NodeBuilder, NodeConfig, Record, StartError};
+use tabularaft::error::StartError;
+use tabularaft::internal::Links;
+use tabularaft::{JoinError, Joined, Node, NodeBuilder, NodeConfig, Record};
 
 use crate::in_process::cluster_builder::ClusterBuilder;
 use crate::in_process::node_dir::NodeDir;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft::transport::Links;
+use tabularaft::internal::Links;
 use tabularaft::{NodeBuilder, NodeConfig, NodeName};
 
 use crate::in_process::cluster::{Options, TestCluster};

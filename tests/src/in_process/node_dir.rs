@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use tabularaft::store::log::{SyncedMark, simulate_power_loss};
+use tabularaft::internal::store::log::{SyncedMark, simulate_power_loss};
 use tempfile::TempDir;
 
 /// A data directory that outlives the node's processes, or none.

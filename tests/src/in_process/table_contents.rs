@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tabularaft::Node;
-use tabularaft::store::TableDigest;
+use tabularaft::internal::store::TableDigest;
 
 /// The digests of all tables of a node at one log index.
 #[derive(Debug, Clone, PartialEq, Eq)]

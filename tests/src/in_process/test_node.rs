@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tabularaft::store::log::SyncedMark;
-use tabularaft::store::os::faulty_disk::FaultyDisk;
+use tabularaft::internal::store::log::SyncedMark;
+use tabularaft::internal::store::os::faulty_disk::FaultyDisk;
 use tabularaft::{Error, Node, NodeBuilder, NodeName};
 use tokio::runtime::{Builder, Runtime};
 
@@ -80,7 +80,7 @@ impl TestNode {
     pub(crate) async fn start(
         &mut self,
         adapt: impl FnOnce(NodeBuilder) -> NodeBuilder,
-    ) -> Result<(), tabularaft::StartError> {
+    ) -> Result<(), tabularaft::error::StartError> {
         assert!(self.process.is_none(), "{} runs already", self.name);
         let builder = Node::builder(self.name.to_string())
             .listen(self.address())

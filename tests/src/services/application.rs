@@ -5,10 +5,10 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use tabularaft::Node;
+use tabularaft::internal::system_tables::ServiceRecord;
 use tabularaft::locks::LockGuard;
 use tabularaft::needs::Component;
 use tabularaft::services::{Offer, Registration};
-use tabularaft::system_tables::ServiceRecord;
 use tokio::sync::{Mutex, mpsc};
 
 use super::history::{Event, Recorder};

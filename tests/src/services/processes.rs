@@ -11,7 +11,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use tabularaft::discovery::Strategy;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft::{Node, NodeConfig, Secret};
 use tabularaft_processes::{OwnedChild, command_on};
 use tempfile::TempDir;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use tabularaft::simulation::Mutation;
+use tabularaft::internal::simulation::Mutation;
 use tabularaft_testing::sim::random::Random;
 
 use super::application::Command;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_bytes::ByteBuf;
 use tabularaft::calls::Proxy;
+use tabularaft::internal::system_tables::ServiceRecord;
 use tabularaft::locks::{FencingToken, LockGuard};
 use tabularaft::services::{Method, Offer, Service};
 use tabularaft::singletons::SingletonContext;
-use tabularaft::system_tables::ServiceRecord;
 use tabularaft::{ChangeKind, Node, Rejection, WriteError};
 use tabularaft_testing::sim::random::Random;
 

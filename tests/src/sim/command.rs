@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use tabularaft::simulation::Mutation;
+use tabularaft::internal::simulation::Mutation;
 
 use super::discovering::trials::{Figures, TRIALS, Trial};
 use super::discovering::{pods, service_trials};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft::{Durability, Node, NodeConfig, Record, TxError};
 
 use super::clock::Clock;

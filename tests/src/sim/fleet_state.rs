@@ -5,8 +5,8 @@ mod apply;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use tabularaft::internal::simulation::{self, NodeFault};
 use tabularaft::schema::Table;
-use tabularaft::simulation::{self, NodeFault};
 use tabularaft::{Node, NodeName, ReadError};
 
 use super::client_log::ClientLog;

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft::Node;
-use tabularaft::admin::gateway::{Body, Part, Session};
 use tabularaft::admin::{AdminError, AdminErrorKind};
-use tabularaft::remote::Tunnel;
-use tabularaft::remote::tunnel::TunnelRequest;
+use tabularaft::internal::Tunnel;
+use tabularaft::internal::gateway::{Body, Part, Session};
+use tabularaft::internal::tunnel::TunnelRequest;
 use tokio::sync::oneshot;
 
 use super::random::Random;

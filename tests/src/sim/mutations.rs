@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::sync::OnceLock;
 
-use tabularaft::simulation::Mutation;
+use tabularaft::internal::simulation::Mutation;
 
 use super::plan::{Failure, Plan};
 use crate::services::trials::WEAKENED;

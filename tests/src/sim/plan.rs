@@ -1,6 +1,6 @@
 //! What a run is given, and what it reports.
 
-use tabularaft::simulation::Mutation;
+use tabularaft::internal::simulation::Mutation;
 
 use super::event_counts::EventCounts;
 

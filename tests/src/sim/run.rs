@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use tabularaft::NodeConfig;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tokio::task::JoinHandle;
 
 use super::client_log::{Caller, ClientLog};

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tabularaft::store::TableDigest;
-use tabularaft::{Node, Standing};
+use tabularaft::Node;
+use tabularaft::internal::Standing;
+use tabularaft::internal::store::TableDigest;
 
 use super::execute::{ACCOUNTS, Account, DEPOSIT, LEASE_MS, Lease};
 use super::large::ENTRY_BYTES_MAX;

@@ -4,12 +4,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
+use tabularaft::error::{MembershipError, StartError};
+use tabularaft::membership::Removed;
 use tabularaft::schema::TableDef;
 use tabularaft::transport::Secret;
-use tabularaft::{
-    JoinError, Joined, LocalData, MembershipError, NodeName, Reason, Record, RemoveOptions, Removed,
-    StartError,
-};
+use tabularaft::{JoinError, Joined, LocalData, NodeName, Reason, Record, RemoveOptions};
 use tabularaft_tests::tables::{DiscWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 

@@ -5,8 +5,9 @@ use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tabularaft::error::StartError;
 use tabularaft::transport::TransportError;
-use tabularaft::{NodeConfig, ReadError, Record, StartError, TableError, WriteError};
+use tabularaft::{NodeConfig, ReadError, Record, TableError, WriteError};
 use tabularaft_tests::clients::workload::{Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscWord, RamWord};
 use tabularaft_tests::{NodeDir, PATIENCE, TestCluster, eventually, retry};

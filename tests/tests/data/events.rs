@@ -8,9 +8,9 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
-use tabularaft::{
-    Change, ChangeKind, LogIndex, MemberEventKind, ReadError, Record, SubscribeError, Subscription, Table,
-};
+use tabularaft::events::Change;
+use tabularaft::membership::MemberEventKind;
+use tabularaft::{ChangeKind, LogIndex, ReadError, Record, SubscribeError, Subscription, Table};
 use tabularaft_tests::clients::workload::Writers;
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscWord, RamCount, RamEvent, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster};

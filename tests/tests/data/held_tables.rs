@@ -1,11 +1,13 @@
 //! Learners with a `hold_only` list.
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, ReadMode};
-use tabularaft::store::RESTORING_PREFIX;
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::internal::store::RESTORING_PREFIX;
+use tabularaft::internal::wire::{AdminReply, AdminRequest, LayoutRequest};
+use tabularaft::table::Layout;
 use tabularaft::{
-    BackupOptions, CopyMode, Layout, Node, NodeBuilder, NodeConfig, OnExisting, Record, RestoreOptions,
-    TableDef, TableName,
+    BackupOptions, CopyMode, Node, NodeBuilder, NodeConfig, OnExisting, Record, RestoreOptions, TableDef,
+    TableName,
 };
 use tabularaft_tests::{PATIENCE, eventually};
 

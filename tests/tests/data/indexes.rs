@@ -12,10 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use serde::{Deserialize, Serialize};
 use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::{FieldFilter, ReadMode, ScanRequest, TableRef};
+use tabularaft::error::IndexReadError;
 use tabularaft::schema::{IndexDef, IndexOn, Value, register_index_function};
-use tabularaft::{
-    Cursor, IndexReadError, Node, ReadError, Record, Rejection, TableError, TableName, WriteError,
-};
+use tabularaft::{Cursor, Node, ReadError, Record, Rejection, TableError, TableName, WriteError};
 use tabularaft_tests::{PATIENCE, TestCluster, retry};
 
 #[derive(Record, Serialize, Deserialize, Debug, Clone, PartialEq)]

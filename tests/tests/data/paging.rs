@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::gateway::{Integers, KeyRange, RecordQuery, Session};
 use tabularaft::admin::protocol::ReadMode;
+use tabularaft::internal::gateway::{Integers, KeyRange, RecordQuery, Session};
 use tabularaft::remote::{Client, RemoteQuery};
 use tabularaft::{Cursor, Node, Page, Record};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};

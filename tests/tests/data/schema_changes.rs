@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::OperationStatus;
+use tabularaft::error::TableLimit;
 use tabularaft::schema::TableOption;
-use tabularaft::{
-    CopyMode, Node, Record, Rejection, Table, TableDef, TableError, TableLimit, TableName, WriteError,
-};
+use tabularaft::{CopyMode, Node, Record, Rejection, Table, TableDef, TableError, TableName, WriteError};
 use tabularaft_tests::clients::workload::{Tally, Writers, check_all};
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, RamEvent, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use tabularaft::internal::store::StoreOptions;
+use tabularaft::internal::store::log::{LogOptions, PAYLOAD_BYTES_MAX};
 use tabularaft::schema::{FieldType, Schema};
-use tabularaft::store::StoreOptions;
-use tabularaft::store::log::{LogOptions, PAYLOAD_BYTES_MAX};
 use tabularaft::{NodeConfig, NodeName, TableDef, TableName};
 
 /// Names that several files define, each with another constant of the file that the page means.

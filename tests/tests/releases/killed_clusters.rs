@@ -4,7 +4,7 @@
 use std::fs;
 
 use serde_json::Value;
-use tabularaft::store::{DataDir, Identity, current_boot_id};
+use tabularaft::internal::store::{DataDir, Identity, current_boot_id};
 use tabularaft_processes::{NodeProcess, QUICK, poll, static_seeds};
 use tabularaft_tests::releases::{archive, unpacked};
 use tempfile::TempDir;

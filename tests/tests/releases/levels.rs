@@ -3,12 +3,13 @@
 use std::fs;
 use std::time::Duration;
 
-use tabularaft::{JoinError, MembershipError, NodeBuilder, StartError};
+use tabularaft::error::{MembershipError, StartError};
+use tabularaft::{JoinError, NodeBuilder};
 use tabularaft_tests::tables::DiscWord;
 use tabularaft_tests::{NodeDir, PATIENCE, TestCluster, eventually, retry};
 
-const TRIAL: u32 = tabularaft::store::feature_level::TRIAL as u32;
-const NEWEST: u32 = tabularaft::store::feature_level::NEWEST as u32;
+const TRIAL: u32 = tabularaft::internal::store::feature_level::TRIAL as u32;
+const NEWEST: u32 = tabularaft::internal::store::feature_level::NEWEST as u32;
 
 async fn restart_upgraded(cluster: &mut TestCluster, at: usize) {
     cluster.stop(at).await;

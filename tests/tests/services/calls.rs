@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use futures::future::join_all;
 use serde_json::json;
+use tabularaft::CallError;
 use tabularaft::calls::{PeerState, Pick, Proxy, Recipients, Target};
+use tabularaft::membership::LabelOverride;
 use tabularaft::services::{Method, Offer, Service, with_trace};
-use tabularaft::{CallError, LabelOverride};
 use tabularaft_testing::Cluster;
 
 use crate::harness::{ECHO, Ledger, MINUTE, SLEEP, cluster, config, ms, serve, set_role};

@@ -4,8 +4,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use tabularaft::NodeConfig;
+use tabularaft::membership::LabelOverride;
 use tabularaft::services::{Method, Offer, Registration, Service, ServiceBuilder};
-use tabularaft::{LabelOverride, NodeConfig};
 use tabularaft_testing::Cluster;
 
 pub(crate) const LEASE: Duration = Duration::from_secs(5);

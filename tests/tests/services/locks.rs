@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures::FutureExt;
+use tabularaft::internal::system_tables::SessionRecord;
 use tabularaft::locks::LockGuard;
-use tabularaft::system_tables::SessionRecord;
 use tabularaft::{LockError, Node, NodeConfig, Rejection, WriteError};
 use tabularaft_testing::Cluster;
 use tabularaft_tests::tables::DiscWord;
@@ -67,7 +67,10 @@ fn a_request_that_is_dropped_at_any_time_leaves_the_lock_and_the_name_free() {
             );
             lock.acquire(ms(500)).await.unwrap().release().await;
         }
-        assert_eq!(node.table::<tabularaft::system_tables::ServiceRecord>().unwrap().count(), Ok(0));
+        assert_eq!(
+            node.table::<tabularaft::internal::system_tables::ServiceRecord>().unwrap().count(),
+            Ok(0)
+        );
     });
 }
 
@@ -232,7 +235,7 @@ fn a_node_without_a_history_learns_of_its_grant() {
 
 #[tokio::test]
 async fn a_holder_that_answers_the_leader_but_cannot_call_it_loses_its_lock() {
-    let (links, mut nodes) = (tabularaft::transport::Links::new(), Vec::<Node>::new());
+    let (links, mut nodes) = (tabularaft::internal::Links::new(), Vec::<Node>::new());
     for name in ["leader@localhost", "learner@localhost"] {
         let config = NodeConfig { voter: nodes.is_empty(), ..config() };
         let node = Node::builder(name).diskless().listen("127.0.0.1:0").links(links.clone()).config(config);

@@ -1,8 +1,9 @@
 //! Registering and resolving names.
 
+use tabularaft::error::RegisterError;
+use tabularaft::internal::system_tables::ServiceRecord;
 use tabularaft::services::{Availability, Offer, Service};
-use tabularaft::system_tables::ServiceRecord;
-use tabularaft::{CallError, ChangeKind, CopyMode, Node, NodeConfig, RegisterError, Rejection, WriteError};
+use tabularaft::{CallError, ChangeKind, CopyMode, Node, NodeConfig, Rejection, WriteError};
 use tabularaft_testing::Cluster;
 
 use crate::harness::{Ledger, SLEEP, cluster, config, ms};

@@ -5,8 +5,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use futures::future::join_all;
+use tabularaft::error::RegisterError;
 use tabularaft::singletons::{MissedRuns, Schedule, Singleton, SingletonHandle};
-use tabularaft::{Node, RegisterError, Ring};
+use tabularaft::{Node, Ring};
 use tabularaft_testing::Cluster;
 
 use crate::harness::{ECHO, LEASE, Ledger, MINUTE, SLEEP, cluster, ms, set_role, timed};

@@ -236,7 +236,7 @@ pub(crate) const FILE_BYTES_MAX: u64 = 16 << 20;
 
 impl Config {
     pub(crate) fn read(path: &Path) -> Result<Self, String> {
-        let text = tabularaft::text_file::read_path(path, FILE_BYTES_MAX)
+        let text = tabularaft::internal::text_file::read_path(path, FILE_BYTES_MAX)
             .map_err(|error| format!("cannot read the settings: {error}"));
         text.and_then(|text| Self::parse(&text)).map_err(|why| format!("{}: {why}", path.display()))
     }

@@ -29,7 +29,7 @@ pub(crate) fn until_multiple_of(period: Duration) -> Duration {
 
 fn since_1970() -> Duration {
     #[cfg(feature = "test-hooks")]
-    if let Some(unix_ms) = tabularaft::simulation::unix_ms() {
+    if let Some(unix_ms) = tabularaft::internal::simulation::unix_ms() {
         return Duration::from_millis(unix_ms);
     }
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
@@ -37,7 +37,7 @@ fn since_1970() -> Duration {
 
 pub(crate) fn random() -> u64 {
     #[cfg(feature = "test-hooks")]
-    if let Some(number) = tabularaft::simulation::random_u64() {
+    if let Some(number) = tabularaft::internal::simulation::random_u64() {
         return number;
     }
     rand::random()
@@ -50,7 +50,7 @@ pub(crate) fn generator() -> SmallRng {
 
 pub(crate) fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     #[cfg(feature = "test-hooks")]
-    if tabularaft::simulation::is_running() {
+    if tabularaft::internal::simulation::is_running() {
         return tokio::spawn(async move { work() });
     }
     tokio::task::spawn_blocking(work)

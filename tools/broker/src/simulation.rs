@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use futures::future::BoxFuture;
-use tabularaft::transport::{Accept, Network};
+use tabularaft::internal::{Accept, Network};
 use tabularaft::{Node, NodeBuilder};
 use tokio::task::JoinSet;
 

@@ -13,8 +13,8 @@ use axum::response::Response;
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use tabularaft::Node;
-use tabularaft::admin::gateway::Session;
 use tabularaft::admin::{AdminError, AdminErrorKind};
+use tabularaft::internal::gateway::Session;
 
 use crate::problem::{Answer, Problem};
 use crate::shared::Access;

@@ -12,7 +12,7 @@ use axum::response::{IntoResponse as _, Response};
 use futures::stream;
 use http_body_util::BodyExt as _;
 use tabularaft::admin::AdminError;
-use tabularaft::admin::gateway::{Part, Session, Share};
+use tabularaft::internal::gateway::{Part, Session, Share};
 use tokio::sync::mpsc;
 
 use crate::problem::Answer;

@@ -5,8 +5,8 @@ use axum::extract::rejection::{PathRejection, QueryRejection};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde_json::{Map, Value, json};
-use tabularaft::admin::gateway::WriteFailure;
 use tabularaft::admin::{AdminError, AdminErrorKind};
+use tabularaft::internal::gateway::WriteFailure;
 
 /// A message may quote what the client has sent.
 const MESSAGE_CHARS_MAX: usize = 8_000;

@@ -10,7 +10,7 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::Response;
 use axum::routing::get;
 use tabularaft::Node;
-use tabularaft::admin::gateway::is_leaving;
+use tabularaft::internal::gateway::is_leaving;
 use tokio::sync::Semaphore;
 
 use crate::access::{self, Gate};

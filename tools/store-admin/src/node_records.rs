@@ -4,10 +4,11 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft::admin::protocol::{Cursor, PAGE_RECORDS_MAX, ReadMode, ScanRequest, Slice, TableRef};
+use tabularaft::admin::protocol::{Cursor, PAGE_RECORDS_MAX, ReadMode, ScanRequest, TableRef};
 use tabularaft::admin::{AdminClient, AdminError, ScanPlan, TableInfo};
-use tabularaft::remote::raw::{Row, Rows, Selection, Shape, UntypedTable, Writes};
-use tabularaft::store::IndexBounds;
+use tabularaft::internal::raw::{Row, Rows, Selection, Shape, UntypedTable, Writes};
+use tabularaft::internal::store::IndexBounds;
+use tabularaft::internal::wire::Slice;
 
 /// A table of the connected node. It is scanned in the order of its keys, and in one view.
 pub(crate) struct NodeRecords<'t> {

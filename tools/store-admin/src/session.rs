@@ -8,7 +8,7 @@ use serde_json::Value;
 use tabularaft::Secret;
 use tabularaft::admin::protocol::{ReadMode, TableRef};
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, TableInfo};
-use tabularaft::remote::raw::{Shape, UntypedTable, Writes};
+use tabularaft::internal::raw::{Shape, UntypedTable, Writes};
 use tabularaft::schema::{Layout, TableName};
 use tabularaft_http::toolkit::client;
 use tabularaft_shards::Parts;

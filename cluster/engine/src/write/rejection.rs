@@ -248,7 +248,7 @@ pub enum Rejection {
     /// A singleton cannot be moved.
     #[error("{0}")]
     Singleton(String),
-    /// The table is one of the [`system_tables`](../system_tables/index.html).
+    /// The table is one of the store's own tables, such as those of services and locks.
     #[error(
         "table {table} is a system table, and can only be read; use the commands for services, locks and \
          singletons"

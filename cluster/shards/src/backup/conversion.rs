@@ -1,7 +1,7 @@
 //! Brings the records of a backup into the struct that their table has now.
 
 use bytes::Bytes;
-use tabularaft::remote::raw::Shape;
+use tabularaft::internal::raw::Shape;
 
 use super::summary::SavedPart;
 use crate::error::{ShardError, refused};

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft::Progress;
-use tabularaft::remote::raw::{RawTable, Shape, Slotted, UntypedTable as _, Writes};
+use tabularaft::internal::raw::{RawTable, Shape, Slotted, UntypedTable as _, Writes};
 use tabularaft::schema::{IndexKeys, IndexValues};
+use tabularaft::table::Progress;
 
 use super::conversion::Conversion;
 use super::report::ShardsBackupReport;

@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use futures::future::BoxFuture;
-use tabularaft::remote::raw::{self, Insertions, SLOTS, Selection, Shape, UntypedTable as _, Writes};
-use tabularaft::sharded_rules::{ABSENT_ARE_UNCOUNTED, DroppedRules, RestoredExpiry};
-use tabularaft::store::IndexBounds;
-use tabularaft::{Progress, Record as _};
+use tabularaft::Record as _;
+use tabularaft::internal::raw::{self, Insertions, SLOTS, Selection, Shape, UntypedTable as _, Writes};
+use tabularaft::internal::sharded_rules::{ABSENT_ARE_UNCOUNTED, DroppedRules, RestoredExpiry};
+use tabularaft::internal::store::IndexBounds;
+use tabularaft::table::Progress;
 
 use super::conversion::Conversion;
 use super::report::ShardsBackupReport;

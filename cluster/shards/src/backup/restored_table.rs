@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tabularaft::remote::raw::Shape;
+use tabularaft::internal::raw::Shape;
+use tabularaft::internal::sharded_rules::{self, FullDefinition, RestoredExpiry};
 use tabularaft::schema::TableDef;
-use tabularaft::sharded_rules::{self, FullDefinition, RestoredExpiry};
 
 use super::source::CheckedFile;
 use super::summary::SavedPart;

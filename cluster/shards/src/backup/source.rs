@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use bytes::Bytes;
-use tabularaft::remote::raw::SLOTS;
-use tabularaft::store::BackupItem;
-use tabularaft::{BackupLocation, ChosenBackup, Record as _, ShardFileReader, ShardFiles, ShardsManifest};
+use tabularaft::Record as _;
+use tabularaft::backup::{BackupLocation, ChosenBackup};
+use tabularaft::internal::raw::SLOTS;
+use tabularaft::internal::store::BackupItem;
+use tabularaft::internal::{ShardFileReader, ShardFiles, ShardsManifest};
 
 use super::summary::{FileSummary, SavedPart};
 use crate::error::{ShardError, refused};

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use tabularaft::remote::raw::{Shape, partition_of, slot_of};
+use tabularaft::backup::{BackupHeader, BackupTable};
+use tabularaft::internal::raw::{Shape, partition_of, slot_of};
+use tabularaft::internal::store::BackupItem;
 use tabularaft::schema::{Layout, TableKind};
-use tabularaft::store::BackupItem;
-use tabularaft::{BackupHeader, BackupRecord, BackupTable, Record as _};
+use tabularaft::{BackupRecord, Record as _};
 
 use crate::records::{Holding, PART_SUFFIX};
 use crate::target_check::Footprint;

@@ -12,10 +12,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tabularaft::remote::raw::{SLOTS, Shape, blocking};
-use tabularaft::sharded_rules::table_facts;
-use tabularaft::store::os::directory_sync::sync_dir;
-use tabularaft::{FileShare, Node, Progress, Record as _, ShardFiles, ShardsManifest};
+use tabularaft::internal::raw::{SLOTS, Shape, blocking};
+use tabularaft::internal::sharded_rules::table_facts;
+use tabularaft::internal::store::os::directory_sync::sync_dir;
+use tabularaft::internal::{FileShare, ShardFiles, ShardsManifest};
+use tabularaft::table::Progress;
+use tabularaft::{Node, Record as _};
 
 use super::report::ShardsBackupReport;
 use super::summary::FileSummary;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tabularaft::remote::raw::{self, Slotted};
+use tabularaft::internal::raw::{self, Slotted};
 
 use super::checks::check_holders;
 use super::copy::SlotCopy;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures::future::try_join;
 
-use tabularaft::remote::raw::{self, RawTable, UntypedTable as _};
+use tabularaft::internal::raw::{self, RawTable, UntypedTable as _};
 
 use crate::definitions::{disagreement, lacks};
 use crate::error::{ShardError, refused};

@@ -12,8 +12,8 @@ use futures::future::join;
 use parking_lot::Mutex;
 use tabularaft::ClusterPosition;
 use tabularaft::admin::protocol::WatchCursor;
-use tabularaft::remote::raw::{self, Edit, RawTable, Rows, Shape, Slotted, UntypedTable as _};
-use tabularaft::store::IndexBounds;
+use tabularaft::internal::raw::{self, Edit, RawTable, Rows, Shape, Slotted, UntypedTable as _};
+use tabularaft::internal::store::IndexBounds;
 use tokio::time::Instant;
 
 use super::checks::alike_parts;

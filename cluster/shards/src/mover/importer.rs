@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use tabularaft::remote::raw::{Edit, RawTable};
+use tabularaft::internal::raw::{Edit, RawTable};
 use tabularaft::remote::{RemoteTable, RemoteTx};
 use tabularaft::schema::TableId;
 use tabularaft::{Durability, TransactionError, TxError, WriteError};

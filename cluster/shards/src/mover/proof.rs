@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use tabularaft::Durability;
-use tabularaft::remote::raw::{self, Content, RawTable, Slotted};
-use tabularaft::store::{ContentDigest, IndexBounds};
+use tabularaft::internal::raw::{self, Content, RawTable, Slotted};
+use tabularaft::internal::store::{ContentDigest, IndexBounds};
 
 use crate::error::ShardError;
 use crate::routing::Shard;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tabularaft::remote::raw::{RawTable, Selection, Slotted, UntypedTable as _};
-use tabularaft::store::IndexBounds;
+use tabularaft::internal::raw::{RawTable, Selection, Slotted, UntypedTable as _};
+use tabularaft::internal::store::IndexBounds;
 
 use super::checks::MoveEnds;
 use crate::error::ShardError;

@@ -5,8 +5,7 @@ use std::future::ready;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tabularaft::Backoff;
-use tabularaft::remote::raw;
+use tabularaft::internal::{Backoff, raw};
 use tabularaft::singletons::SingletonContext;
 
 use super::attempt::Attempt;

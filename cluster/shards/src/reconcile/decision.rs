@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use tabularaft::remote::raw::SLOTS;
+use tabularaft::internal::raw::SLOTS;
 
 use crate::records::Holding;
 

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
 
+use tabularaft::internal::raw::SLOTS;
 use tabularaft::remote::Client;
-use tabularaft::remote::raw::SLOTS;
 use tabularaft::schema::__private::LeanSort;
 
 use super::decision::{Verdict, decide};

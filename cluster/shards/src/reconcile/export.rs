@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use tabularaft::BackupError;
-use tabularaft::remote::raw::{self, RawTable, Selection, Shape, Slotted, UntypedTable as _, blocking};
+use tabularaft::error::BackupError;
+use tabularaft::internal::raw::{self, RawTable, Selection, Shape, Slotted, UntypedTable as _, blocking};
+use tabularaft::internal::store::{
+    BackupFile, BackupHeader, BackupRecord, BackupTable, BackupWriter, IndexBounds,
+};
 use tabularaft::schema::TableId;
-use tabularaft::store::{BackupFile, BackupHeader, BackupRecord, BackupTable, BackupWriter, IndexBounds};
 
 use crate::error::{ShardError, refused};
 use crate::routing::{Known, Shard};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tabularaft::remote::raw::{Slotted, UntypedTable as _};
+use tabularaft::internal::raw::{Slotted, UntypedTable as _};
 
 use super::inquiry::Inquiry;
 use super::options::ReconcileOptions;

@@ -52,13 +52,16 @@ impl AdminClient {
     pub async fn explain(&self, scan: &ScanRequest) -> Result<ScanPlan, AdminError> {
         self.explain_where(scan, &[]).await
     }
+}
 
+/// For our other crates.
+#[doc(hidden)]
+impl AdminClient {
     /// A page of a scan with comparisons.
     ///
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
-    #[doc(hidden)]
     pub async fn scan_where(
         &self,
         scan: &ScanRequest,
@@ -72,7 +75,6 @@ impl AdminClient {
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
-    #[doc(hidden)]
     pub async fn next_count(
         &self,
         scan: &ScanRequest,
@@ -86,7 +88,6 @@ impl AdminClient {
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
-    #[doc(hidden)]
     pub async fn next_slice(
         &self,
         scan: &ScanRequest,
@@ -100,7 +101,6 @@ impl AdminClient {
     /// # Cancel safety
     ///
     /// Safe: dropping the future changes nothing.
-    #[doc(hidden)]
     pub async fn explain_where(
         &self,
         scan: &ScanRequest,

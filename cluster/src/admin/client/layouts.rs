@@ -123,33 +123,6 @@ impl AdminClient {
         self.change(table, TableChange::Contract(Some(version)), None, progress).await.map(drop)
     }
 
-    /// What a change would lose.
-    ///
-    /// # Cancel safety
-    ///
-    /// It only reads.
-    #[doc(hidden)]
-    pub async fn losses_of(&self, table: &TableName, change: &TableChange) -> Result<Vec<Loss>, AdminError> {
-        self.ask_for_json(&AdminRequest::Layouts(LayoutRequest::Check(table.clone(), change.clone()))).await
-    }
-
-    /// Makes a change, unless it loses more than [`AdminClient::losses_of`] has said.
-    ///
-    /// # Cancel safety
-    ///
-    /// If the future is dropped after the request has reached the node, the node completes the operation.
-    #[doc(hidden)]
-    pub async fn make_change(
-        &self,
-        table: &TableName,
-        change: TableChange,
-        accepted: &[Loss],
-        progress: impl FnMut(&OperationStatus),
-    ) -> Result<(), AdminError> {
-        let accepted = accepted.iter().map(|loss| loss.what.clone()).collect();
-        self.change(table, change, Some(accepted), progress).await.map(drop)
-    }
-
     /// Returns a log index at which the table has the change.
     pub(super) async fn change(
         &self,
@@ -185,13 +158,41 @@ impl AdminClient {
         let request = LayoutRequest::Delete { table: table.clone(), keys };
         Ok(self.write(&AdminRequest::Layouts(request)).await?.records)
     }
+}
+
+/// For our other crates.
+#[doc(hidden)]
+impl AdminClient {
+    /// What a change would lose.
+    ///
+    /// # Cancel safety
+    ///
+    /// It only reads.
+    pub async fn losses_of(&self, table: &TableName, change: &TableChange) -> Result<Vec<Loss>, AdminError> {
+        self.ask_for_json(&AdminRequest::Layouts(LayoutRequest::Check(table.clone(), change.clone()))).await
+    }
+
+    /// Makes a change, unless it loses more than [`AdminClient::losses_of`] has said.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped after the request has reached the node, the node completes the operation.
+    pub async fn make_change(
+        &self,
+        table: &TableName,
+        change: TableChange,
+        accepted: &[Loss],
+        progress: impl FnMut(&OperationStatus),
+    ) -> Result<(), AdminError> {
+        let accepted = accepted.iter().map(|loss| loss.what.clone()).collect();
+        self.change(table, change, Some(accepted), progress).await.map(drop)
+    }
 
     /// Deletes exactly these encoded records, and returns how many of them the table still had.
     ///
     /// # Cancel safety
     ///
     /// If the future is dropped the node may carry the request out all the same.
-    #[doc(hidden)]
     pub async fn delete_records(&self, table: &TableInfo, records: Vec<Bytes>) -> Result<u64, AdminError> {
         let stored_version = table.def.shape.version;
         let table = TableRef { name: table.def.name.clone(), id: table.id };

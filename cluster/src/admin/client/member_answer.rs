@@ -10,10 +10,9 @@ use tabularaft_engine::transport::{
 
 use super::link::hello;
 use crate::admin::{AdminClient, ClusterStatus};
-use crate::membership::recover::FormerMember;
+use crate::membership::recover::former_member::FormerMember;
 
 /// What is at the address of a [`FormerMember`].
-#[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum MemberAnswer {
@@ -28,6 +27,7 @@ pub enum MemberAnswer {
 }
 
 impl FormerMember {
+    /// Asks the node at this address whether the member still runs.
     pub fn ask<'a>(&'a self, secret: Option<&'a Secret>, timeout: Duration) -> Boxed<'a, MemberAnswer> {
         runtime::boxed(async move {
             let silence = || format!("no answer within {}", duration_text(timeout));

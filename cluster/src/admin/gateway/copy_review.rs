@@ -16,6 +16,7 @@ pub struct CopyReview {
 }
 
 impl CopyReview {
+    /// A review by this status.
     pub fn new(status: ClusterStatus) -> Self {
         Self { status }
     }

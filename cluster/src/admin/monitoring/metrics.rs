@@ -191,15 +191,16 @@ impl Node {
     pub fn metrics(&self) -> Metrics {
         of(&self.inner)
     }
+}
 
+#[doc(hidden)]
+impl Node {
     /// Replaces the figures of the shards in this node's metrics. `None` says that they are unknown. Not public API.
-    #[doc(hidden)]
     pub fn note_shards(&self, figures: Option<ShardsFigures>) {
         self.inner.admin.shards.note(figures);
     }
 
     /// Whether this node's cluster is the home of shards. A local read. Not public API.
-    #[doc(hidden)]
     pub fn is_home_of_shards(&self) -> bool {
         self.inner.newest_view().is_ok_and(|view| shards::is_home(&view))
     }

@@ -13,8 +13,6 @@ pub use families::{MetricFamily, MetricValue, Series};
 pub use health::{Health, HealthCheck};
 pub use metrics::{Metrics, PeerMetrics, TableMetrics, WriteCounts};
 pub use reports::NodeReport;
-#[doc(hidden)]
-pub use shards::ShardsFigures;
 pub use tabularaft_engine::base::counters::Histogram;
 
 pub use crate::node::journal::{Event, EventKind};

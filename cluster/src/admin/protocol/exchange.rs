@@ -1,4 +1,10 @@
 //! All requests, and all replies.
+//!
+//! One request and one reply at a time. A reply is a version byte followed by postcard; a request also carries its
+//! name and a checksum, so that random bytes are not taken for a request. Work that takes long (a join, a table
+//! copy, a comparison of all copies) is an *operation*: its request answers at once with an id, and the client
+//! asks for [`Progress`](AdminRequest::Progress) until it is finished. So a broken connection does not end the
+//! operation.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};

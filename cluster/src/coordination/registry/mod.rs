@@ -10,8 +10,3 @@ pub(crate) mod owned;
 mod registrar;
 pub(crate) mod start;
 pub(crate) mod watchers;
-
-pub use tabularaft_engine::system::records::{
-    ComponentRecord, JobRecord, LockRecord, LockTicket, Metadata, PinRecord, ServiceRecord, SessionRecord,
-    SingletonRecord,
-};

@@ -22,3 +22,4 @@ pub use method::{Method, MethodInfo};
 pub use provider::{Availability, Provider};
 pub use registration::{Offer, Registration};
 pub use service::{Service, ServiceBuilder, ServiceInfo};
+pub use tabularaft_engine::system::records::Metadata;

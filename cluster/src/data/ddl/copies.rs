@@ -74,13 +74,14 @@ pub struct CopyResult {
     pub renamed_to: Option<TableName>,
 }
 
-#[doc(hidden)]
 impl CopyOrder {
+    /// The table that is copied.
     pub fn table(&self) -> &TableName {
         let (Self::Copy { table, .. } | Self::Move { table, .. }) = self;
         table
     }
 
+    /// The node that gets the copy.
     pub fn target(&self) -> &NodeName {
         let (Self::Copy { to, .. } | Self::Move { to, .. }) = self;
         to

@@ -9,7 +9,7 @@ use tabularaft_store::{LogIndex, TableEvent};
 use super::feed::SelectedChange;
 use crate::data::member_view::event::MemberEvent;
 
-/// One change. `R` is the record type, or [`AnyRecord`](crate::AnyRecord) in a subscription to all tables.
+/// One change. `R` is the record type, or [`AnyRecord`](crate::events::AnyRecord) in a subscription to all tables.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Change<R> {
     /// The log index of the change. All changes of one transaction have the same index, and so may other

@@ -6,7 +6,7 @@
 macro_rules! register_function {
     ($function:path $(,)?) => {
         const _: () = {
-            $crate::schema::__private::inventory::submit! { $crate::Registered::new(&$function) }
+            $crate::schema::__private::inventory::submit! { $crate::internal::Registered::new(&$function) }
         };
     };
 }

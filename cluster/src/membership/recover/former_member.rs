@@ -3,11 +3,12 @@
 use tabularaft_schema::NodeName;
 
 /// An address at which a stopped node has last known a member of its cluster.
-#[doc(hidden)]
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct FormerMember {
+    /// The member.
     pub name: NodeName,
+    /// Its address.
     pub address: String,
     pub(crate) cluster_id: Option<u128>,
 }

@@ -4,8 +4,8 @@ mod consequences;
 mod damaged;
 pub(crate) mod epoch;
 mod error;
-mod former_member;
-mod plan;
+pub(crate) mod former_member;
+pub(crate) mod plan;
 mod survivor;
 
 pub use consequences::Consequences;
@@ -13,8 +13,3 @@ pub use damaged::{DamagedNode, RetiredData};
 pub use error::RecoverError;
 pub use plan::{LostMember, Plan};
 pub use survivor::Survivor;
-
-#[doc(hidden)]
-pub use former_member::FormerMember;
-#[doc(hidden)]
-pub use plan::Draft;

@@ -55,10 +55,10 @@ pub(super) struct Known<'a> {
 }
 
 /// A plan that can be shown, but perhaps not carried out.
-#[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Draft {
+    /// What a recovery would do.
     pub plan: Plan,
     /// Why the cluster needs no recovery.
     pub refusal: Option<RecoverError>,

@@ -14,8 +14,9 @@ use tabularaft_schema::{CopyMode, NodeId, NodeName, SchemaChange};
 use tabularaft_store::os::files::Opening;
 use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery, SystemState};
 
+use super::former_member::FormerMember;
 use super::plan::{Draft, Known};
-use super::{Consequences, FormerMember, Plan, RecoverError, epoch};
+use super::{Consequences, Plan, RecoverError, epoch};
 use crate::membership::standing::ending::{Ending, EndingCause};
 use crate::node::storage::{NodeStorage, StorageSeams};
 
@@ -53,19 +54,6 @@ impl Survivor {
         let identity = load_identity(data_dir, &seams)?;
         let config = NodeConfig { checkpoint_bytes: INSPECTION_CHECKPOINT_BYTES, ..NodeConfig::default() };
         Ok(Self { is_inspection: true, ..Self::open_with(data_dir, identity, config, seams)? })
-    }
-
-    /// As [`open`](Self::open), on a simulated machine, whose files are changed at once.
-    #[cfg(feature = "test-hooks")]
-    #[doc(hidden)]
-    pub fn open_on(
-        data_dir: &Path,
-        disk: Arc<dyn tabularaft_store::os::files::FileSystem>,
-        threads: Arc<dyn tabularaft_store::os::threads::Threads>,
-        boot_id: String,
-    ) -> Result<Self, RecoverError> {
-        let seams = StorageSeams { disk, threads, boot_id: Some(boot_id), ..StorageSeams::default() };
-        Self::open_with(data_dir, load_identity(data_dir, &seams)?, NodeConfig::default(), seams)
     }
 
     fn open_with(
@@ -112,39 +100,6 @@ impl Survivor {
     /// is accepted, since its volume may have been rolled back.
     pub fn plan(&self, keep: &[NodeName]) -> Result<Plan, RecoverError> {
         self.draft(keep)?.accepted()
-    }
-
-    /// As [`plan`](Self::plan), also if the recovery is needless.
-    #[doc(hidden)]
-    pub fn draft(&self, keep: &[NodeName]) -> Result<Draft, RecoverError> {
-        let view = self.opened.store.view();
-        // A table that has not reached this disk, as for lack of room, starts empty too.
-        let ram = view.tables().filter(|table| table.mode() == CopyMode::Ram || table.is_loading());
-        let known = Known {
-            node: &self.identity.node,
-            system: view.system(),
-            voters: &self.voters,
-            committed: self.opened.log.committed().max(view.applied()),
-            last: self.opened.log.bounds().last.max(view.applied()),
-            after_crash: self.opened.machine_crashed,
-            ram_tables: ram.map(|table| table.def().name.clone()).collect(),
-        };
-        Draft::new(known, keep)
-    }
-
-    /// Where the members were last known. This node is among them, because its data may be a copy of a running node's.
-    #[doc(hidden)]
-    pub fn former_members(&self) -> BTreeSet<FormerMember> {
-        let view = self.opened.store.view();
-        let cluster_id = view.system().cluster.as_ref().map(|cluster| cluster.id);
-
-        let logged = view.system().members.values().map(|member| (&member.name, &member.address));
-        let remembered = self
-            .identity
-            .peers
-            .iter()
-            .flat_map(|peer| peer.addresses.iter().map(|address| (&peer.name, address)));
-        logged.chain(remembered).map(|(name, address)| FormerMember::new(name, address, cluster_id)).collect()
     }
 
     /// What would hold after a recovery, by the entries that this node knows to be committed. Changes nothing.
@@ -254,6 +209,53 @@ impl Survivor {
         let file = self.storage.seams.disk.open(&path, Opening::Emptied)?;
         file.write_all_at(format!("{text:#}\n").as_bytes(), 0)?;
         file.sync_all()
+    }
+}
+
+/// For our other crates.
+#[doc(hidden)]
+impl Survivor {
+    /// As [`open`](Self::open), on a simulated machine, whose files are changed at once.
+    #[cfg(feature = "test-hooks")]
+    pub fn open_on(
+        data_dir: &Path,
+        disk: Arc<dyn tabularaft_store::os::files::FileSystem>,
+        threads: Arc<dyn tabularaft_store::os::threads::Threads>,
+        boot_id: String,
+    ) -> Result<Self, RecoverError> {
+        let seams = StorageSeams { disk, threads, boot_id: Some(boot_id), ..StorageSeams::default() };
+        Self::open_with(data_dir, load_identity(data_dir, &seams)?, NodeConfig::default(), seams)
+    }
+
+    /// As [`plan`](Self::plan), also if the recovery is needless.
+    pub fn draft(&self, keep: &[NodeName]) -> Result<Draft, RecoverError> {
+        let view = self.opened.store.view();
+        // A table that has not reached this disk, as for lack of room, starts empty too.
+        let ram = view.tables().filter(|table| table.mode() == CopyMode::Ram || table.is_loading());
+        let known = Known {
+            node: &self.identity.node,
+            system: view.system(),
+            voters: &self.voters,
+            committed: self.opened.log.committed().max(view.applied()),
+            last: self.opened.log.bounds().last.max(view.applied()),
+            after_crash: self.opened.machine_crashed,
+            ram_tables: ram.map(|table| table.def().name.clone()).collect(),
+        };
+        Draft::new(known, keep)
+    }
+
+    /// Where the members were last known. This node is among them, because its data may be a copy of a running node's.
+    pub fn former_members(&self) -> BTreeSet<FormerMember> {
+        let view = self.opened.store.view();
+        let cluster_id = view.system().cluster.as_ref().map(|cluster| cluster.id);
+
+        let logged = view.system().members.values().map(|member| (&member.name, &member.address));
+        let remembered = self
+            .identity
+            .peers
+            .iter()
+            .flat_map(|peer| peer.addresses.iter().map(|address| (&peer.name, address)));
+        logged.chain(remembered).map(|(name, address)| FormerMember::new(name, address, cluster_id)).collect()
     }
 }
 

@@ -86,7 +86,7 @@ fn only_an_unknown_write_may_have_happened() {
 
 #[test]
 fn each_conversion_of_a_write_error_keeps_its_fate() {
-    let def = &<crate::system_tables::ServiceRecord as crate::Record>::declaration().def;
+    let def = &<crate::internal::system_tables::ServiceRecord as crate::Record>::declaration().def;
     for error in write_errors() {
         let travelled = || Failure::from(error.clone());
         assert_kept(&error, travelled());

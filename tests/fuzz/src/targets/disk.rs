@@ -4,9 +4,9 @@ use std::fs;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use tabularaft::decoders;
-use tabularaft::store::log::{LogOptions, RaftLog};
-use tabularaft::store::{BackupReader, Batch, Identity, decoders as store};
+use tabularaft::internal::decoders;
+use tabularaft::internal::store::log::{LogOptions, RaftLog};
+use tabularaft::internal::store::{BackupReader, Batch, Identity, decoders as store};
 
 /// An entry of the Raft log.
 pub(super) fn log_entry(bytes: &[u8]) {
@@ -15,7 +15,7 @@ pub(super) fn log_entry(bytes: &[u8]) {
 
 /// A batch of effects.
 pub(super) fn batch(bytes: &[u8]) {
-    let needs_sync = tabularaft::store::batch_needs_sync(bytes);
+    let needs_sync = tabularaft::internal::store::batch_needs_sync(bytes);
     if let Ok(batch) = Batch::decode(&Bytes::copy_from_slice(bytes)) {
         let again = Batch::decode(&batch.encode(needs_sync)).expect("what was just encoded can be decoded");
         // Compared as bytes: a float that is not a number equals nothing, not even itself.

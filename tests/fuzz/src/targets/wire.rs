@@ -1,6 +1,6 @@
 //! What arrives from a socket.
 
-use tabularaft::decoders;
+use tabularaft::internal::decoders;
 
 /// Records and frames.
 pub(super) fn connection(bytes: &[u8]) {

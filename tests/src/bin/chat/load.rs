@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::time::Duration;
 
-use tabularaft::{Change, ChangeKind, Node, ReadError, Records, Subscription};
+use tabularaft::events::Change;
+use tabularaft::{ChangeKind, Node, ReadError, Records, Subscription};
 use tokio::sync::mpsc::error::TryRecvError;
 use uuid::Uuid;
 

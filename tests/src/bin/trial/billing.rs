@@ -133,7 +133,7 @@ pub(crate) async fn command() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-async fn start(args: &Args) -> Result<Node, tabularaft::StartError> {
+async fn start(args: &Args) -> Result<Node, tabularaft::error::StartError> {
     let mut config = NodeConfig::default();
     config.discovery.strategy = Strategy::Static;
     config.discovery.seeds.clone_from(&args.seeds);

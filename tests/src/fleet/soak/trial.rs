@@ -4,7 +4,7 @@ use std::io::Read;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use tabularaft::Membership;
+use tabularaft::membership::Membership;
 use tabularaft_processes::{NodeProcess, OwnedChild, await_one_cluster, leader_of, poll, start_cluster};
 
 use super::overwrites::{Overwrites, TABLES};

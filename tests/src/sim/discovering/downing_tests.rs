@@ -4,8 +4,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use futures::FutureExt;
+use tabularaft::config::{DowningStrategy, OnDown};
 use tabularaft::discovery::{DiscoveryFuture, Lease, LocalNode};
-use tabularaft::{DowningStrategy, Lifecycle, MemberStatus, NodeConfig, OnDown, StopCause};
+use tabularaft::{Lifecycle, MemberStatus, NodeConfig, StopCause};
 
 use super::harness::Fleet;
 use super::script::HookLog;

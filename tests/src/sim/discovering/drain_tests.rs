@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use tabularaft::ShutdownPhase::{Close, FinishWork, Flush, HandOver, Leave};
-use tabularaft::{MemberEventKind, MemberStatus, RemovalReason, ShutdownHook};
+use tabularaft::membership::{MemberEventKind, RemovalReason};
+use tabularaft::{MemberStatus, ShutdownHook};
 
 use super::harness::Fleet;
 use super::script::HookLog;

@@ -2,8 +2,9 @@
 
 use tabularaft::MemberStatus::{Exiting, Joining, Leaving, Removed, Up, WeaklyUp};
 use tabularaft::discovery::Form;
-use tabularaft::simulation::{self, Mutation};
-use tabularaft::{LabelOverride, Lifecycle, MemberEventKind, RemovalReason, RemoveOptions};
+use tabularaft::internal::simulation::{self, Mutation};
+use tabularaft::membership::{LabelOverride, MemberEventKind, RemovalReason};
+use tabularaft::{Lifecycle, RemoveOptions};
 
 use super::harness::Fleet;
 use super::trials;

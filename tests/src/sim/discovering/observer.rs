@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
-use tabularaft::{
-    MemberEvent, MemberEventKind, MemberInfo, MemberStatus, MemberUpdate, Membership, Node, RemovalReason,
+use tabularaft::membership::{
+    MemberEvent, MemberEventKind, MemberInfo, MemberUpdate, Membership, RemovalReason,
 };
+use tabularaft::{MemberStatus, Node};
 
 #[derive(Clone, Default)]
 pub(super) struct Observer(Arc<Mutex<Observed>>);

@@ -4,7 +4,8 @@ use std::sync::{Arc, Mutex};
 
 use futures::FutureExt;
 use tabularaft::discovery::Form;
-use tabularaft::{MemberEvent, MemberInfo, Node, NodeBuilder, NodeConfig, ShutdownHook, ShutdownPhase};
+use tabularaft::membership::{MemberEvent, MemberInfo};
+use tabularaft::{Node, NodeBuilder, NodeConfig, ShutdownHook, ShutdownPhase};
 
 use super::harness::Fleet;
 use crate::sim::network::Host;

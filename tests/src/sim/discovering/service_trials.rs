@@ -8,7 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tabularaft::NodeConfig;
 use tabularaft::discovery::Form;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tokio::sync::mpsc;
 
 use super::harness::Fleet;

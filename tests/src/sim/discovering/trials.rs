@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tabularaft::Node;
+use tabularaft::config::{DetectorMethod, DowningStrategy};
 use tabularaft::discovery::Form;
-use tabularaft::{DetectorMethod, DowningStrategy, LabelOverride, MemberEventKind, Node, RemovalReason};
+use tabularaft::membership::{LabelOverride, MemberEventKind, RemovalReason};
 
 use super::harness::Fleet;
 use super::{service_trials, upkeep_trial, views_trial};

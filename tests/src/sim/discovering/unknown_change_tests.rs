@@ -1,7 +1,8 @@
 //! Changes of the members that the cluster cannot complete in time.
 
 use futures::FutureExt as _;
-use tabularaft::{JoinError, Lifecycle, MemberStatus, MembershipError, Node, RemoveOptions};
+use tabularaft::error::MembershipError;
+use tabularaft::{JoinError, Lifecycle, MemberStatus, Node, RemoveOptions};
 
 use super::harness::Fleet;
 

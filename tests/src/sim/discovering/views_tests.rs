@@ -1,6 +1,7 @@
 //! Downing when the sides of a partition know different things.
 
-use tabularaft::{DowningStrategy, MemberStatus, NodeConfig};
+use tabularaft::config::DowningStrategy;
+use tabularaft::{MemberStatus, NodeConfig};
 
 use super::views_trial::{self, Sides};
 

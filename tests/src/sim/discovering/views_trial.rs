@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::FutureExt;
 use parking_lot::Mutex;
+use tabularaft::config::DowningStrategy;
 use tabularaft::discovery::{DiscoveryFuture, Form, Lease, LocalNode};
-use tabularaft::{DowningStrategy, NodeName, ShutdownHook, ShutdownPhase};
+use tabularaft::{NodeName, ShutdownHook, ShutdownPhase};
 
 use super::harness::Fleet;
 use super::trials::Figures;

@@ -1,6 +1,6 @@
 //! The faults that need to know the members of the cluster.
 
-use tabularaft::simulation::{self, NodeFault};
+use tabularaft::internal::simulation::{self, NodeFault};
 use tabularaft::{CopyMode, LocalData, Node, RemoveOptions, TableDef, TableName};
 
 use super::FleetState;

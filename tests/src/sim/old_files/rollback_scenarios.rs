@@ -1,7 +1,7 @@
 //! Each proof of a rollback, in the case in which no other proof comes in time.
 
 use tabularaft::Node;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft_testing::sim::memory_snapshot::MemorySnapshot;
 
 use super::rollbacks::Layout;

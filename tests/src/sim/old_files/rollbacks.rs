@@ -1,6 +1,6 @@
 //! One machine returns to a snapshot that includes its memory, and clients write at once.
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft_testing::sim::memory_snapshot::MemorySnapshot;
 
 use super::site::{FOUNDER, Site};

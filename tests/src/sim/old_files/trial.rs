@@ -1,6 +1,6 @@
 //! The history of one run, and what must follow from a start on old files.
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 
 use super::site::{FOUNDER, MACHINES, Site};
 use crate::sim::discovering::trials::Figures;
@@ -162,7 +162,7 @@ impl Run {
         }
     }
 
-    fn incarnations(&self) -> Vec<Option<tabularaft::store::Incarnation>> {
+    fn incarnations(&self) -> Vec<Option<tabularaft::internal::store::Incarnation>> {
         let members = self.site.world.nodes().filter(|(host, _)| self.site.members.contains(host));
         members.map(|(_, node)| node.incarnation()).collect()
     }

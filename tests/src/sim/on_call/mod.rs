@@ -11,7 +11,7 @@ pub(super) mod operator;
 mod scenarios;
 mod site;
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 
 use self::site::Site;
 use super::discovering::trials::Figures;

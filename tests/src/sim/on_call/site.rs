@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tabularaft::admin::ClusterStatus;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest};
+use tabularaft::internal::wire::{AdminReply, AdminRequest};
 use tabularaft::{Node, NodeConfig, NodeName, Secret};
 
 use super::clients::Clients;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use tabularaft::admin::protocol::ReadMode;
 use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep};
-use tabularaft::{BackupReport, OnExisting, RemoveOptions, RestoreOptions};
+use tabularaft::backup::BackupReport;
+use tabularaft::{OnExisting, RemoveOptions, RestoreOptions};
 
 use super::records::{Attempt, family_of};
 use super::session::Session;

@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::{AdminRequest as Ask, CopyOrder, ReadMode};
+use tabularaft::admin::protocol::ReadMode;
+use tabularaft::internal::wire::{AdminRequest as Ask, CopyOrder};
 use tabularaft::schema::TableOption;
 use tabularaft::{CopyMode, OnExisting, Record, RestoreOptions, TableName};
 

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use tabularaft::{Metrics, Node};
+use tabularaft::Node;
+use tabularaft::lifecycle::Metrics;
 
 use super::records::BULK_BYTES_PER_SECOND;
 use crate::sim::data_dirs;

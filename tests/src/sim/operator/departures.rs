@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use tabularaft::admin::protocol::AdminRequest;
 use tabularaft::admin::{AdminError, AdminErrorKind};
-use tabularaft::{Node, NodeName, RemovalReason};
+use tabularaft::internal::wire::AdminRequest;
+use tabularaft::membership::RemovalReason;
+use tabularaft::{Node, NodeName};
 
 use crate::sim::fleet_state::FleetState;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::TableChange;
+use tabularaft::internal::wire::TableChange;
 use tabularaft::{NodeName, Record};
 
 use super::records::Attempt;

@@ -6,9 +6,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tabularaft::CopyMode;
+use tabularaft::internal::Standing;
+use tabularaft::internal::store::View;
 use tabularaft::schema::{Table, TableId};
-use tabularaft::store::View;
-use tabularaft::{CopyMode, Standing};
 
 use crate::sim::fleet_state::FleetState;
 use crate::sim::machine::Machine;

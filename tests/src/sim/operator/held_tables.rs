@@ -2,8 +2,8 @@
 //!
 //! The list has one name of the first family, so renames cross it in both directions, and no name of the second family.
 
+use tabularaft::internal::store::{RESTORING_PREFIX, View};
 use tabularaft::schema::Table;
-use tabularaft::store::{RESTORING_PREFIX, View};
 use tabularaft::{NodeName, TableName};
 
 use super::badges;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use tabularaft::Record;
+use tabularaft::internal::store::{IndexBounds, IndexView, StoreError, TableView};
 use tabularaft::schema::{TableId, Value};
-use tabularaft::store::{IndexBounds, IndexView, StoreError, TableView};
 
 use super::badges::{self, Badge};
 use super::deployments;

@@ -2,9 +2,9 @@
 
 #![deny(clippy::wildcard_enum_match_arm)]
 
-use tabularaft::admin::protocol::{
-    AdminRequest, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TableChange,
-    TokenRequest,
+use tabularaft::admin::protocol::ControlRequest;
+use tabularaft::internal::wire::{
+    AdminRequest, CoordinationRequest, CopyOrder, LayoutRequest, RestoreRequest, TableChange, TokenRequest,
 };
 
 macro_rules! kinds {

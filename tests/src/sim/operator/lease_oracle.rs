@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use tabularaft::Node;
-use tabularaft::store::{TableDigest, View};
+use tabularaft::internal::store::{TableDigest, View};
 use tokio::task::JoinHandle;
 
 use crate::sim::fleet_state::FleetState;

@@ -6,7 +6,8 @@ use std::error::Error;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, LayoutRequest, ReadMode, ScanRequest, TableRef};
+use tabularaft::admin::protocol::{ReadMode, ScanRequest, TableRef};
+use tabularaft::internal::wire::{AdminReply, AdminRequest, LayoutRequest};
 use tabularaft::schema::Value;
 use tabularaft::{
     BackupOptions, CopyMode, Node, NodeName, OnExisting, Record, RestoreOptions, TableDef, TableName,

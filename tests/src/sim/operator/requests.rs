@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft::admin::TokenRole;
-use tabularaft::admin::protocol::{
-    AdminRequest as Ask, ControlRequest, CoordinationRequest, CopyOrder, LayoutRequest, TableChange,
-    TokenRequest, TokenScope,
+use tabularaft::admin::protocol::{ControlRequest, TokenScope};
+use tabularaft::internal::wire::{
+    AdminRequest as Ask, CoordinationRequest, CopyOrder, LayoutRequest, TableChange, TokenRequest,
 };
+use tabularaft::membership::LabelOverride;
 use tabularaft::schema::{FieldDef, FieldType, IndexDef, RecordShape, TableOption};
-use tabularaft::{
-    CopyMode, LabelOverride, Layout, LocalData, NodeName, OnExisting, Record, TableDef, TableName,
-};
+use tabularaft::table::Layout;
+use tabularaft::{CopyMode, LocalData, NodeName, OnExisting, Record, TableDef, TableName};
 
 use super::kind::{NodeKind, TableKind};
 use super::records::{Attempt, FAMILIES, Item, NextItem, any_mode, table_name};
@@ -82,7 +82,7 @@ impl Arguments {
     }
 
     fn definition(&mut self, name: TableName) -> TableDef {
-        use tabularaft::TableKind::{Bag, OrderedSet, Set};
+        use tabularaft::table::TableKind::{Bag, OrderedSet, Set};
         TableDef {
             name,
             kind: self.one_of(&[Set, OrderedSet, Bag]),

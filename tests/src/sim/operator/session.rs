@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tabularaft::admin::gateway::Link;
-use tabularaft::admin::protocol::{
+use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
+use tabularaft::internal::gateway::Link;
+use tabularaft::internal::wire::{
     AdminReply, AdminRequest, LayoutRequest, Outcome, RestoreRequest, TableChange,
 };
-use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 use tabularaft::schema::TableOption;
 use tabularaft::{Node, TableName};
 

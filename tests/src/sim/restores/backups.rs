@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use tabularaft::{BackupFailure, BackupOptions, Node, OnExisting, RestoreOptions, RestoreSettings};
+use tabularaft::error::BackupFailure;
+use tabularaft::{BackupOptions, Node, OnExisting, RestoreOptions, RestoreSettings};
 
 use super::builds::Build;
 use super::clients::Activity;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use tabularaft::internal::store::TableView;
 use tabularaft::schema::TableOption;
-use tabularaft::store::TableView;
 use tabularaft::{BackupOptions, CopyMode, Node, OnExisting, RestoreOptions, RestoreSettings};
 
 use super::history::Stamp;

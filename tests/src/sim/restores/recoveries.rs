@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use tabularaft::internal::store::os::threads::OsThreads;
 use tabularaft::recover::{RecoverError, Survivor};
-use tabularaft::store::os::threads::OsThreads;
 
 use super::operator::{Operator, SpareSurvivor};
 use crate::sim::machine::Machine;

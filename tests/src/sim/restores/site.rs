@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use tabularaft::admin::gateway::Link;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest};
 use tabularaft::admin::{AdminClient, AdminError};
 use tabularaft::discovery::Form;
+use tabularaft::internal::gateway::Link;
+use tabularaft::internal::wire::{AdminReply, AdminRequest};
 use tabularaft::{LocalData, Node, NodeConfig};
 
 use super::builds::Build;

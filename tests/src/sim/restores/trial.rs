@@ -1,7 +1,7 @@
 //! One run: a few random events, each under writes, and each followed by an audit.
 
 use tabularaft::OnExisting;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 
 use super::builds::{Build, ENDING, FIRST, FIRST_BRIEF, FIRST_IN_RAM, LAST_IN_EUROS};
 use super::operator::Operator;

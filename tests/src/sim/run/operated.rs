@@ -8,7 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::FutureExt;
-use tabularaft::admin::protocol::{AdminRequest, ControlRequest};
+use tabularaft::admin::protocol::ControlRequest;
+use tabularaft::internal::wire::AdminRequest;
 
 use super::{LOOK_EVERY_MS, Run};
 use crate::sim::driver::Simulation as _;

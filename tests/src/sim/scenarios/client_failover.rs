@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use tabularaft::internal::simulation::{self, NodeFault};
 use tabularaft::remote::RemoteTable;
-use tabularaft::simulation::{self, NodeFault};
 use tabularaft::{NodeConfig, WriteError};
 
 use super::basics::form_with;

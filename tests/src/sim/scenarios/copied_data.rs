@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tabularaft::Node;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 
 use super::basics::form_of;
 use super::dropped_calls::{in_time, node};

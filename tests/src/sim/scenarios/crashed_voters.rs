@@ -1,6 +1,6 @@
 //! One voter's machine crashes, and loses an acknowledged write that only one other voter has.
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 
 use super::basics::fast;
 use super::dropped_calls::node;

@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, CopyOrder, Outcome};
-use tabularaft::{CopyMode, Node, simulation};
+use tabularaft::admin::protocol::Outcome;
+use tabularaft::internal::simulation;
+use tabularaft::internal::wire::{AdminReply, AdminRequest, CopyOrder};
+use tabularaft::{CopyMode, Node};
 use tokio::task::JoinHandle;
 
 use super::dropped_calls::{in_time, node};

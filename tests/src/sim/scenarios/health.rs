@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tabularaft::simulation::{self, Mutation, NodeFault};
+use tabularaft::internal::simulation::{self, Mutation, NodeFault};
 use tabularaft::{Node, NodeConfig};
 
 use super::basics::fast;

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, ReadMode};
+use tabularaft::admin::protocol::ReadMode;
 use tabularaft::admin::{AdvisedAction, ClusterStatus, NextStep};
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
+use tabularaft::internal::wire::{AdminReply, AdminRequest};
 use tabularaft::{
     BackupOptions, CopyMode, Node, NodeConfig, NodeName, OnExisting, Record, RemoveOptions, RestoreOptions,
     TableName,

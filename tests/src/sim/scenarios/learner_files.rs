@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft::{CopyMode, Durability, Node, NodeConfig, OnExisting, Record, RestoreOptions};
 
 use super::basics::{fast, form_with};

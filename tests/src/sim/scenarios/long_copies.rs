@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use serde::{Deserialize, Serialize};
-use tabularaft::admin::protocol::{AdminRequest, LayoutRequest, TableChange};
+use tabularaft::internal::simulation;
+use tabularaft::internal::wire::{AdminRequest, LayoutRequest, TableChange};
 use tabularaft::schema::TableOption;
-use tabularaft::{CopyMode, NodeConfig, NodeName, Record, TableName, simulation};
+use tabularaft::{CopyMode, NodeConfig, NodeName, Record, TableName};
 use tokio::task::JoinHandle;
 
 use super::basics::{fast, form_with};

@@ -1,7 +1,8 @@
 //! A restore through a learner that does not hold the table, and so asks the leader for the table's digest.
 
 use tabularaft::Record;
-use tabularaft::admin::protocol::{AdminRequest, LayoutRequest, TableRef};
+use tabularaft::admin::protocol::TableRef;
+use tabularaft::internal::wire::{AdminRequest, LayoutRequest};
 use tabularaft::schema::{Layout, TableDef};
 
 use super::basics::fast;

@@ -1,7 +1,7 @@
 //! Leaders that answer heartbeats and make no progress: they give way, but only to a voter that can work.
 
 use futures::FutureExt as _;
-use tabularaft::simulation::{self, Mutation, NodeFault};
+use tabularaft::internal::simulation::{self, Mutation, NodeFault};
 use tabularaft::{Node, NodeConfig};
 
 use super::dropped_calls::node;

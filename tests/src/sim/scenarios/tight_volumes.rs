@@ -1,7 +1,7 @@
 //! A change of the copy mode beside a volume without room, or a disk that hangs.
 
 use futures::FutureExt as _;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest, CopyOrder};
+use tabularaft::internal::wire::{AdminReply, AdminRequest, CopyOrder};
 use tabularaft::{CopyMode, Record, TableName};
 
 use super::dropped_calls::{in_time, node};

@@ -1,7 +1,7 @@
 //! The age of records when the leader changes.
 
 use tabularaft::Node;
-use tabularaft::simulation::{self, Mutation, NodeFault};
+use tabularaft::internal::simulation::{self, Mutation, NodeFault};
 
 use super::basics::form_of;
 use super::dropped_calls::{in_time, node};

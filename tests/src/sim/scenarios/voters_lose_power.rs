@@ -1,7 +1,7 @@
 //! A node outside the quorum that keeps running while all voters lose power.
 
 use futures::FutureExt as _;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft::{Node, ReadError, Reason};
 
 use super::basics::{form_of, form_with_learner};

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use tabularaft::internal::store::View;
 use tabularaft::schema::CopyMode;
-use tabularaft::store::View;
 
 use super::ledger::Table;
 use super::ownership::Holding;

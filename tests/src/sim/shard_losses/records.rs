@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
-use tabularaft::remote::raw::slot_of;
+use tabularaft::internal::raw::slot_of;
 use tabularaft::{Record, TableName};
 use tabularaft_shards::{ShardError, Shards};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::sim::network::Host;
-use tabularaft::admin::protocol::AdminRequest;
+use tabularaft::internal::wire::AdminRequest;
 use tabularaft_shards::{Shards, ShardsBackup, ShardsRestoreOptions};
 
 use super::definitions::STAMP_INDEX;

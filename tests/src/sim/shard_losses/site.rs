@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tabularaft::store::View;
+use tabularaft::internal::store::View;
 use tabularaft::{Node, NodeConfig};
 use tabularaft_shards::run_mover;
 

@@ -1,6 +1,6 @@
 //! One run: a few random events, each under writes, and each followed by its way out and an audit.
 
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 
 use super::operator::Operator;
 use super::site::Site;

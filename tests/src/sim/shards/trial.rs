@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft::{Node, NodeConfig};
 use tabularaft_shards::{ReconcileOptions, SLOTS, Shards, run_mover};
 use tokio::task::JoinSet;

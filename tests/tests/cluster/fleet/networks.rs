@@ -5,7 +5,8 @@ use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::process::Command;
 
 use serde_json::Value;
-use tabularaft::{Membership, Secret};
+use tabularaft::Secret;
+use tabularaft::membership::Membership;
 use tabularaft_processes::{
     NodeProcess, OwnedChild, QUICK, await_one_cluster, create_table, has_program, on_loopback, poll,
 };

@@ -1,7 +1,8 @@
 //! Nothing that the application holds keeps a node from restarting its store.
 
 use serde::{Deserialize, Serialize};
-use tabularaft::{MembershipError, Node, ReadError, Record};
+use tabularaft::error::MembershipError;
+use tabularaft::{Node, ReadError, Record};
 use tabularaft_tests::tables::{DiscOnlyWord, RamWord};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually, retry};
 

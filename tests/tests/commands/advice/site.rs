@@ -3,7 +3,7 @@
 use std::fs;
 
 use tabularaft::admin::{ClusterStatus, NodeRole};
-use tabularaft::store::{DataDir, Identity};
+use tabularaft::internal::store::{DataDir, Identity};
 use tabularaft_processes::NodeProcess;
 
 pub(super) struct Machine {

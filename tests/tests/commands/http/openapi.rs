@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::Value;
-use tabularaft::admin::protocol::AdminRequest;
+use tabularaft::internal::wire::AdminRequest;
 use tabularaft::services::Service;
 use tabularaft_tests::{PATIENCE, eventually};
 

@@ -5,8 +5,8 @@ use std::os::unix::ffi::OsStrExt;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tabularaft::internal::system_tables::ServiceRecord;
 use tabularaft::services::{Method, Offer, Service};
-use tabularaft::system_tables::ServiceRecord;
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 use crate::service_commands::operator::{Operator, column};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde_json::json;
+use tabularaft::internal::system_tables::JobRecord;
 use tabularaft::singletons::{Schedule, SingletonContext};
-use tabularaft::system_tables::JobRecord;
 use tabularaft_tests::{PATIENCE, TestCluster, eventually, wait_for};
 
 use crate::service_commands::operator::Operator;

@@ -3,8 +3,9 @@
 use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
+use tabularaft::CopyMode;
+use tabularaft::backup::RestoreOutcome;
 use tabularaft::schema::{IndexDef, TableOption, register_migration};
-use tabularaft::{CopyMode, RestoreOutcome};
 
 use super::*;
 use crate::records::support::{Admin, def_of, node, record, says};

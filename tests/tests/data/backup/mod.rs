@@ -13,10 +13,11 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::OperationStatus;
-use tabularaft::store::View;
+use tabularaft::backup::{BackupReport, RestoreReport, Restored};
+use tabularaft::error::BackupFailure;
+use tabularaft::internal::store::View;
 use tabularaft::{
-    BackupFailure, BackupOptions, BackupReader, BackupReport, Node, OnExisting, Record, RestoreOptions,
-    RestoreReport, RestoreSettings, Restored, TableName,
+    BackupOptions, BackupReader, Node, OnExisting, Record, RestoreOptions, RestoreSettings, TableName,
 };
 use tabularaft_tests::clients::workload::Writers;
 use tabularaft_tests::tables::{DiscCount, DiscEvent, DiscOnlyWord, DiscWord, RamCount, RamEvent, RamWord};
@@ -55,15 +56,16 @@ async fn elsewhere(nodes: usize) -> TestCluster {
 
 /// The content digests of the tables of a view.
 fn contents(view: &View) -> BTreeMap<String, String> {
-    let said = |copy: &Arc<tabularaft::store::TableView>| {
+    let said = |copy: &Arc<tabularaft::internal::store::TableView>| {
         (copy.def().name.to_string(), copy.content_digest().unwrap().to_string())
     };
     view.tables().map(said).collect()
 }
 
 fn contents_of(report: &BackupReport) -> BTreeMap<String, String> {
-    let said =
-        |table: &tabularaft::BackupTableReport| Some((table.table.to_string(), table.content.clone()?));
+    let said = |table: &tabularaft::backup::BackupTableReport| {
+        Some((table.table.to_string(), table.content.clone()?))
+    };
     report.tables.iter().filter_map(said).collect()
 }
 

@@ -1,6 +1,7 @@
 //! Reads of many keys at once, and reads that lend a record.
 
-use tabularaft::{CopyMode, Node, ReadError, Record, RecordRef, Table};
+use tabularaft::table::RecordRef;
+use tabularaft::{CopyMode, Node, ReadError, Record, Table};
 
 use crate::records::support::{node, record, says, shapes};
 

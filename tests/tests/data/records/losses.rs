@@ -1,7 +1,7 @@
 //! A change loses only what a running program declares, or what the operator has seen.
 
 use tabularaft::admin::AdminClient;
-use tabularaft::admin::protocol::TableChange;
+use tabularaft::internal::wire::TableChange;
 use tabularaft::schema::TableOption;
 use tabularaft::{CopyMode, Node, Rejection, TableError, WriteError};
 

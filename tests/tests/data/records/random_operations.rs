@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use serde_json::json;
-use tabularaft::{BackupOptions, Function, Layout, Node, Record, RestoreOptions, Update, register_function};
+use tabularaft::table::Layout;
+use tabularaft::{BackupOptions, Function, Node, Record, RestoreOptions, Update, register_function};
 
 use crate::records::support::{Admin, node, record, shapes};
 
@@ -169,7 +170,7 @@ async fn check(operations: Vec<(u8, Operation)>) {
     }
     let mut fed = BTreeMap::new();
     while let Some(change) = feed.try_next().unwrap() {
-        let read = |record: tabularaft::AnyRecord| {
+        let read = |record: tabularaft::events::AnyRecord| {
             let json = record.to_json().unwrap();
             New::decode(&Layout::of::<New>().from_json(&json).unwrap()).unwrap()
         };

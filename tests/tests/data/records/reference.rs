@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use serde_json::json;
-use tabularaft::{ClusterPosition, Layout, Node, NodeName, Record};
+use tabularaft::table::Layout;
+use tabularaft::{ClusterPosition, Node, NodeName, Record};
 use uuid::Uuid;
 
 use crate::records::support::{node, record, says, shapes};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tabularaft::internal::system_tables::ServiceRecord;
 use tabularaft::remote::Client;
-use tabularaft::system_tables::ServiceRecord;
 use tabularaft::{Record, RemoteError, Secret, WriteError};
 use tabularaft_tests::tables::RamWord;
 use tokio::io::AsyncWriteExt as _;

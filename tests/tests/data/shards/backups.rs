@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tabularaft::{BackupLocation, BackupSchedule, Node, NodeConfig, Record, StoredBackup};
+use tabularaft::backup::{BackupLocation, StoredBackup};
+use tabularaft::{BackupSchedule, Node, NodeConfig, Record};
 use tabularaft_shards::{ReconcileOptions, RefillOptions, Shards, ShardsBackup, run_mover};
 use tabularaft_tests::{PATIENCE, eventually, retry};
 

@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use tabularaft::backup::{BackupOptions, RestoreOptions};
-use tabularaft::{BackupFailure, Node, OnExisting, RestoreSettings};
+use tabularaft::error::BackupFailure;
+use tabularaft::{Node, OnExisting, RestoreSettings};
 
 use super::moving::{TwoShards, part, part_name};
 use crate::records::support::record;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
-use tabularaft::Membership;
+use tabularaft::membership::Membership;
 use tabularaft_processes::{NodeProcess, await_one_cluster, create_table};
 
 use super::mixed::{form, nodes_of, released, start_as, todays};

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::{Mutex, RwLock};
-use tabularaft::{Node, text_file};
+use tabularaft::Node;
+use tabularaft::internal::text_file;
 use tokio::sync::oneshot;
 
 use super::hashes::{Hash, hash};

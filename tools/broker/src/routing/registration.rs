@@ -10,8 +10,7 @@
 
 use std::time::Duration;
 
-use tabularaft::services::{Offer, Service};
-use tabularaft::system_tables::Metadata;
+use tabularaft::services::{Metadata, Offer, Service};
 use tabularaft::{Incarnation, Node};
 use tokio::sync::Mutex;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use axum::body::HttpBody as _;
 use axum::http::StatusCode;
 use futures::StreamExt as _;
-use tabularaft::admin::gateway::{Body, Part, Session};
 use tabularaft::admin::{AdminError, TokenRole};
+use tabularaft::internal::gateway::{Body, Part, Session};
 
 use crate::problem::{Answer, Problem};
 

@@ -2,7 +2,7 @@
 
 use axum::http::{HeaderMap, HeaderName, header};
 use tabularaft::admin::AdminError;
-use tabularaft::admin::gateway::{Condition, Versions};
+use tabularaft::internal::gateway::{Condition, Versions};
 
 use crate::problem::Problem;
 

@@ -6,8 +6,8 @@ use axum::{Extension, Json};
 use serde::Deserialize;
 use serde_json::json;
 use tabularaft::TableName;
-use tabularaft::admin::gateway::Session;
 use tabularaft::admin::protocol::NameFilter;
+use tabularaft::internal::gateway::Session;
 
 use crate::problem::Answer;
 

@@ -11,9 +11,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tabularaft::TableName;
-use tabularaft::admin::gateway::{Changed, Integers, KeyRange, RecordPage, RecordQuery, Session, Share};
 use tabularaft::admin::protocol::{PAGE_RECORDS_MAX, ReadMode, WatchCursor};
 use tabularaft::admin::{AdminError, TokenRole};
+use tabularaft::internal::gateway::{Changed, Integers, KeyRange, RecordPage, RecordQuery, Session, Share};
 
 use super::{body, bookmark, conditions, media_type};
 use crate::flow::counted;

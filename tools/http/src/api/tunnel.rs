@@ -6,9 +6,9 @@ use axum::extract::State;
 use axum::http::header;
 use axum::response::IntoResponse;
 use tabularaft::admin::AdminError;
-use tabularaft::admin::gateway::{self, Part, Session, Share};
-use tabularaft::admin::protocol::{AdminReply, AdminRequest};
-use tabularaft::remote::tunnel::TunnelRequest;
+use tabularaft::internal::gateway::{self, Part, Session, Share};
+use tabularaft::internal::tunnel::TunnelRequest;
+use tabularaft::internal::wire::{AdminReply, AdminRequest};
 
 use super::{body, watch};
 use crate::access::Credentials;

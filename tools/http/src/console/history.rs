@@ -6,9 +6,10 @@ use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
 use serde::Serialize;
-use tabularaft::admin::gateway::resident_bytes;
+use tabularaft::Node;
 use tabularaft::admin::monitoring::Histogram;
-use tabularaft::{Metrics, Node};
+use tabularaft::internal::gateway::resident_bytes;
+use tabularaft::lifecycle::Metrics;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 const SAMPLES_MAX: usize = 300;

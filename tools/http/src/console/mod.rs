@@ -10,7 +10,7 @@ use axum::routing::get;
 use axum::{Extension, Json, Router};
 use tabularaft::Node;
 use tabularaft::admin::TokenRole;
-use tabularaft::admin::gateway::Session;
+use tabularaft::internal::gateway::Session;
 
 use crate::problem::Answer;
 use crate::shared::Shared;

@@ -8,8 +8,8 @@ use axum::Json;
 use serde::Serialize;
 use serde_json::{Value, json};
 use tabularaft::TableName;
-use tabularaft::admin::gateway::Session;
 use tabularaft::admin::{ClusterStatus, CopyState, CopyStatus, NodeState, NodeStatus, TokenRole};
+use tabularaft::internal::gateway::Session;
 use tokio::sync::Mutex;
 
 use crate::problem::Answer;

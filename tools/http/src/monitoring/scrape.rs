@@ -15,10 +15,10 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
-use tabularaft::Metrics;
-use tabularaft::admin::gateway::{Session, resident_bytes};
 use tabularaft::admin::monitoring::{MetricFamily, MetricValue};
 use tabularaft::admin::{AdminError, TokenRole};
+use tabularaft::internal::gateway::{Session, resident_bytes};
+use tabularaft::lifecycle::Metrics;
 
 use crate::problem::Answer;
 use crate::shared::{STREAMS_MAX, Shared};

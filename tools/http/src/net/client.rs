@@ -6,9 +6,9 @@ use std::time::Duration;
 use axum::body::Bytes;
 use axum::http::{StatusCode, Uri};
 use futures::future::BoxFuture;
-use tabularaft::admin::gateway::Link;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest};
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
+use tabularaft::internal::gateway::Link;
+use tabularaft::internal::wire::{AdminReply, AdminRequest};
 use tokio::time::{Instant, timeout_at};
 
 use super::endpoint::{Endpoint, Failure};

@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use serde_json::Value;
 use tabularaft::RemoteError;
 use tabularaft::admin::{AdminError, AdminErrorKind};
-use tabularaft::remote::{Client, Tunnel};
+use tabularaft::internal::Tunnel;
+use tabularaft::remote::Client;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout_at};
 

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{ArgGroup, Args, ValueEnum};
-use tabularaft::admin::protocol::{Comparison, FieldFilter, ReadMode, Relation};
+use tabularaft::admin::protocol::{FieldFilter, ReadMode};
+use tabularaft::internal::wire::{Comparison, Relation};
 use tabularaft::schema::{IndexOn, TableName};
 use tabularaft::{RestoreOptions, RestoreSettings};
 

@@ -3,7 +3,8 @@
 use std::convert::Infallible;
 use std::path::Path;
 
-use tabularaft::{BackupLocation, BackupSchedule, Node, Secret};
+use tabularaft::backup::BackupLocation;
+use tabularaft::{BackupSchedule, Node, Secret};
 use tabularaft_http::Server;
 
 use crate::failure::{Failure, Outcome};

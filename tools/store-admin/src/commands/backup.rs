@@ -3,11 +3,13 @@
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 
-use tabularaft::admin::gateway::StoppedNode;
+use tabularaft::backup::{BackupLocation, BackupReport};
+use tabularaft::error::BackupFailure;
+use tabularaft::internal::gateway::StoppedNode;
+use tabularaft::internal::store::DataDirError;
 use tabularaft::recover::RecoverError;
 use tabularaft::schema::__private::shard_tables;
-use tabularaft::store::DataDirError;
-use tabularaft::{BackupFailure, BackupLocation, BackupOptions, BackupReader, BackupReport, TableName};
+use tabularaft::{BackupOptions, BackupReader, TableName};
 
 use crate::args::{BackupArgs, BackupInfoArgs, BackupListArgs, GlobalArgs};
 use crate::failure::{Context as _, Failure, Outcome};

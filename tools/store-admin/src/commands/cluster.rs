@@ -1,7 +1,7 @@
 //! `cluster …`
 
-use tabularaft::admin::gateway::CopyReview;
 use tabularaft::backup::FoundingOptions;
+use tabularaft::internal::gateway::CopyReview;
 use tabularaft::{RemoveOptions, RestoreOptions};
 
 use super::copy_table::{warn_of, warn_of_few_disks};

@@ -1,8 +1,8 @@
 //! `copy-table`, `move-copy`, `del-copy`
 
-use tabularaft::admin::gateway::{CopyPlan, CopyResult, CopyReview};
-use tabularaft::admin::protocol::CopyOrder;
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, TableInfo};
+use tabularaft::internal::gateway::{CopyPlan, CopyResult, CopyReview};
+use tabularaft::internal::wire::CopyOrder;
 use tabularaft::{CopyMode, NodeName, TableName};
 
 use super::named_table::NamedTable;

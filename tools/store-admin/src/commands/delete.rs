@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use tabularaft::admin::protocol::{FieldFilter, ReadMode};
-use tabularaft::remote::raw::{Selection, Writes};
+use tabularaft::internal::raw::{Selection, Writes};
+use tabularaft::internal::store::IndexBounds;
 use tabularaft::schema::IndexOn;
-use tabularaft::store::IndexBounds;
 
 use super::deletion::Deletion;
 use super::scan::{hint_at_slips, selection_of};

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tabularaft::Progress;
 use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::remote::raw::{BulkWindow, Classified as _, Selection, Writes};
+use tabularaft::internal::raw::{BulkWindow, Classified as _, Selection, Writes};
 use tabularaft::schema::TableKind;
+use tabularaft::table::Progress;
 
 use super::pages::Pages;
 use crate::args::GlobalArgs;

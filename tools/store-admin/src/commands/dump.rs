@@ -3,9 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use tabularaft::BackupOptions;
+use tabularaft::internal::store::IndexBounds;
 use tabularaft::schema::TableName;
-use tabularaft::store::IndexBounds;
-use tabularaft::{BackupOptions, Progress};
+use tabularaft::table::Progress;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 

@@ -8,7 +8,7 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use tabularaft::admin::{AdminError, AdminErrorKind};
-use tabularaft::remote::raw::{BulkWindow, Classified as _, Writes};
+use tabularaft::internal::raw::{BulkWindow, Classified as _, Writes};
 use tabularaft::schema::{TableDef, TableKind};
 
 use crate::failure::Failure;

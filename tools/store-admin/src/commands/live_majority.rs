@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use serde::Serialize;
 use tabularaft::admin::ClusterStatus;
-use tabularaft::recover::{FormerMember, MemberAnswer, Survivor};
+use tabularaft::internal::{FormerMember, MemberAnswer};
+use tabularaft::recover::Survivor;
 use tabularaft::{NodeName, Secret};
 use tokio::runtime::Handle;
 

@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
-use tabularaft::Progress;
 use tabularaft::schema::{TableDef, TableName};
+use tabularaft::table::Progress;
 use tokio::sync::{mpsc, oneshot};
 
 use super::in_flight::{InFlight, KeyedBatch, Sent, keys};

@@ -1,7 +1,7 @@
 //! `node …` and `discovery …`
 
-use tabularaft::LabelOverride;
 use tabularaft::admin::protocol::ControlRequest;
+use tabularaft::membership::LabelOverride;
 
 use super::node_run;
 use crate::args::{DiscoveryCommand, GlobalArgs, NodeCommand};

@@ -3,7 +3,9 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use tabularaft::{Backoff, Node, NodeBuilder, NotReady, StartError};
+use tabularaft::error::{NotReady, StartError};
+use tabularaft::internal::Backoff;
+use tabularaft::{Node, NodeBuilder};
 use tabularaft_http::{Server, Settings};
 
 use super::attend::{attend, check_backups};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::remote::raw::Selection;
-use tabularaft::store::IndexBounds;
+use tabularaft::internal::raw::Selection;
+use tabularaft::internal::store::IndexBounds;
 use tokio::sync::mpsc;
 
 use crate::failure::{Failure, Outcome};

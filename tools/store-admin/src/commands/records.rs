@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use serde_json::Value;
-use tabularaft::remote::raw::Writes;
-use tabularaft::text_file;
+use tabularaft::internal::raw::Writes;
+use tabularaft::internal::text_file;
 
 use crate::args::{GetArgs, GlobalArgs, PutArgs};
 use crate::failure::{Context, Failure, Outcome};

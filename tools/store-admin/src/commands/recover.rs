@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 use tabularaft::admin::AdminClient;
-use tabularaft::recover::{Consequences, DamagedNode, Draft, Plan, Survivor};
-use tabularaft::{JoinError, LocalData, Node, NodeBuilder, NodeConfig, NodeName, StartError, TableName};
+use tabularaft::error::StartError;
+use tabularaft::internal::Draft;
+use tabularaft::recover::{Consequences, DamagedNode, Plan, Survivor};
+use tabularaft::{JoinError, LocalData, Node, NodeBuilder, NodeConfig, NodeName, TableName};
 
 use super::live_majority::{MajorityCheck, MemberAnswers};
 use crate::args::{GlobalArgs, RecoverArgs};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tabularaft::TableName;
 use tabularaft::admin::AdminError;
-use tabularaft::admin::protocol::TableChange;
+use tabularaft::internal::wire::TableChange;
 use tabularaft::schema::__private::{Loss, LossKind};
 use tabularaft::schema::{Layout, RecordShape};
 

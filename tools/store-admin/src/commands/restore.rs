@@ -2,8 +2,9 @@
 
 use std::path::Path;
 
+use tabularaft::RestoreSettings;
 use tabularaft::admin::AdminClient;
-use tabularaft::{RestoreOutcome, RestoreSettings};
+use tabularaft::backup::RestoreOutcome;
 
 use crate::args::{GlobalArgs, ImportArgs, RestoreArgs};
 use crate::failure::{Failure, Outcome};

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tabularaft::admin::ScanPlan;
-use tabularaft::remote::raw::Selection;
-use tabularaft::store::IndexBounds;
+use tabularaft::internal::raw::Selection;
+use tabularaft::internal::store::IndexBounds;
 
 use super::pages::Pages;
 use super::sorted_records::SortedRecords;

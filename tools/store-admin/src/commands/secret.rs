@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use tabularaft::Secret;
-use tabularaft::store::os::directory_sync::sync_dir;
+use tabularaft::internal::store::os::directory_sync::sync_dir;
 
 use crate::args::SecretCommand;
 use crate::failure::{Context, Failure, Outcome};

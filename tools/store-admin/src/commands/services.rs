@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use tabularaft::Record;
 use tabularaft::admin::protocol::JsonCall;
 use tabularaft::admin::{AdminError, AdminErrorKind};
-use tabularaft::system_tables::ServiceRecord;
+use tabularaft::internal::system_tables::ServiceRecord;
 
 use crate::args::{CallArgs, GlobalArgs, ListingArgs, ServicesCommand, WatchArgs};
 use crate::failure::{Failure, Outcome};
@@ -48,7 +48,7 @@ async fn call(global: &GlobalArgs, args: CallArgs) -> Result<Result<Value, Value
 }
 
 fn read_stdin() -> Result<String, AdminError> {
-    let read = tabularaft::text_file::read(std::io::stdin(), REQUEST_BYTES_MAX as u64);
+    let read = tabularaft::internal::text_file::read(std::io::stdin(), REQUEST_BYTES_MAX as u64);
     read.map_err(|error| AdminError::invalid(format!("cannot read the request from stdin: {error}")))
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tabularaft::Progress;
+use tabularaft::table::Progress;
 use tabularaft_shards::{ShardError, ShardStatus, Shards};
 
 use super::{shards_backup, shards_reconcile, shards_status, unless_interrupted};

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use tabularaft::{BackupLocation, ShardFiles, StoredBackup};
+use tabularaft::backup::{BackupLocation, StoredBackup};
+use tabularaft::internal::ShardFiles;
 use tabularaft_shards::{RefillOptions, Shards, ShardsBackup, ShardsBackupReport, ShardsRestoreOptions};
 
 use super::restore::with_own_cluster_marked;

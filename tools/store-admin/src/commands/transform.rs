@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tabularaft::TableName;
 use tabularaft::admin::AdminError;
-use tabularaft::admin::protocol::TableChange;
+use tabularaft::internal::wire::TableChange;
 use tabularaft::schema::__private::{LogicalType, Loss, LossKind};
 use tabularaft::schema::{FieldDef, Layout, RecordShape};
 

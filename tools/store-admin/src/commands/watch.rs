@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use tabularaft::admin::gateway::change_json;
 use tabularaft::admin::protocol::{
     WATCH_WAIT_MAX_MS, WatchCursor, WatchPage, WatchRecords, WatchRequest, WatchScope,
 };
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
+use tabularaft::internal::gateway::change_json;
 
 use crate::args::{GlobalArgs, WatchArgs};
 use crate::failure::{Failure, Outcome};

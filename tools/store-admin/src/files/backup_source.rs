@@ -6,7 +6,8 @@ use std::io::{self, IsTerminal as _};
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use tabularaft::admin::AdminClient;
-use tabularaft::{BackupFailure, BackupLocation};
+use tabularaft::backup::BackupLocation;
+use tabularaft::error::BackupFailure;
 use tempfile::TempDir;
 
 use crate::args::SourceArgs;

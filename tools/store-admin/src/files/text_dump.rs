@@ -23,9 +23,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use tabularaft::backup::{BackupHeader, BackupTable};
+use tabularaft::internal::store::os::system::private_file;
 use tabularaft::schema::{Layout, TableId, TableName, read_json};
-use tabularaft::store::os::system::private_file;
-use tabularaft::{BackupHeader, BackupReader, BackupRecord, BackupTable, BackupWriter, LogIndex};
+use tabularaft::{BackupReader, BackupRecord, BackupWriter, LogIndex};
 use tempfile::TempDir;
 
 use crate::failure::{Context, Failure, Outcome};

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tabularaft::text_file;
+use tabularaft::internal::text_file;
 
 use crate::failure::{Context, Outcome};
 

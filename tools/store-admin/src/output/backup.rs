@@ -1,6 +1,6 @@
 //! Backup and restore reports as text.
 
-use tabularaft::{BackupReport, RestoreReport, StoredBackup};
+use tabularaft::backup::{BackupReport, RestoreReport, StoredBackup};
 
 use super::access::moment;
 use super::status::word;
@@ -67,7 +67,7 @@ pub(crate) fn restore_text(report: &RestoreReport) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tabularaft::BackupTableReport;
+    use tabularaft::backup::BackupTableReport;
 
     use super::*;
 

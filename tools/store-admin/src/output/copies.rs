@@ -1,7 +1,7 @@
 //! The plan and the result of `copy-table` and `move-copy`.
 
 use serde::Serialize;
-use tabularaft::admin::gateway::{CopyPlan, CopyResult};
+use tabularaft::internal::gateway::{CopyPlan, CopyResult};
 use tabularaft::{CopyMode, NodeName, TableName};
 
 use super::size::{bytes, records};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tabularaft::discovery::DiscoveryStatus;
-use tabularaft::{Membership, Reachability};
+use tabularaft::membership::{Membership, Reachability};
 
 use super::columns::Columns;
 use super::status::word;

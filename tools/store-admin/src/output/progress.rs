@@ -4,7 +4,7 @@ use std::io::{IsTerminal, Write};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use tabularaft::Progress;
+use tabularaft::table::Progress;
 
 use super::{bytes, count, duration};
 

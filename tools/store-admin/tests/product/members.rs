@@ -1,7 +1,8 @@
 //! The commands that show and change members.
 
 use serde_json::{Value, json};
-use tabularaft::{MemberStatus, Membership};
+use tabularaft::MemberStatus;
+use tabularaft::membership::Membership;
 use tabularaft_processes::{
     NodeProcess, OwnedChild, assert_says, await_one_cluster, create_table, poll, start_cluster,
 };

@@ -1,6 +1,6 @@
 //! The flags, variables and commands for nodes in pods.
 
-use tabularaft::Membership;
+use tabularaft::membership::Membership;
 use tabularaft_processes::{NodeProcess, QUICK, assert_says, await_ready, on_loopback, static_seeds};
 
 #[test]

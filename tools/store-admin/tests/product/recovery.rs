@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use tabularaft::NodeName;
+use tabularaft::internal::store::DataDir;
 use tabularaft::recover::DamagedNode;
-use tabularaft::store::DataDir;
 use tabularaft_processes::{NodeProcess, PATIENCE, binary, join_cluster, wait_for_blocking};
 
 fn name(i: usize) -> String {

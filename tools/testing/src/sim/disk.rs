@@ -353,7 +353,7 @@ mod tests {
     use std::fs::TryLockError;
     use std::sync::atomic::Ordering;
 
-    use tabularaft::store::os::files::{FileSystem, Opening};
+    use tabularaft::internal::store::os::files::{FileSystem, Opening};
 
     use super::*;
 

@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tabularaft::transport::Network;
-use tabularaft::{Node, NodeBuilder, NodeName, StartError};
+use tabularaft::error::StartError;
+use tabularaft::internal::Network;
+use tabularaft::{Node, NodeBuilder, NodeName};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 

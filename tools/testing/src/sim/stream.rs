@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use tabularaft::transport::{Accept, ByteStream, Network};
+use tabularaft::internal::{Accept, ByteStream, Network};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::network::{Host, SimNetwork};

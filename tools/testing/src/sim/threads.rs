@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tabularaft::store::os::threads::{Running, Step, Threads, Worker};
+use tabularaft::internal::store::os::threads::{Running, Step, Threads, Worker};
 
 use super::random::Random;
 

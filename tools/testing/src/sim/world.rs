@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, TableName, simulation};
+use tabularaft::internal::simulation;
+use tabularaft::{LocalData, Node, NodeBuilder, NodeConfig, TableName};
 
 use super::clock::{Clock, note_running};
 use super::machine::Machine;

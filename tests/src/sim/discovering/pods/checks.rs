@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use tabularaft::admin::gateway::Link;
-use tabularaft::admin::protocol::{AdminReply, AdminRequest};
 use tabularaft::admin::{AdminClient, AdminError};
+use tabularaft::internal::gateway::Link;
+use tabularaft::internal::wire::{AdminReply, AdminRequest};
 use tabularaft::{Node, NodeName};
 
 use super::platform::{Platform, VOTERS};

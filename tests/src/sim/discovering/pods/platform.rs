@@ -6,8 +6,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use tabularaft::Node;
 use tabularaft::discovery::Form;
-use tabularaft::{MembershipError, Node};
+use tabularaft::error::MembershipError;
 use tokio::task::JoinHandle;
 
 use crate::sim::discovering::harness::Fleet;

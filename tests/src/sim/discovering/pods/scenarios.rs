@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use tabularaft::{MembershipError, Node, RemoveOptions};
+use tabularaft::error::MembershipError;
+use tabularaft::{Node, RemoveOptions};
 
 use super::checks::is_ready;
 use super::platform::{CACHED_MS, EDGES, Platform, host_name};

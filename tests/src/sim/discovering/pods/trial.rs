@@ -1,7 +1,7 @@
 //! Random rollouts, scaling and faults, one after the other.
 
 use tabularaft::RemoveOptions;
-use tabularaft::simulation::{self, Mutation};
+use tabularaft::internal::simulation::{self, Mutation};
 
 use super::checks::is_ready;
 use super::platform::{CACHED_MS, EDGES, Platform, VOTERS};

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use tabularaft::internal::simulation::{self, Mutation, NodeFault};
 use tabularaft::remote::Client;
-use tabularaft::simulation::{self, Mutation, NodeFault};
 use tabularaft::{Error, Node, Record};
 use tabularaft_shards::Shards;
 
@@ -35,7 +35,7 @@ pub(super) fn new_client(world: &mut World) -> Client {
     let seeds: Vec<String> = world.machines()[..OUTSIDE].iter().map(|it| it.address.to_string()).collect();
     in_time(world, OUTSIDE, |node| async move {
         let client = node.client().beside(&seeds, None).unwrap();
-        tabularaft::remote::raw::linearize(&client).await.unwrap();
+        tabularaft::internal::raw::linearize(&client).await.unwrap();
         client
     })
 }

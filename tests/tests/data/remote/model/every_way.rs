@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
+use tabularaft::internal::simulation::{self, Mutation};
 use tabularaft::schema::{IndexDef, IndexOn};
-use tabularaft::simulation::{self, Mutation};
 use tabularaft::{Node, Record as _, TableName};
 use tabularaft_tests::{PATIENCE, retry};
 

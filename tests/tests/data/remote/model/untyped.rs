@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
-use tabularaft::admin::protocol::{
-    Comparison, FieldFilter, PAGE_RECORDS_MAX, ReadMode, Relation, ScanRequest, TableRef,
-};
+use tabularaft::admin::protocol::{FieldFilter, PAGE_RECORDS_MAX, ReadMode, ScanRequest, TableRef};
 use tabularaft::admin::{AdminClient, AdminError};
+use tabularaft::internal::wire::{Comparison, Relation};
 use tabularaft::schema::IndexOn;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use tabularaft::admin::AdminErrorKind;
 use tabularaft::admin::protocol::ReadMode;
-use tabularaft::remote::raw::Selection;
+use tabularaft::internal::raw::Selection;
+use tabularaft::internal::store::IndexBounds;
 use tabularaft::schema::NodeName;
-use tabularaft::store::IndexBounds;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 

@@ -2,10 +2,11 @@
 
 use std::time::Instant;
 
-use tabularaft::Progress;
-use tabularaft::admin::protocol::{Outcome as Operation, ReadMode};
+use tabularaft::admin::protocol::Outcome as Operation;
+use tabularaft::admin::protocol::ReadMode;
 use tabularaft::admin::{ClusterStatus, NodeState};
 use tabularaft::schema::CopyMode;
+use tabularaft::table::Progress;
 
 use crate::failure::{Failure, Outcome};
 use crate::output::{self, Bar, count, duration};

@@ -16,9 +16,10 @@ use new_cluster::NewCluster;
 use old_cluster::OldCluster;
 use old_directory::OldDirectory;
 use old_program::OldProgram;
-use tabularaft::store::os::directory_sync::sync_dir;
-use tabularaft::store::{DataDir, DataDirError};
-use tabularaft::{BackupError, BackupReader};
+use tabularaft::BackupReader;
+use tabularaft::error::BackupError;
+use tabularaft::internal::store::os::directory_sync::sync_dir;
+use tabularaft::internal::store::{DataDir, DataDirError};
 use tempfile::TempDir;
 
 use crate::args::MigrateArgs;
@@ -62,7 +63,7 @@ async fn backup(program: &OldProgram, file: &Path, work: &Path, made: &Path) -> 
     let dump = work.join("all.ndjson");
     program.dump_backup(file, &dump).await?;
     new_cluster::backup_of(&dump, made).await?;
-    let report = tabularaft::BackupReport::of_file(made).map_err(|error| Failure::of(&error))?;
+    let report = tabularaft::backup::BackupReport::of_file(made).map_err(|error| Failure::of(&error))?;
     Ok(format!("{} of {}", output::records(report.records), output::tables(report.tables.len())))
 }
 

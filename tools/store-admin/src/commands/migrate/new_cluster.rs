@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tabularaft::admin::AdminClient;
+use tabularaft::internal::store::{DataDir, Identity, KnownPeer};
 use tabularaft::schema::TableOption;
-use tabularaft::store::{DataDir, Identity, KnownPeer};
 use tabularaft::{Node, NodeConfig, RestoreOptions, TableName};
 
 use super::RECORD_BYTES_MAX;

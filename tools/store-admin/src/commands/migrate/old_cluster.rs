@@ -163,7 +163,7 @@ fn check_majority(given: &[OldMember], absent: &BTreeMap<NodeName, bool>) -> Out
     let missing: Vec<&str> =
         absent.iter().filter(|(_, votes)| **votes).map(|(name, _)| name.as_str()).collect();
     let present = given.iter().filter(|member| member.votes).count();
-    if present >= tabularaft::majority_of(present + missing.len()) {
+    if present >= tabularaft::internal::majority_of(present + missing.len()) {
         return Ok(());
     }
     Err(Failure::new(format_args!(

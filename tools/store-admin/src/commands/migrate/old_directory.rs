@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use tabularaft::NodeName;
-use tabularaft::store::log::{LogOptions, RaftLog};
-use tabularaft::store::{Identity, IdentityError, Position, SmallFileError};
+use tabularaft::internal::store::log::{LogOptions, RaftLog};
+use tabularaft::internal::store::{Identity, IdentityError, Position, SmallFileError};
 
 use crate::failure::{Context, Failure, Outcome};
 

@@ -3,8 +3,8 @@
 use std::io::{self, BufRead, Cursor, Read as _};
 
 use clap::ValueEnum;
+use tabularaft::internal::text_file;
 use tabularaft::schema::Layout;
-use tabularaft::text_file;
 
 use super::column_names::field_of;
 

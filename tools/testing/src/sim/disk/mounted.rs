@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use parking_lot::{Mutex, MutexGuard};
-use tabularaft::store::os::files::{DiskFile, FileKind, FileSystem, Opening};
+use tabularaft::internal::store::os::files::{DiskFile, FileKind, FileSystem, Opening};
 
 use super::{Change, Item, Mounted, Power, State};
 use crate::sim::file::Content;
