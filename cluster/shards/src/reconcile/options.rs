@@ -12,8 +12,8 @@ pub struct ReconcileOptions {
     /// The shards that are lost for good. Their slots have no holder afterwards. A shard that answers is refused.
     pub give_up: BTreeSet<String>,
     /// The fields of the partition key, for tables that neither the home nor a shard has noted. Shards without the table
-    /// `shards.directory` note none. A key is needed only where the records leave a choice; the error names the table. A table that is
-    /// noted as dropped, and of which a shard has a part, is listed again if it is named here.
+    /// `shards.directory` note none. A key is needed only where the records leave a choice; the error names the table. A
+    /// table that is noted as dropped, and of which a shard has a part, is listed again if it is named here.
     pub partition_keys: BTreeMap<String, Vec<String>>,
     /// Where a shard's records of slots that it does not hold are saved before they are deleted. With `None` these records
     /// stay, and their shard stays unreconciled.
