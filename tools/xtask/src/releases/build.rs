@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::env;
 
 use serde_json::Value;
 
