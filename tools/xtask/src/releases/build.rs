@@ -6,7 +6,6 @@
 use std::collections::BTreeSet;
 use std::env;
 use std::path::{Path, PathBuf};
-use std::env;
 
 use serde_json::Value;
 
