@@ -105,7 +105,7 @@ pub enum Call {
     CompareIndexes,
     /// This node's copy of a table and its room for it, as [`Answer::Json`].
     CopyReport { table: TableId },
-    /// As [`Call::Digests`], for these tables. It fails with [`Answer::Obstacle`].
+    /// As [`Call::Digests`], for these tables.
     TableDigests { token: u64, tables: Vec<TableId> },
     /// A summary of this node's history, as [`Answer::Json`].
     History,
@@ -191,7 +191,7 @@ pub enum Answer {
         node: NodeId,
         unix_ms: u64,
     },
-    /// Of [`Call::TryChange`] and [`Call::TableDigests`]: what is in its way.
+    /// Of [`Call::TryChange`]: what is in its way.
     Obstacle(Option<String>),
     Remote(Bytes),
     /// A change of the members was proposed, and may still happen.

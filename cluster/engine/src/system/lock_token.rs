@@ -31,7 +31,7 @@ impl FencingToken {
     }
 
     /// The position of the grant among all writes of the cluster. It is greater than that of every earlier grant of any
-    /// lock, also after a recovery. From feature level 4, that includes a new cluster into which a backup is restored.
+    /// lock, also after a recovery, and in a new cluster into which a backup is restored.
     pub fn number(&self) -> u64 {
         self.number
     }

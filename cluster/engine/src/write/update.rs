@@ -22,7 +22,7 @@ pub enum Update {
     Append { field: u32, item: Bytes, otherwise: Option<Bytes> },
     /// Calls a registered function.
     Call { function: String, argument: Bytes },
-    /// As `Combine`, at a path inside a field. Since feature level 3, as the next one; both need the request's layout.
+    /// As `Combine`, at a path inside a field. This and the next one need the request's layout.
     CombineAt { path: String, how: Combine, number: Delta, otherwise: Option<Bytes> },
     /// As `Append`, at a path, and also to text, to bytes and to a missing value.
     AppendAt { path: String, item: Bytes, otherwise: Option<Bytes> },

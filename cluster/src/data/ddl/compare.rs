@@ -92,7 +92,7 @@ pub(crate) async fn answer_for_all(replica: &Replica, token: u64, of: DigestOf) 
 /// The same for some tables. Without any table, this only releases the barrier.
 pub(crate) async fn answer_for(replica: &Replica, token: u64, tables: &[TableId]) -> Answer {
     let digests = own_digests(replica, token, DigestOf::Copies, |table| tables.contains(&table));
-    digests.await.unwrap_or_else(|why| Answer::Obstacle(Some(why)))
+    digests.await.unwrap_or_else(Answer::Failed)
 }
 
 async fn own_digests(

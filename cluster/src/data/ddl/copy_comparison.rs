@@ -104,7 +104,7 @@ impl CopyTarget<'_> {
             Answer::Digests(digests) => {
                 Ok(digests.into_iter().find_map(|(table, digest)| digest.filter(|_| table == id)))
             }
-            Answer::Failed(why) | Answer::Obstacle(Some(why)) => Err(why),
+            Answer::Failed(why) => Err(why),
             other => Err(format!("it answered {other:?}")),
         }
     }
