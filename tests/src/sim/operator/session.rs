@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use tabularaft::admin::protocol::Outcome;
 use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind};
 use tabularaft::internal::gateway::Link;
-use tabularaft::internal::wire::{
-    AdminReply, AdminRequest, LayoutRequest, Outcome, RestoreRequest, TableChange,
-};
+use tabularaft::internal::wire::{AdminReply, AdminRequest, LayoutRequest, RestoreRequest, TableChange};
 use tabularaft::schema::TableOption;
 use tabularaft::{Node, TableName};
 
