@@ -14,7 +14,7 @@ use tabularaft_store::Incarnation;
 use crate::admin::client::member_answer::MemberAnswer;
 use crate::admin::protocol::{AdminReply, AdminRequest, OperationId, OperationStatus, Outcome, TableRef};
 use crate::admin::{AdminClient, AdminError, AdminErrorKind};
-use crate::membership::recover::FormerMember;
+use crate::membership::recover::former_member::FormerMember;
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
