@@ -29,6 +29,8 @@ pub(in crate::admin) enum MemberReport {
     OtherCluster(u128),
     /// It refuses this node until an operator changes a setting, such as the secret.
     Incompatible,
+    /// It runs a release with another version of the protocol.
+    OtherProtocol,
     /// No answer came.
     Unreachable,
 }
@@ -44,6 +46,7 @@ impl MemberReport {
             | Self::OtherCluster(_)
             | Self::Gone
             | Self::Incompatible
+            | Self::OtherProtocol
             | Self::Unreachable => None,
         }
     }
@@ -74,6 +77,7 @@ impl MemberReport {
             Err(PeerError::Connect(error)) => match error.refusal() {
                 None => Self::Unreachable,
                 Some(Refusal::ClusterId { ours, .. }) => Self::OtherCluster(*ours),
+                Some(Refusal::ProtocolVersion { .. }) => Self::OtherProtocol,
                 Some(refusal)
                     if is_of_settings(refusal) && !simulation::has(Mutation::AnswersTakenForWork) =>
                 {
@@ -119,9 +123,6 @@ fn error_text(answer: &Result<Answer, PeerError>) -> Option<String> {
 }
 
 fn is_of_settings(refusal: &Refusal) -> bool {
-    use Refusal::{ClusterName, NoSecretHere, ProtocolVersion, SecretRequired, WrongSecret};
-    matches!(
-        refusal,
-        WrongSecret | SecretRequired | NoSecretHere | ClusterName { .. } | ProtocolVersion { .. }
-    )
+    use Refusal::{ClusterName, NoSecretHere, SecretRequired, WrongSecret};
+    matches!(refusal, WrongSecret | SecretRequired | NoSecretHere | ClusterName { .. })
 }

@@ -104,6 +104,7 @@ fn state_of(member: &Member, report: &MemberReport) -> NodeState {
         MemberReport::OtherId(_)
         | MemberReport::OtherCluster(_)
         | MemberReport::Incompatible
+        | MemberReport::OtherProtocol
         | MemberReport::Unreachable => NodeState::Unreachable,
     }
 }

@@ -137,6 +137,11 @@ impl<'a> RollCall<'a> {
         let mut facts = ClusterFacts {
             asked: self.replica.node(),
             is_on_old_files: self.other_history().is_some(),
+            of_other_protocol: members
+                .clone()
+                .map(|(node, _)| *node)
+                .filter(|it| self.has_other_protocol(*it))
+                .collect(),
             leader: None,
             voters: Voters::of_addresses(&electorate.sets),
             voters_max: self.replica.config.voters_max as usize,
@@ -176,7 +181,12 @@ impl<'a> RollCall<'a> {
             Some(MemberReport::Nothing) if without_data.contains(&node) => Attendance::WithoutData,
             _ if report.is_some_and(|report| report.is_damaged) => Attendance::Stopped,
             Some(MemberReport::Nothing) => Attendance::Starting,
-            Some(MemberReport::OtherId(_) | MemberReport::Incompatible | MemberReport::Unreachable)
+            Some(
+                MemberReport::OtherId(_)
+                | MemberReport::Incompatible
+                | MemberReport::OtherProtocol
+                | MemberReport::Unreachable,
+            )
             | None => Attendance::Unreachable,
         };
 

@@ -65,7 +65,11 @@ impl RollCall<'_> {
     }
 
     pub(super) fn is_incompatible(&self, node: NodeId) -> bool {
-        matches!(self.descriptions.get(&node), Some(MemberReport::Incompatible))
+        matches!(self.descriptions.get(&node), Some(MemberReport::Incompatible | MemberReport::OtherProtocol))
+    }
+
+    pub(super) fn has_other_protocol(&self, node: NodeId) -> bool {
+        matches!(self.descriptions.get(&node), Some(MemberReport::OtherProtocol))
     }
 
     fn is_stuck(&self, member: &MemberFacts, facts: &ClusterFacts) -> bool {

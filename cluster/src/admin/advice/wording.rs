@@ -147,6 +147,9 @@ impl RollCall<'_> {
 
     fn cause_text(&self, node: NodeId, name: &str) -> String {
         match self.last_error_with(node) {
+            Some(error) if self.has_other_protocol(node) => {
+                format!("finish or undo the upgrade, since {name} runs another release: {error}")
+            }
             Some(error) if self.is_incompatible(node) => {
                 format!("give {name} the same settings as the other members, and restart it: {error}")
             }

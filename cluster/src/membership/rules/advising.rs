@@ -130,6 +130,15 @@ fn for_fault(facts: &ClusterFacts, member: &MemberFacts) -> Option<Advice> {
 }
 
 fn for_lost_quorum(facts: &ClusterFacts) -> Advice {
+    // Those members may serve well, and the usual steps would restart them one by one, which ends the ram tables.
+    if let Some(&other) = facts.of_other_protocol.iter().find(|node| facts.votes(**node)) {
+        return Advice::new(
+            Situation::NoQuorum,
+            facts.of_other_protocol.clone(),
+            vec![Step::RemoveCause(other)],
+        );
+    }
+
     // A learner is named too if it may have a table on disk, because its copy may be the newest that is left.
     let needed = facts.members.iter().filter(|it| facts.votes(it.node) || facts.may_have_disk_copy(it.node));
     let missing: Vec<_> =

@@ -29,6 +29,7 @@ fn sound_cluster() -> ClusterFacts {
     ClusterFacts {
         asked: 0,
         is_on_old_files: false,
+        of_other_protocol: Vec::new(),
         leader: Some(0),
         voters: Voters::new([0, 1, 2]),
         voters_max: 3,
@@ -99,6 +100,10 @@ fn a_node_that_the_majority_refuses_changes_its_own_settings_first() {
     let first_change =
         advice(&facts).unwrap().steps.into_iter().find(|step| !matches!(step, Step::BackUp(_)));
     assert_eq!(first_change, Some(Step::AdoptSettings(0)));
+
+    // A majority of another release is neither restarted member by member, nor given up.
+    let advised = advice(&ClusterFacts { of_other_protocol: vec![1, 2], ..facts }).unwrap();
+    assert_eq!((advised.steps, advised.last_resort), (vec![Step::RemoveCause(1)], vec![]));
 }
 
 #[test]

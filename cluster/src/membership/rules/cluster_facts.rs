@@ -15,6 +15,8 @@ pub(crate) struct ClusterFacts {
     pub(crate) asked: NodeId,
     /// Whether the asked node is stopped for its old files. Its members, voters and tables are outdated then.
     pub(crate) is_on_old_files: bool,
+    /// The members whose release speaks another version of the protocol.
+    pub(crate) of_other_protocol: Vec<NodeId>,
     /// The leader that a majority follows, if any member that answers knows such a leader.
     pub(crate) leader: Option<NodeId>,
     pub(crate) voters: Voters,

@@ -197,6 +197,7 @@ pub(super) fn facts(cluster: &Cluster, asked: u64) -> ClusterFacts {
     ClusterFacts {
         asked,
         is_on_old_files: false,
+        of_other_protocol: Vec::new(),
         leader: cluster.leader().map(|leader| leader as u64),
         voters: Voters::new(cluster.ids(|machine| machine.votes)),
         voters_max: VOTERS_MAX,
