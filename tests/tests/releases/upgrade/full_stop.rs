@@ -12,12 +12,13 @@ use super::mixed::{form, nodes_of, released, start_as, todays};
 use super::writers::{Acknowledged, Writers, assert_none_lost};
 
 const WRITTEN: [&str; 3] = ["item", "archive", "session"];
-const TABLES: [(&str, &str); 7] = [
+const TABLES: [(&str, &str); 8] = [
     ("item", "--copy disc"),
     ("archive", "--copy disc-only"),
     ("session", "--copy ram"),
     ("frozen", "--copy ram"),
     ("saved", "--copy ram"),
+    ("unsaved", "--copy disc"),
     ("presence", "--copy ram --owned"),
     ("own", "--copy disc --local-content"),
 ];
@@ -68,7 +69,7 @@ fn fill(node: &NodeProcess) {
 }
 
 fn assert_kept(node: &NodeProcess) {
-    for table in ["frozen", "saved", "own"] {
+    for table in ["frozen", "saved", "unsaved", "own"] {
         assert_eq!(node.done(&format!("dump {table}")), "{\"id\":1000000}\n", "{table}");
     }
     assert!(node.refused(r#"put frozen {"id":1}"#).contains("read-only"));
@@ -82,6 +83,9 @@ fn assert_kept(node: &NodeProcess) {
 fn go_there_and_back(mut nodes: Vec<NodeProcess>) {
     form(&mut nodes);
     fill(&nodes[0]);
+    for node in &nodes {
+        nodes[0].done(&format!("copy-table unsaved --to {} --copy ram", node.name));
+    }
     let mut acknowledged = Acknowledged::new();
     for program in [todays(), released(), todays()] {
         let writers = Writers::start(&nodes, &WRITTEN);

@@ -76,7 +76,9 @@ fn an_upgraded_member_names_the_steps_in_its_log_and_in_its_status() {
 
     nodes[0].await_line(STEPS);
     nodes[0].await_text("cluster status", CAUSE);
-    assert_says(&nodes[0].done("cluster status"), &[STEPS]);
+    let status = nodes[0].done("cluster status");
+    assert_says(&status, &[STEPS, "finish or undo the upgrade"]);
+    assert!(!status.contains("settings") && !status.contains("store-admin recover"), "{status}");
     assert!(!nodes[0].admin("cluster status --require-ready").status.success());
     poll("a node of the release logs the cause", || {
         let has_logged = nodes[1..].iter().any(|node| node.process().output().contains(CAUSE));
