@@ -24,7 +24,8 @@ fn collect(path: &Path, methods: &mut BTreeSet<String>) {
         return fs::read_dir(path).unwrap().for_each(|entry| collect(&entry.unwrap().path(), methods));
     }
 
-    let source = fs::read_to_string(path).unwrap();
+    // The methods of a hidden block are no public API.
+    let source = fs::read_to_string(path).unwrap().replace("#[doc(hidden)]\nimpl", "");
     for block in source.split("\nimpl").skip(1) {
         let (head, items) =
             block.split_once("\n}").map_or(block, |(block, _)| block).split_once('{').unwrap_or_default();
