@@ -46,7 +46,7 @@ fn must_stay(root: &Path, path: &str) -> bool {
         // The other files are programs, and lists that only the next release is compared with.
         return path.ends_with(".tar.gz");
     }
-    !WIRE.iter().any(|wire| folder.starts_with(wire)) || root.join(FOLDER).join(folder).exists()
+    !WIRE.iter().any(|wire| folder.starts_with(wire)) || root.join(FOLDER).join(folder).is_dir()
 }
 
 #[cfg(test)]
