@@ -95,17 +95,14 @@ pub(super) async fn try_elsewhere(
     readers.lean_sort_by_key(|reader| {
         replica.store.view().schema().mode_on(change.table().as_str(), &reader.name).is_none()
     });
-    for reader in readers {
-        let why = match replica.peers.call_within(&reader, &Call::TryChange(change.clone()), READING_MS).await
-        {
-            Ok(Answer::Obstacle(None)) => break,
-            Ok(Answer::Obstacle(Some(why))) => why,
-            Err(error) => error.to_string(),
-            Ok(_) => "it is not running".to_owned(),
-        };
-        return Err(refused(format!("the program of {} has not read every record: {why}", reader.name)));
-    }
-    Ok(())
+    let Some(reader) = readers.first() else { return Ok(()) };
+    let why = match replica.peers.call_within(reader, &Call::TryChange(change.clone()), READING_MS).await {
+        Ok(Answer::Obstacle(None)) => return Ok(()),
+        Ok(Answer::Obstacle(Some(why))) => why,
+        Err(error) => error.to_string(),
+        Ok(_) => "it is not running".to_owned(),
+    };
+    Err(refused(format!("the program of {} has not read every record: {why}", reader.name)))
 }
 
 pub(crate) async fn answer(node: &NodeShared, change: LayoutChange) -> Answer {
