@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 use serde::de::{Deserializer, SeqAccess, Visitor};
 
-/// Largest number of records in one [`AdminRequest::PutMany`](super::AdminRequest::PutMany).
+/// Largest number of records in one [`put_many`](crate::admin::AdminClient::put_many).
 pub const BATCH_RECORDS_MAX: usize = 10_000;
 
 /// A batch that is far too long is cut, since an empty record takes one byte in a request and 32 in memory. The node refuses what
