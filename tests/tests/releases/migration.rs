@@ -152,7 +152,7 @@ fn migrated_members_have_the_newest_writes_keep_their_roles_and_find_each_other_
 
 #[test]
 #[ignore = "`cargo xtask compat` runs it"]
-fn a_peer_of_that_build_is_named_as_one_of_two_causes() {
+fn a_peer_of_that_build_is_refused_for_its_protocol_version() {
     let (mut old, mut new) = (NodeProcess::new(0), NodeProcess::new(1));
     old.done("secret new secret");
     (old.secret_file, new.secret_file) = (Some(old.dir().join("secret")), Some(old.dir().join("secret")));
@@ -161,9 +161,6 @@ fn a_peer_of_that_build_is_named_as_one_of_two_causes() {
     old.await_line("ready name=");
     new.start_with(&["--join", &old.address], "");
     for why in [old.refused("cluster status"), new.await_exit(1)] {
-        assert!(
-            why.contains("secrets of the two sides differ") && why.contains("before release 0.1.0"),
-            "{why}"
-        );
+        assert!(why.contains("protocol version"), "{why}");
     }
 }
