@@ -64,6 +64,7 @@ pub mod hot;
 mod in_flight;
 mod index_changes;
 mod kept_indexes;
+mod level_raise;
 mod local;
 pub(crate) mod member_disks;
 mod migrated_index;

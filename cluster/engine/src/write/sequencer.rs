@@ -48,7 +48,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::os::activity::Activity;
-use tabularaft_store::{Decided, Effect, LogIndex, MemberChange, OpResults, RequestId, Seen, Store};
+use tabularaft_store::{Decided, Effect, LogIndex, OpResults, RequestId, Seen, Store};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::copy_rules;
@@ -123,31 +123,13 @@ impl Sequencer {
     async fn run_session(&mut self, term: &mut Term) {
         let term_number = term.number;
         let mut session = Session::begin(term, &self.store, self.rules);
-        let raise = self.store.view().system().raise_to_oldest_served(&[]);
-        match raise {
+        match self.due_raise() {
             // The session ends in any case, and the next one tries again if the entry is lost.
             Some(raise) => drop(self.propose_raise(&mut session, raise).await),
             None => while self.handle_event(&mut session).await.is_ok() {},
         }
         self.drain(term_number, session.in_flight).await;
-    }
-
-    /// Raises a cluster that was stored at a low feature level, before any work is decided. Each start of a node is announced
-    /// through the sequencer, so no node becomes ready below that level.
-    async fn propose_raise(
-        &mut self,
-        session: &mut Session<'_>,
-        raise: MemberChange,
-    ) -> Result<(), SessionOver> {
-        let mut entry = OpenEntry { needs_sync: true, ..session.open_entry(self.store.view()) };
-        entry.payload.effects.push(Effect::Member(raise));
-        self.propose(session, entry).await?;
-
-        #[cfg(feature = "test-hooks")]
-        if std::env::var_os("TABULARAFT_DIE_IN_RAISE").is_some() {
-            std::process::exit(86);
-        }
-        Ok(())
+        self.pause_after_lost_raise().await;
     }
 
     /// Waits for the entries in flight. They may be in the log but in no view, so nothing may be decided in
@@ -399,7 +381,11 @@ impl Sequencer {
         Ok(())
     }
 
-    async fn propose(&mut self, session: &mut Session<'_>, mut entry: OpenEntry) -> Result<(), SessionOver> {
+    pub(super) async fn propose(
+        &mut self,
+        session: &mut Session<'_>,
+        mut entry: OpenEntry,
+    ) -> Result<(), SessionOver> {
         if entry.payload.decided.is_empty() && !entry.needs_sync {
             self.reply_without_entry(session, entry.replies);
             return Ok(());
