@@ -123,23 +123,36 @@ pub(crate) fn read_batches(
     Ok(batches)
 }
 
-/// The changes of the members in the entries that the store has not applied. Blocks.
-pub fn unapplied_member_changes(store: &Store, log: &RaftLog) -> io::Result<Vec<MemberChange>> {
-    let end = log.bounds().last.map_or(0, |last| last.index + 1);
-    let mut next = store.view().applied().map_or(0, |applied| applied.index + 1);
-    let mut changes = Vec::new();
-    while next < end {
-        let read = read_batches(log, next..end, READ_BYTES_MAX)?;
-        let Some((last, _)) = read.last() else { break };
-        next = last.index + 1;
-        for payload in read.into_iter().filter_map(|(_, payload)| payload) {
+/// Visits the effects of the entries of `range`, in their order. Returns whether the log had entries up to its end. Blocks.
+fn visit_effects(
+    log: &RaftLog,
+    mut range: Range<u64>,
+    mut visit: impl FnMut(LogIndex, Effect),
+) -> io::Result<bool> {
+    while !range.is_empty() {
+        let read = read_batches(log, range.clone(), READ_BYTES_MAX)?;
+        let Some((last, _)) = read.last() else { return Ok(false) };
+        range.start = last.index + 1;
+        for (position, payload) in read {
+            let Some(payload) = payload else { continue };
             for effect in Batch::decode(&payload).map_err(io::Error::other)?.effects {
-                if let Effect::Member(change) = effect {
-                    changes.push(change);
-                }
+                visit(position.log_index(), effect);
             }
         }
     }
+    Ok(true)
+}
+
+/// The changes of the members in the entries that the store has not applied. Blocks.
+pub fn unapplied_member_changes(store: &Store, log: &RaftLog) -> io::Result<Vec<MemberChange>> {
+    let first = store.view().applied().map_or(0, |applied| applied.index + 1);
+    let end = log.bounds().last.map_or(0, |last| last.index + 1);
+    let mut changes = Vec::new();
+    visit_effects(log, first..end, |_, effect| {
+        if let Effect::Member(change) = effect {
+            changes.push(change);
+        }
+    })?;
     Ok(changes)
 }
 
@@ -151,21 +164,15 @@ pub(crate) fn last_changes(
     let end = upto.values().max().map_or(0, |last| last.0 + 1);
     let purged = || log.bounds().purged.map(Position::log_index).unwrap_or_default();
     let mut changed = LiteMap::new_vec();
-    let mut next = purged().0 + 1;
-    while next < end {
-        let read = read_batches(log, next..end, READ_BYTES_MAX)?;
-        let Some((last, _)) = read.last() else { return Ok(upto.clone()) };
-        next = last.index + 1;
-        for (position, payload) in read {
-            let at = position.log_index();
-            let Some(payload) = payload else { continue };
-            let batch = Batch::decode(&payload).map_err(io::Error::other)?;
-            let tables = batch.effects.iter().filter_map(Effect::table);
-            for table in tables.filter(|table| upto.get(table) >= Some(&at)) {
-                changed.insert(table, at);
-            }
+    let is_complete = visit_effects(log, purged().0 + 1..end, |at, effect| {
+        if let Some(table) = effect.table().filter(|table| upto.get(table) >= Some(&at)) {
+            changed.insert(table, at);
         }
+    })?;
+    if !is_complete {
+        return Ok(upto.clone());
     }
+
     // Asked again at the end: entries that were purged meanwhile may not have been read.
     let unknown_upto = purged();
     let since = |table| changed.get(table).copied().unwrap_or_default().max(unknown_upto);
