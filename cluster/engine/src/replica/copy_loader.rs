@@ -143,7 +143,7 @@ impl CopyLoader {
             let mut run: VecDeque<_> = tasks.drain(..count).collect();
             let needed = run.iter().map(|task| task.needed).max().unwrap_or(LogIndex(0));
             let tables = run.iter().map(|task| task.wanted.table.id).collect();
-            let opened = OpenedCopy::open_tables(
+            let opened = OpenedCopy::open_view(
                 Arc::clone(&replica.peers),
                 &member.address,
                 needed,

@@ -93,11 +93,11 @@ impl OpenedCopy {
         at_least: LogIndex,
         term: u64,
     ) -> Boxed<'_, Result<Self, CopyError>> {
-        runtime::boxed(async move { Self::open_tables(peers, address, at_least, term, None).await })
+        runtime::boxed(async move { Self::open_view(peers, address, at_least, term, None).await })
     }
 
     /// As [`open`](Self::open), perhaps for `only` some tables, so that the source keeps no former records of the others.
-    pub(crate) async fn open_tables(
+    pub(crate) async fn open_view(
         peers: Arc<Peers>,
         address: &str,
         at_least: LogIndex,

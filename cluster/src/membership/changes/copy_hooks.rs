@@ -37,13 +37,13 @@ pub(super) struct WantedCopies {
 }
 
 impl WantedCopies {
-    /// Compares what the hooks have `declared` with the tables of the first of the members that answers. The peer of a join may
-    /// still name a leader that has just stopped.
-    pub(super) async fn at(node: &NodeShared, leader_and_peer: [&str; 2], declared: Copies) -> Self {
+    /// Compares what the hooks have `declared` with the tables of the leader, or else with those of the peer of the join,
+    /// which may still name a leader that has just stopped.
+    pub(super) async fn at(node: &NodeShared, leader: &str, peer: &str, declared: Copies) -> Self {
         if declared.is_empty() {
             return Self::default();
         }
-        for member in leader_and_peer {
+        for member in std::iter::once(leader).chain((peer != leader).then_some(peer)) {
             let Ok(Answer::Describe(theirs)) = ask(node, member, &Call::Describe).await else { continue };
             let names: BTreeSet<_> =
                 theirs.tables.iter().filter_map(|table| TableName::new(&table.name).ok()).lean_collect();

@@ -120,7 +120,7 @@ pub(crate) fn join_cluster<'a>(
         }
         let (rejoin, copies) = tokio::join!(
             check_own_data(node, peer, reason, local_data),
-            WantedCopies::at(node, [&welcome.leader, peer], declared)
+            WantedCopies::at(node, &welcome.leader, peer, declared)
         );
         let rejoin = rejoin?;
         let joining = Joining { peer: peer.to_owned(), welcome, copies, reason, local_data, rejoin };
