@@ -2,7 +2,7 @@
 
 pub use tabularaft_discovery::text_file;
 pub use tabularaft_engine::base::backoff::Backoff;
-pub use tabularaft_engine::transport::UPGRADE_STEPS;
+pub use tabularaft_engine::transport::{UPGRADE_STEPS, split_address};
 pub use tabularaft_engine::voters::majority_of;
 pub use tabularaft_engine::write::functions::{AnyFunction, Registered};
 pub use tabularaft_store as store;

@@ -122,8 +122,6 @@ pub use data::events::Subscription;
 pub use data::query::Query;
 pub use data::table::Table;
 pub use data::transaction::{ReadView, Tx, TxTable};
-#[doc(inline)]
-pub use error::{Error, ReadError, WriteError};
 pub use node::handle::Node;
 pub use server::builder::NodeBuilder;
 #[doc(inline)]
@@ -131,11 +129,11 @@ pub use tabularaft_engine::config::node::NodeConfig;
 #[doc(inline)]
 pub use tabularaft_engine::replica::majority_time::MajorityTime;
 #[doc(inline)]
+pub use tabularaft_engine::transport::Secret;
+#[doc(inline)]
 pub use tabularaft_schema::{
     Boot, CopyMode, CopyModes, FieldShape, Module, NodeName, Record, TableName, register_module,
 };
-#[doc(inline)]
-pub use transport::Secret;
 
 // The further names that the manual and the examples import from here. Their pages are in their modules.
 #[doc(no_inline)]
@@ -145,8 +143,8 @@ pub use {
         RestoreOptions, RestoreSettings,
     },
     error::{
-        CallError, InvalidPosition, JoinError, LockError, Rejection, RemoteError, SubscribeError, TableError,
-        TransactionError, TxError,
+        CallError, Error, InvalidPosition, JoinError, LockError, ReadError, Rejection, RemoteError,
+        SubscribeError, TableError, TransactionError, TxError, WriteError,
     },
     events::{ChangeKind, ClusterPosition},
     lifecycle::{Lifecycle, Reason, ShutdownHook, ShutdownPhase, StopCause},

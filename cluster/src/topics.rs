@@ -60,8 +60,10 @@ pub mod lifecycle {
     //! [`NodeBuilder`](crate::NodeBuilder) takes the hooks. The [guide](crate::guide::modules) shows their order.
 
     pub use crate::admin::monitoring::{Health, Metrics};
-    pub use crate::node::lifecycle::{Lifecycle, PrepareHook, RebootHook};
-    pub use crate::node::reason::{Reason, StopCause};
+    #[doc(no_inline)]
+    pub use crate::error::StopCause;
+    pub use crate::node::lifecycle::Lifecycle;
+    pub use crate::node::reason::Reason;
     pub use crate::node::shutdown_hooks::{ShutdownHook, ShutdownPhase};
 }
 
@@ -126,7 +128,11 @@ pub mod transport {
     //! One TCP connection per peer and lane carries pipelined requests one way and their replies the other way, so
     //! that a table copy on the bulk lane never delays a heartbeat on its own lane.
 
-    pub use tabularaft_engine::transport::{
-        Closed, ConnectError, Refusal, Secret, SecretError, TransportError, check_address, split_address,
+    pub use tabularaft_engine::transport::{Closed, Refusal, check_address};
+
+    #[doc(no_inline)]
+    pub use crate::{
+        Secret,
+        error::{ConnectError, SecretError, TransportError},
     };
 }

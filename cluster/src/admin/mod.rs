@@ -25,6 +25,7 @@ pub use protocol::document::{
 };
 pub use protocol::error::{AdminError, AdminErrorKind};
 pub(crate) use protocol::filter::RecordFilter;
+#[doc(no_inline)]
 pub use protocol::scans::ScanPlan;
 pub use protocol::token_role::TokenRole;
 pub(crate) use state::AdminState;

@@ -123,9 +123,9 @@ impl Lifecycle {
 }
 
 /// Hooks that run before the replica stops: the first error stops the change, and nothing was touched.
-pub type PrepareHook = Arc<dyn Fn(Reason) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
+pub(crate) type PrepareHook = Arc<dyn Fn(Reason) -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 /// Hooks that run after the replica started again.
-pub type RebootHook = Arc<dyn Fn(Reason) -> BoxFuture<'static, ()> + Send + Sync>;
+pub(crate) type RebootHook = Arc<dyn Fn(Reason) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// How long one hook may take.
 const HOOK_TIMEOUT: Duration = Duration::from_secs(10);

@@ -11,7 +11,9 @@ pub(crate) mod proxy;
 pub(crate) mod route;
 
 pub use api::{Client, Recipients};
-pub use book::{AddressBook, BookEntry, BookError};
+#[doc(no_inline)]
+pub use book::BookError;
+pub use book::{AddressBook, BookEntry};
 pub use connections::{PeerInfo, PeerState};
 pub use proxy::Proxy;
 pub use route::{Pick, Target};

@@ -8,5 +8,7 @@ pub(crate) mod report;
 mod start_order;
 
 pub use component::{Component, Need};
-pub use declaration::{Declaration, NeedEvent, NeedEvents, NeedsNotMet};
+#[doc(no_inline)]
+pub use declaration::NeedsNotMet;
+pub use declaration::{Declaration, NeedEvent, NeedEvents};
 pub use report::{ComponentStatus, NeedStatus, NeedsReport};

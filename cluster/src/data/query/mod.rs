@@ -43,7 +43,9 @@ mod run;
 mod targets;
 mod wanted;
 
-pub use builder::{Query, ReadQuery};
+#[doc(no_inline)]
+pub use builder::Query;
+pub use builder::ReadQuery;
 pub(crate) use order::then_by;
 pub use plan::{Access, Plan};
 pub(crate) use run::Prepared;

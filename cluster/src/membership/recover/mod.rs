@@ -10,6 +10,7 @@ mod survivor;
 
 pub use consequences::Consequences;
 pub use damaged::{DamagedNode, RetiredData};
+#[doc(no_inline)]
 pub use error::RecoverError;
 pub use plan::{LostMember, Plan};
 pub use survivor::Survivor;

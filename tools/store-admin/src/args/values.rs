@@ -6,8 +6,9 @@ use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
 use tabularaft::NodeName;
+use tabularaft::internal::split_address;
 use tabularaft::schema::InvalidName;
-use tabularaft::transport::{check_address, split_address};
+use tabularaft::transport::check_address;
 use tabularaft_http::toolkit::check_url;
 
 /// `HOST:PORT` of a node.
