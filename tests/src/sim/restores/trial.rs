@@ -206,7 +206,7 @@ mod tests {
     #[ignore = "`cargo xtask trials` runs it"]
     fn the_trial_of_restores_finds_its_bugs() {
         // Each search begins at a seed that is known to find its bug, until the messages between nodes change.
-        for (bug, first_seed) in BUGS.into_iter().zip([41, 6, 0, 0]) {
+        for (bug, first_seed) in BUGS.into_iter().zip([10, 13, 0, 0]) {
             let finds = |seed: u64| run_with(seed, Some(bug)).is_err() && run(seed).is_ok();
             assert!((first_seed..300).any(finds), "{bug:?}");
         }
