@@ -131,8 +131,5 @@ pub mod transport {
     pub use tabularaft_engine::transport::{Closed, Refusal, check_address};
 
     #[doc(no_inline)]
-    pub use crate::{
-        Secret,
-        error::{ConnectError, SecretError, TransportError},
-    };
+    pub use tabularaft_engine::transport::{ConnectError, Secret, SecretError, TransportError};
 }
