@@ -14,30 +14,47 @@ use tabularaft_tests::releases::{archive, archive_to_write, archives, pack, prog
 use crate::migration::BEFORE_THE_FIRST;
 use crate::samples::Samples;
 
-fn samples() -> impl Iterator<Item = Samples> {
-    let opening = archives("stored").into_iter().filter(|(release, _)| release != BEFORE_THE_FIRST);
-    opening.map(|(_, archive)| Samples::of(&archive))
+/// The releases with the oldest and the newest format. Each release takes a minute, so the others are a trial.
+const OLDEST_AND_NEWEST: [&str; 2] = ["c3f441b", "b22b1ec"];
+
+fn check_backups_and_dumps(samples: &Samples) {
+    samples.check_loaded("restore", &samples.path("all.backup"));
+    samples.check_loaded("load --all", &samples.path("all.ndjson"));
+    if samples.path("scheduled").is_dir() {
+        samples.check_scheduled();
+    }
 }
 
 #[test]
 fn data_directories_open_whole() {
-    samples().for_each(|samples| samples.check_clusters(&samples.path("")));
+    for release in OLDEST_AND_NEWEST {
+        let samples = Samples::of(&archive(release, "stored"));
+        samples.check_clusters(&samples.path(""));
+    }
+}
+
+#[test]
+fn backups_and_dumps_are_restored_whole() {
+    for release in OLDEST_AND_NEWEST {
+        check_backups_and_dumps(&Samples::of(&archive(release, "stored")));
+    }
+}
+
+#[test]
+#[ignore = "`cargo xtask trials` runs it"]
+fn the_directories_backups_and_dumps_of_all_other_releases_open_whole() {
+    for (release, archive) in archives("stored") {
+        if release != BEFORE_THE_FIRST && !OLDEST_AND_NEWEST.contains(&release.as_str()) {
+            let samples = Samples::of(&archive);
+            samples.check_clusters(&samples.path(""));
+            check_backups_and_dumps(&samples);
+        }
+    }
 }
 
 #[test]
 fn the_tables_of_level_3_get_stored_indexes_without_a_command_for_the_level() {
     Samples::of(&archive("8185483", "stored")).check_with_stored_indexes();
-}
-
-#[test]
-fn backups_and_dumps_are_restored_whole() {
-    for samples in samples() {
-        samples.check_loaded("restore", &samples.path("all.backup"));
-        samples.check_loaded("load --all", &samples.path("all.ndjson"));
-        if samples.path("scheduled").is_dir() {
-            samples.check_scheduled();
-        }
-    }
 }
 
 #[derive(FieldShape, Serialize, Deserialize, Debug, PartialEq)]
