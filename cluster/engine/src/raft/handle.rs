@@ -35,7 +35,8 @@ use crate::findings::Findings;
 use crate::rollback::{Proof, Rollback};
 
 /// How long a purge waits for a follower that still receives the entries.
-const PURGE_WAIT_MS: u64 = 1_000;
+/// An ended stream may be followed by one that openraft had planned before the purge, so the purge tries again.
+const PURGE_WAITS_MS: [u64; 3] = [1_000, 150, 150];
 
 /// Why Raft did not carry out a request.
 #[derive(Debug, thiserror::Error)]
@@ -243,11 +244,14 @@ impl RaftHandle {
         self.log.around(self.raft.trigger().purge_log(index)).await.map_err(failed)?;
         // openraft postpones the purge for as long as any stream needs the entries. Such a follower gets a snapshot.
         let is_purged = |metrics: &Metrics| metrics.purged.is_some_and(|purged| purged.index >= index);
-        let purged = self
-            .log
-            .around(self.raft.wait(Some(runtime::ms(PURGE_WAIT_MS))).metrics(is_purged, "the purge"))
-            .await;
-        if purged.is_err() && !simulation::has(Mutation::LogPinned) {
+        for wait_ms in PURGE_WAITS_MS {
+            let purged = self
+                .log
+                .around(self.raft.wait(Some(runtime::ms(wait_ms))).metrics(is_purged, "the purge"))
+                .await;
+            if purged.is_ok() || simulation::has(Mutation::LogPinned) {
+                break;
+            }
             self.network
                 .streams
                 .end(|follower| self.acknowledged_by(follower).is_none_or(|at| at.index < index));
