@@ -36,11 +36,30 @@ tabularaft::interface! {
 pub(crate) struct Shipment {
     pub(crate) link: u64,
     pub(crate) number: u64,
+    #[serde(with = "packed")]
     pub(crate) parcels: Vec<Parcel>,
     /// The sender has kept parcels without waiting for the receiver. Other brokers may have done so too.
     pub(crate) is_late: bool,
     /// How often this link has dropped messages.
     pub(crate) gaps: u64,
+}
+
+/// Parcels travel without the names of their fields, which are longer than a usual message. So a change of [`Parcel`] needs
+/// a new version of [`Peer`].
+mod packed {
+    use bytes::Bytes;
+    use serde::{Deserialize as _, Deserializer, Serializer, de, ser};
+
+    use super::Parcel;
+
+    pub(super) fn serialize<S: Serializer>(parcels: &[Parcel], serializer: S) -> Result<S::Ok, S::Error> {
+        let room = Vec::with_capacity(parcels.iter().map(Parcel::bytes).sum());
+        serializer.serialize_bytes(&postcard::to_io(parcels, room).map_err(ser::Error::custom)?)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Parcel>, D::Error> {
+        postcard::from_bytes(&Bytes::deserialize(deserializer)?).map_err(de::Error::custom)
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
