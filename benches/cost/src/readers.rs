@@ -1,7 +1,8 @@
-//! Reads of ten records each: under a key of a bag, and through an index.
+//! Reads of one record by its key, and of ten records each under a key of a bag and through an index.
 
 use std::hint::black_box;
 use std::sync::LazyLock;
+use std::time::{Duration, SystemTime};
 
 use compare_lines::content::{key, value};
 use compare_lines::{Failure, Line};
@@ -43,7 +44,45 @@ struct Route {
     topic: String,
 }
 
+macro_rules! token {
+    ($name:ident, $table:literal, $(#[$expires:meta])?) => {
+        #[derive(Record, Serialize, Deserialize)]
+        #[record(table = $table, copy = "ram")]
+        struct $name {
+            #[key]
+            key: String,
+            #[serde(with = "serde_bytes")]
+            value: Vec<u8>,
+            $(#[$expires])?
+            ends: SystemTime,
+        }
+    };
+}
+
+token!(LastingToken, "lasting_token",);
+token!(ExpiringToken, "expiring_token", #[expires]);
+
+async fn fill_tokens(node: &Node) -> Result<(), Failure> {
+    node.create_table::<LastingToken>().await?;
+    node.create_table::<ExpiringToken>().await?;
+    let ends = SystemTime::now() + Duration::from_secs(86_400);
+    let lasting = KEYS.iter().map(|key| LastingToken { key: key.clone(), value: value(0, 0), ends });
+    node.table()?.insert_many(lasting).await?;
+    let expiring = KEYS.iter().map(|key| ExpiringToken { key: key.clone(), value: value(0, 0), ends });
+    node.table()?.insert_many(expiring).await?;
+    Ok(())
+}
+
+fn get_tokens<R: Record<Key = String>>(node: &Node, calls: usize) -> Result<(), Failure> {
+    let tokens = node.table::<R>()?;
+    for key in KEYS.iter().cycle().take(calls) {
+        black_box(tokens.get(key.as_str())?.ok_or("a token is missing")?);
+    }
+    Ok(())
+}
+
 pub(crate) async fn fill(node: &Node) -> Result<(), Failure> {
+    fill_tokens(node).await?;
     node.create_table::<BagItem>().await?;
     node.create_table::<IndexedItem>().await?;
     node.create_table::<Route>().await?;
@@ -75,6 +114,11 @@ pub(crate) fn run(node: &Node, command: &Line) -> Result<(), Failure> {
     let indexed = node.table::<IndexedItem>()?;
     let field = BagItem::fields().value;
     let form = command.text("form")?;
+    match form {
+        "lasting" => return get_tokens::<LastingToken>(node, command.number("calls")?),
+        "expiring" => return get_tokens::<ExpiringToken>(node, command.number("calls")?),
+        _ => {}
+    }
 
     for (group, key) in (0..GROUPS).zip(KEYS.iter()).cycle().take(command.number("calls")?) {
         let found = match form {

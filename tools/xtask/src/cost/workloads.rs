@@ -71,6 +71,8 @@ impl Workloads<'_> {
 
         node.ask("fill-groups")?;
         for (call, form) in [
+            ("get", "lasting"),
+            ("get with expires", "expiring"),
             ("bag read", "owned"),
             ("borrowed bag read", "borrowed"),
             ("route lookup", "view"),
