@@ -7,6 +7,7 @@ pub use tabularaft_engine::error::{
 };
 pub use tabularaft_engine::transport::{ConnectError, SecretError, TransportError};
 pub use tabularaft_engine::write::{DuplicateValue, Rejection, TableLimit};
+use tabularaft_schema::{IndexHandle, Record};
 pub use tabularaft_store::{BackupError, IndexReadError};
 
 pub use crate::admin::AdminError;
@@ -215,4 +216,45 @@ impl From<TxError> for Error {
     fn from(error: TxError) -> Self {
         Self::Transaction(error.into())
     }
+}
+
+/// Gives errors the two questions of [`WriteError`], so that a caller asks them alike inside and outside a transaction.
+macro_rules! impl_rejection {
+    ($($error:ty: |$this:ident| $rejection:expr;)+) => {$(
+        impl $error {
+            /// Why the write was refused, by the leader or in a transaction's closure; `None` if it has failed for another
+            /// reason, such as a missing leader.
+            pub fn rejection(&self) -> Option<&Rejection> {
+                let $this = self;
+                $rejection
+            }
+
+            /// Whether the write was refused because another record has its value in this unique index, such as
+            /// `User::indexes().email`.
+            pub fn violates<R: Record, V>(&self, index: IndexHandle<R, V>) -> bool {
+                self.rejection().is_some_and(|rejection| rejection.violates(index))
+            }
+        }
+    )+};
+}
+
+impl_rejection! {
+    TxError: |error| match error {
+        TxError::Refused(rejection) => Some(rejection),
+        _ => None,
+    };
+    TransactionError: |error| match error {
+        TransactionError::Write(error) => error.rejection(),
+        TransactionError::Closure(error) => error.rejection(),
+        _ => None,
+    };
+    BulkError: |error| error.cause.rejection();
+    Error: |error| match error {
+        Error::Write(error) | Error::Table(TableError::Write(error)) => error.rejection(),
+        Error::Transaction(error) => error.rejection(),
+        Error::Read(ReadError::Refused(rejection)) => Some(rejection),
+        Error::Flush(error) => error.first.iter().find_map(|write| write.error.rejection()),
+        Error::Other(error) => error.downcast_ref::<BulkError>()?.rejection(),
+        _ => None,
+    };
 }

@@ -125,9 +125,9 @@ pub use data::transaction::{ReadView, Tx, TxTable};
 pub use node::handle::Node;
 pub use server::builder::NodeBuilder;
 #[doc(inline)]
-pub use tabularaft_engine::config::node::NodeConfig;
+pub use tabularaft_engine::base::clocks::MajorityTime;
 #[doc(inline)]
-pub use tabularaft_engine::replica::majority_time::MajorityTime;
+pub use tabularaft_engine::config::node::NodeConfig;
 #[doc(inline)]
 pub use tabularaft_engine::transport::Secret;
 #[doc(inline)]

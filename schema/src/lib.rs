@@ -100,7 +100,7 @@ pub mod __private {
         value_type as index_value_type,
     };
     pub use crate::json_stream::{Integers, JsonFault, checked_text, each_item};
-    pub use crate::layout::expiry::{EXPIRY_INDEX, time_value, unix_ms_of};
+    pub use crate::layout::expiry::{EXPIRY_INDEX, stored_time, time_value, unix_ms_of};
     pub use crate::layout::path::FieldPath;
     pub use crate::lean::collect::LeanCollect;
     pub use crate::lean::sort::LeanSort;

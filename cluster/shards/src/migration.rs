@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use tabularaft::admin::AdminClient;
 use tabularaft::internal::raw::{Row, Selection, Shape, UntypedTable as _};
-use tabularaft::internal::store::IndexBounds;
 use tabularaft::internal::wire::TableChange;
 use tabularaft::schema::__private::{Declaration, LayoutChange, Loss};
 use tabularaft::schema::{Layout, Schema, TableDef, Upgrade};
@@ -25,7 +24,8 @@ impl Shards {
     ///
     /// It first tries the migration on all records, and changes no shard if one record fails. It has to wait until no slots are
     /// being moved. A table that has this record version or a higher one is treated as by [`create_table`](Self::create_table), so a
-    /// program may call this at each start.
+    /// program may call this at each start. So is a table that would lose a field without a migration: only
+    /// [`contract`](Self::contract) drops such a field.
     ///
     /// ```
     /// use serde::{Deserialize, Serialize};
@@ -75,7 +75,7 @@ impl Shards {
         let partition_key = all.partition_key(&own.def);
         let is_due = |part: &&ShardPart| part.shape().layout.version() < own.layout.version();
         let due: Vec<&ShardPart> = all.parts.iter().filter(is_due).collect();
-        if due.is_empty() {
+        if due.is_empty() || due.iter().any(|part| part.shape().layout.loses_fields_to(&own.layout)) {
             return self.create_table::<R>(&partition_key).await;
         }
 
@@ -130,7 +130,7 @@ impl<'a> PartMigration<'a> {
 
     /// Each shard tries its own records too, but only when the shards before it have been migrated for good.
     async fn try_records(&self) -> Result<(), ShardError> {
-        let mut selection = Selection::of_keys(self.part.shape(), IndexBounds::ALL);
+        let mut selection = Selection::of_stored(self.part.shape());
         selection.limit = TRIAL_RECORDS;
         let mut after = None;
         loop {

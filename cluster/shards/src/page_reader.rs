@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use tabularaft::internal::raw::{RawTable, Rows, Selection, Slotted, UntypedTable as _};
-use tabularaft::internal::store::IndexBounds;
 use tabularaft::{ClusterPosition, ReadError};
 use tokio::time::Instant;
 
@@ -32,7 +31,7 @@ impl<'a> PageReader<'a> {
 
     /// The page after a cursor, of the size of one batch.
     pub(crate) async fn read(&self, after: Option<Vec<u8>>) -> Result<SlotPage, ShardError> {
-        let mut selection = Selection::of_keys(self.part.shape(), IndexBounds::ALL);
+        let mut selection = Selection::of_stored(self.part.shape());
         selection.slots = Some(self.slots.clone());
         selection.limit = batch_records();
 

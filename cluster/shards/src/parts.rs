@@ -314,8 +314,10 @@ impl UntypedTable for Parts {
             let slots = keys.iter().map(|key| self.slot(key)).collect();
             let counts = self.run_on_each_shard(slots, |table, _, share| {
                 let mut own = writes.clone();
-                let (Writes::Put(_, items) | Writes::Delete(items) | Writes::DeleteRecords(_, items)) =
-                    &mut own;
+                let (Writes::Put(_, items)
+                | Writes::Restore(_, items)
+                | Writes::Delete(items)
+                | Writes::DeleteRecords(_, items)) = &mut own;
                 let mut keys = keys.iter();
                 items.retain(|_| keys.next().is_some_and(|key| share.has(&self.shape.def, key)));
                 async move { table.write(own).await }
@@ -328,7 +330,9 @@ impl UntypedTable for Parts {
 /// The key of each write, in their order.
 fn keys_of(writes: &Writes) -> Result<Vec<Bytes>, WriteError> {
     match writes {
-        Writes::Put(shape, records) | Writes::DeleteRecords(shape, records) => {
+        Writes::Put(shape, records)
+        | Writes::Restore(shape, records)
+        | Writes::DeleteRecords(shape, records) => {
             records.iter().map(|record| Ok(raw::key_of(shape, record)?.into_bytes().into())).collect()
         }
         Writes::Delete(keys) => Ok(keys.clone()),

@@ -17,7 +17,6 @@ use tabularaft::admin::AdminClient;
 use tabularaft::internal::Backoff;
 use tabularaft::internal::raw::{self, Fence, RawTable, Selection, Slotted, UntypedTable as _};
 use tabularaft::internal::sharded_rules::{TableFacts, table_facts};
-use tabularaft::internal::store::IndexBounds;
 use tabularaft::remote::{Client, RemoteTable};
 use tabularaft::{ReadError, Rejection, RemoteError, Versioned, WriteError};
 use tokio::sync::OnceCell;
@@ -113,7 +112,7 @@ impl Shard {
     }
 
     pub(crate) async fn holdings(&self) -> Result<&RemoteTable<Holding>, ReadError> {
-        self.table.get_or_try_init(|| self.client.table()).await
+        self.table.get_or_try_init(async || Ok(raw::for_routing(&self.client.table().await?))).await
     }
 
     /// Its part of a table, without a fence. A shard that never held slots may have none.
@@ -127,7 +126,7 @@ impl Shard {
     /// How many records that part has, or how many of them are in these slots.
     pub(crate) async fn count(&self, table: &str, slots: Option<Slotted>) -> Result<u64, ShardError> {
         let Some(part) = self.part(table).await? else { return Ok(0) };
-        let mut selection = Selection::of_keys(part.shape(), IndexBounds::ALL);
+        let mut selection = Selection::of_stored(part.shape());
         selection.slots = slots;
         Ok(part.count(selection).await?)
     }
@@ -241,6 +240,7 @@ pub(crate) struct Router {
 
 impl Router {
     pub(crate) fn new(home: Client, catalogs: RemoteTable<Catalog>) -> Self {
+        let catalogs = raw::for_routing(&catalogs);
         Self {
             home,
             catalogs,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tabularaft::internal::raw;
 use tabularaft::remote::{RemoteTx, RemoteTxTable};
 use tabularaft::{ReadError, Record, TransactionError, TxError};
 
@@ -85,6 +86,7 @@ impl<R: Record> ShardedTable<R> {
         let transacted = self.parts.at(&partition.key, |_, route, _| async move {
             let attempt = |tx: RemoteTx| {
                 tx.set_durability(self.parts.durability);
+                raw::set_partition(&tx, &partition.key);
                 body.lock()(ShardedTx {
                     tx,
                     router: Arc::clone(&self.parts.router),

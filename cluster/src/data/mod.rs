@@ -21,9 +21,7 @@ pub mod query;
 
 pub(crate) mod ddl;
 
-pub(crate) mod cautions;
 pub(crate) mod events;
 pub(crate) mod indexes;
 pub(crate) mod member_view;
 pub(crate) mod paging;
-pub(crate) mod plain_reads;

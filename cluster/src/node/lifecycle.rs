@@ -62,13 +62,13 @@ pub enum Lifecycle {
         incarnation: Incarnation,
     },
     /// Records that this node owns were deleted although it runs: the leader had no contact with it for
-    /// `owner_grace_ms`. The application must rewrite those that are still valid. A node with a `history_bytes` of
-    /// 0 sends no such event.
+    /// `owner_grace_ms`, or the node has begun a new incarnation, as after a rejoin or a compaction. The application must
+    /// rewrite those that are still valid, and the node can write when the event comes.
     OwnedRecordsDeleted {
         /// The deleted records, at most some hundred in one event.
         records: Vec<AnyRecord>,
-        /// False, and no records: the history no longer has all changes since the node lost contact, so the node
-        /// cannot tell which records were deleted.
+        /// False, and no records: the node cannot tell which records were deleted, because it is a new incarnation, or because
+        /// its history lacks the changes since it lost contact.
         all_named: bool,
     },
     /// The node was informed that it is no longer a member. Its hooks run next, with [`Reason::Leave`].
@@ -188,7 +188,7 @@ impl LifecycleHub {
                 tracing::warn!(
                     records = records.len(),
                     all_named,
-                    "the leader had lost contact with this node and deleted records that it owns"
+                    "records that this node owns were deleted: the leader had lost contact with it, or it has begun a new incarnation"
                 );
             }
             event => tracing::info!(?event, "lifecycle"),
@@ -238,6 +238,10 @@ impl LifecycleHub {
         reason: Reason,
     ) -> Vec<HookFailed> {
         self.shutdown.run(&self.application, phases, reason).await
+    }
+
+    pub(crate) fn has_shutdown_hooks(&self, phase: ShutdownPhase) -> bool {
+        self.shutdown.has(phase)
     }
 
     /// Runs the first three phases of the shutdown hooks, unless they have run.

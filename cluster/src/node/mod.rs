@@ -17,6 +17,8 @@ mod identity_cell;
 pub(crate) mod journal;
 pub(crate) mod lifecycle;
 pub(crate) mod missing_files;
+mod owned_loss;
+mod queued_writes;
 pub(crate) mod readiness;
 pub(crate) mod reason;
 pub(crate) mod room_for_copies;

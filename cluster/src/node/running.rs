@@ -110,7 +110,7 @@ impl NodeShared {
                 self.stop_replica().await;
                 return None;
             }
-            let replica = self.replica.swap(None);
+            let replica = self.take_replica();
             if let Some(replica) = &replica {
                 replica.pause().await;
                 replica.peers.close().await;

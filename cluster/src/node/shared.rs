@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
@@ -17,9 +17,11 @@ use tabularaft_engine::replica::Replica;
 use tabularaft_engine::rpc::client::{Introduction, Peers};
 use tabularaft_engine::transport::{Listener, PeerIdentity, TransportConfig};
 use tabularaft_schema::NodeName;
-use tabularaft_store::{Incarnation, View};
+use tabularaft_store::{Incarnation, Member, MemberStatus, View};
 use tokio::sync::{Mutex as AsyncMutex, watch};
 
+use super::owned_loss::OwnedLoss;
+use super::queued_writes::QueuedWrites;
 use super::reason::StopCause;
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;
@@ -49,6 +51,8 @@ pub(crate) struct NodeShared {
     pub(crate) stopped: watch::Sender<Option<StopCause>>,
     /// The tasks that outlive the incarnations.
     pub(crate) tasks: Tasks,
+    pub(crate) queued_writes: QueuedWrites,
+    pub(crate) owned_loss: OwnedLoss,
     pub(crate) wiring: &'static Wiring,
     // The state of each higher layer. These five are the only imports that point upwards.
     pub(crate) record_types: Arc<RecordTypes>,
@@ -100,6 +104,8 @@ impl NodeShared {
             stopping: watch::Sender::new(false),
             stopped: watch::Sender::new(None),
             record_types: Arc::default(),
+            queued_writes: QueuedWrites::default(),
+            owned_loss: OwnedLoss::default(),
             replica: ArcSwapOption::empty(),
             former_replica: ArcSwapOption::empty(),
             reopening_failure: Mutex::default(),
@@ -142,6 +148,26 @@ impl NodeShared {
         let of_former = || self.former_replica.load().as_ref().map(|former| former.store.view());
         // The restart may end between the first two looks.
         of_replica().or_else(of_former).or_else(of_replica).ok_or_else(|| self.read_error_without_replica())
+    }
+
+    /// Ends the incarnation for the application's handles. The leader will delete the incarnation's records.
+    pub(super) fn take_replica(&self) -> Option<Arc<Replica>> {
+        let replica = self.replica.swap(None)?;
+        self.owned_loss.note_ended(replica.store.read().schema());
+        Some(replica)
+    }
+
+    /// The current replica, once its incarnation is a member that can write.
+    pub(crate) fn serving_replica(&self) -> Option<Arc<Replica>> {
+        let replica = self.replica().filter(|_| !self.is_unformed())?;
+        let is_up = |own: &Member| own.start == replica.incarnation.start && own.status != MemberStatus::Down;
+        let is_serving = replica.store.read().system().members.get(&replica.node()).is_some_and(is_up);
+        is_serving.then_some(replica)
+    }
+
+    /// The time since 1970 by which reads hide expired records.
+    pub(crate) fn time(&self) -> Duration {
+        self.replica_guard().as_ref().map_or_else(runtime::unix_time, |replica| replica.clocks.corrected())
     }
 
     /// The current replica, or the former replica while the node waits for its disk to open the data again.
@@ -263,7 +289,7 @@ impl NodeShared {
     /// be moved away or opened again, whatever views are still held.
     pub(crate) fn stop_replica(&self) -> Boxed<'_, ()> {
         runtime::boxed(async move {
-            if let Some(replica) = self.replica.swap(None) {
+            if let Some(replica) = self.take_replica() {
                 let is_clean = replica.stop().await;
                 self.storage.retain(Some(replica.store.retained()));
                 replica.peers.close().await;

@@ -143,6 +143,10 @@ impl ShutdownPlan {
         Ok(Self(batches))
     }
 
+    pub(crate) fn has(&self, phase: ShutdownPhase) -> bool {
+        self.0.iter().flatten().any(|hook| hook.phase == phase)
+    }
+
     pub(crate) async fn run(
         &self,
         application: &Executor,

@@ -32,6 +32,8 @@ pub(super) struct Collected {
     pub(super) ops: Vec<Op>,
     /// Writes that are not counted against the limits.
     pub(super) bulk: Vec<Op>,
+    /// As in a `Request`.
+    pub(super) is_copy: bool,
     pub(super) bytes: usize,
     pub(super) durability: Durability,
     pub(super) has_ended: bool,
@@ -105,11 +107,5 @@ impl Collected {
 }
 
 pub(super) fn key_of(op: &Op) -> &[u8] {
-    match op {
-        Op::Put { key, .. }
-        | Op::Delete { key, .. }
-        | Op::DeleteObject { key, .. }
-        | Op::Update { key, .. } => key,
-        _ => &[],
-    }
+    op.key().map_or(&[], |key| key)
 }

@@ -64,7 +64,8 @@ impl Source {
         let shape = self.opened().shape.clone();
         let lasting = shape.layout.expires().map(|field| lasting(field, ends_after_unix_ms)).transpose()?;
         let path = Path::Planned { filters: lasting.into_iter().map(Test::from).collect(), order: None };
-        let selection = Selection { slots: Some(slots), ..Selection::along(shape, &path, keys) };
+        let selection =
+            Selection { slots: Some(slots), as_stored: true, ..Selection::along(shape, &path, keys) };
 
         let fetched = self.read(What::Digest(selection)).await?;
         let Found::Digest(digest) = fetched.found else { return Err(Failure::unexpected().into()) };

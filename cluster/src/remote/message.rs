@@ -116,6 +116,15 @@ pub(super) enum What {
 }
 
 impl What {
+    /// Whether all keys that it may read begin with these bytes.
+    pub(super) fn is_under(&self, prefix: &[u8]) -> bool {
+        match self {
+            Self::Keys(keys) => keys.iter().all(|key| key.starts_with(prefix)),
+            _ => {
+                self.selection().is_some_and(|it| it.keys.clone().and(IndexBounds::prefix(prefix)) == it.keys)
+            }
+        }
+    }
     pub(super) fn selection(&self) -> Option<&Selection> {
         match self {
             Self::Keys(_) => None,

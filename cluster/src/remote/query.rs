@@ -15,7 +15,7 @@ use super::shape::Shape;
 use super::source::{Fetched, Source};
 use super::untyped::UntypedTable;
 use crate::data::query::then_by;
-use crate::data::table::{Cursor, Page, key_bounds};
+use crate::data::table::{Allowance, Cursor, Page, key_bounds};
 use crate::node::example::example;
 
 /// How often a read of several pages begins again because the struct of its bag has changed.
@@ -91,12 +91,18 @@ impl<R: Record> RemoteScan<R> {
 
     /// Up to `limit` records after `cursor`, and the cursor of the next page, which works on every node. A page has at most 10,000
     /// records, and about 1 MiB. A page of a filter that few records pass may also end early, so only a missing cursor marks
-    /// the last page. The scan's own limit is ignored. A query's offset moves the beginning of the page without a cursor.
+    /// the last page. The scan's own limit is that of all pages together. A query's offset moves the beginning of the page
+    /// without a cursor.
     ///
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
-        let mut page = Page { records: Vec::new(), next: cursor.cloned() };
+        let allowance = Allowance::after(cursor, Some(self.limit).filter(|limit| *limit < usize::MAX));
+        let Some(limit) = allowance.records(limit) else {
+            return Ok(Page { records: Vec::new(), next: None });
+        };
+        let mut page =
+            Page { records: Vec::new(), next: cursor.map(|cursor| Cursor { given: 0, ..cursor.clone() }) };
         let mut to_skip = if cursor.is_none() { self.offset } else { 0 };
         while to_skip > 0 {
             page = self.fetch(self.selection(to_skip, false), page.next.as_ref()).await?;
@@ -111,7 +117,7 @@ impl<R: Record> RemoteScan<R> {
         while page.records.is_empty() && page.next.is_some() {
             page = self.fetch(self.selection(limit, false), page.next.as_ref()).await?;
         }
-        Ok(page)
+        Ok(allowance.charged(page))
     }
 
     /// How many records there are. None of them travels.
@@ -193,7 +199,8 @@ impl<R: Record> RemoteScan<R> {
             Path::Index { name, .. } => name.clone(),
         };
         let index = Some(format!("{:x}", crc32c::crc32c(format!("{} {order}", R::TABLE).as_bytes())));
-        let at = |key| Cursor { table: TableId(0), reversed: self.reverse, index: index.clone(), key };
+        let at =
+            |key| Cursor { table: TableId(0), reversed: self.reverse, index: index.clone(), key, given: 0 };
         if cursor.is_some_and(|cursor| *cursor != at(cursor.key.clone())) {
             return Err(ReadError::Cursor);
         }

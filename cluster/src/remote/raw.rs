@@ -292,14 +292,15 @@ impl RawTable {
         Ok(edits)
     }
 
-    async fn put(&self, shape: Shape, records: Vec<Bytes>) -> Result<u64, WriteError> {
+    async fn put(&self, shape: Shape, records: Vec<Bytes>, is_copy: bool) -> Result<u64, WriteError> {
         let mut edits = Vec::with_capacity(records.len());
         for record in records {
             let place = key_of(&shape, &record)?.into_bytes();
             edits.push(Edit::Put(Row { place, record, shape: shape.clone() }));
         }
 
-        let written = Run::on(&self.0).repeat(|tx| std::future::ready(self.edit(&tx, &edits))).await;
+        let written =
+            Run::on(&self.0).repeat(|tx| std::future::ready(self.add_edits(&tx, &edits, is_copy))).await;
         written.map_err(|error| failed_change(&shape.def, error))?;
         Ok(edits.len() as u64)
     }
@@ -348,6 +349,10 @@ impl RawTable {
 
     /// Adds the edits to a transaction, converted to the table's shape, which must have all their fields.
     pub fn edit(&self, tx: &RemoteTx, edits: &[Edit]) -> Result<(), TxError> {
+        self.add_edits(tx, edits, true)
+    }
+
+    fn add_edits(&self, tx: &RemoteTx, edits: &[Edit], is_copy: bool) -> Result<(), TxError> {
         let opened = tx.enter(self.0.clone())?.opened();
         let Shape { def, layout } = &opened.shape;
         let table = opened.known.id;
@@ -378,7 +383,7 @@ impl RawTable {
                 Edit::Delete(_) => Op::Delete { table, key },
             });
         }
-        tx.extend(ops);
+        tx.extend(ops, is_copy);
         Ok(())
     }
 
@@ -420,7 +425,8 @@ impl UntypedTable for RawTable {
 
     fn write(&self, writes: Writes) -> BoxFuture<'_, Result<u64, WriteError>> {
         match writes {
-            Writes::Put(shape, records) => Box::pin(self.put(shape, records)),
+            Writes::Put(shape, records) => Box::pin(self.put(shape, records, false)),
+            Writes::Restore(shape, records) => Box::pin(self.put(shape, records, true)),
             Writes::Delete(keys) => Box::pin(self.delete(keys)),
             Writes::DeleteRecords(shape, records) => Box::pin(self.delete_records(shape, records)),
         }
@@ -429,4 +435,16 @@ impl UntypedTable for RawTable {
 
 fn deleted(results: &[OpResult]) -> u64 {
     results.iter().map(|result| if let OpResult::Count(count) = result { *count } else { 0 }).sum()
+}
+
+/// A read through a captured handle of a sharded table joins the transaction if the read stays within this partition.
+pub fn set_partition(tx: &RemoteTx, key: &Bytes) {
+    tx.partition.get_or_init(|| key.clone());
+}
+
+/// The same table for the router, which may read it while a transaction's closure runs.
+pub fn for_routing<R: Record>(table: &RemoteTable<R>) -> RemoteTable<R> {
+    let mut source = table.source.clone();
+    source.is_routing = true;
+    RemoteTable::new(source)
 }

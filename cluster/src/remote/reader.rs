@@ -45,10 +45,15 @@ impl<R: Record> RemoteReader<R> {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
-        Ok(self.versioned(bytes(key.to_key())).await?.map(|found| found.record))
+        Ok(self.first_under(bytes(key.to_key())).await?.map(|found| found.record))
     }
 
     pub(super) async fn versioned(&self, key: bytes::Bytes) -> Result<Option<Versioned<R>>, ReadError> {
+        self.source.check_unwritten(&key)?;
+        self.first_under(key).await
+    }
+
+    async fn first_under(&self, key: bytes::Bytes) -> Result<Option<Versioned<R>>, ReadError> {
         let mut rows = self.source.rows(&[key]).await?;
         let Some((record, version)) = rows.found.pop().flatten() else { return Ok(None) };
         Ok(Some(Versioned { record: rows.table.shape.decode(&record)?, version }))

@@ -35,12 +35,19 @@ pub struct Selection {
     pub limit: usize,
     /// The client wants no record beyond the limit, so the node need not find out whether there is such a record.
     pub(super) stops_at_limit: bool,
+    /// Also the records that have expired and are not deleted yet, as a copy of the table needs them.
+    pub as_stored: bool,
 }
 
 impl Selection {
     /// The records between the bounds, in the order of their keys.
     pub fn of_keys(own: Shape, keys: IndexBounds) -> Self {
         Self::along(own, &Path::ALL, keys)
+    }
+
+    /// Every record, [as it is stored](Self::as_stored).
+    pub fn of_stored(own: Shape) -> Self {
+        Self { as_stored: true, ..Self::of_keys(own, IndexBounds::ALL) }
     }
 
     /// The limit of a count, which can exceed the `usize` of a 32-bit machine.
@@ -58,6 +65,7 @@ impl Selection {
             reverse: false,
             limit: usize::MAX,
             stops_at_limit: false,
+            as_stored: false,
         }
     }
 }

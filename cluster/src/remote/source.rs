@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_engine::error::ReadError;
 use tabularaft_engine::write::{Committed, Durability, Guard, Op, Rejection, Request, not_applicable};
 use tabularaft_schema::__private::{Declaration, Fit};
 use tabularaft_schema::{TableDef, TableId, TableKind, TableName};
@@ -21,11 +22,14 @@ use super::route::Route;
 use super::seen::Seen;
 use super::selection::Selection;
 use super::shape::Shape;
+use super::transaction::RemoteTx;
 use crate::admin::protocol::PAGE_RECORDS_MAX;
 use crate::data::ddl::record_types::InUse;
 use crate::data::ddl::wanted::unmigrated_version;
 use crate::data::table::changes::{Checker, checker};
+use crate::data::table::requests::unversioned;
 use crate::data::table::{Cursor, Page, Placed};
+use crate::data::transaction::open;
 
 /// The leader may know a new shape before the node that was asked does.
 const STALE_PAUSE: Duration = Duration::from_millis(10);
@@ -41,6 +45,8 @@ pub(super) struct Source {
     own: Option<InUse>,
     /// Whether it is a shard's part of a table, which is ordered also if the record type declares a set.
     is_shard: bool,
+    /// Its reads join no transaction, because they only route other requests.
+    pub(super) is_routing: bool,
     pub(super) fence: Option<Fence>,
     /// The partition key to which a transaction keeps.
     pub(super) within: Option<Bytes>,
@@ -84,6 +90,7 @@ impl Source {
                 name: name.clone(),
                 own,
                 is_shard,
+                is_routing: false,
                 fence: None,
                 within: None,
                 step_records: None,
@@ -127,6 +134,9 @@ impl Source {
 
     pub(super) fn read(&self, what: What) -> BoxFuture<'_, Result<Fetched<Found>, Failure>> {
         Box::pin(async move {
+            if let Some(joined) = self.joined(&what).map_err(Failure::from)? {
+                return joined.read(what).await;
+            }
             let deadline = self.deadline();
             let attempt = self.attempt.as_ref().map(|(attempt, _)| attempt);
             loop {
@@ -189,7 +199,8 @@ impl Source {
         keys: &IndexBounds,
         after: Option<Cursor>,
     ) -> Result<Fetched<Page<Placed>>, Failure> {
-        self.page(What::Page(Selection::of_keys(self.opened().shape.clone(), keys.clone()), after)).await
+        let selection = Selection { keys: keys.clone(), ..Selection::of_stored(self.opened().shape.clone()) };
+        self.page(What::Page(selection, after)).await
     }
 
     pub(super) async fn count(&self, selection: Selection) -> Result<u64, Failure> {
@@ -235,6 +246,7 @@ impl Source {
             let deadline = self.deadline();
             loop {
                 let table = self.opened();
+                open::check_outside_write(&table.shape.def).map_err(Failure::Rejected)?;
                 let request = self.complete(own, request(table.known.id), &table);
                 match self.link.ask(&Ask::Write { tables: vec![table.known], request }, deadline).await {
                     Ok((Outcome::Written(committed), _)) => return Ok(committed),
@@ -242,7 +254,7 @@ impl Source {
                     Err(failure) if failure.is_stale(&[table.known]) && runtime::now() < deadline => {
                         self.reopen(deadline).await?
                     }
-                    Err(failure) => return Err(failure),
+                    Err(failure) => return Err(self.in_own_terms(failure)),
                 }
             }
         })
@@ -262,6 +274,44 @@ impl Source {
                 .insert(0, Guard::Writes { table: table.known.id, layout: Arc::clone(&own.layout) });
         }
         request
+    }
+}
+
+impl Source {
+    /// This handle in the transaction whose closure has captured the handle. `None` for each other read.
+    fn joined(&self, what: &What) -> Result<Option<Self>, ReadError> {
+        if self.attempt.is_some() || self.is_routing {
+            return Ok(None);
+        }
+        let opened = self.opened();
+        let def = &opened.shape.def;
+        let Some(tx) = open::joined_by::<RemoteTx>(def)? else { return Ok(None) };
+        // Another partition may lie on the same shard today, and on another one tomorrow.
+        if self.is_shard && !tx.partition().is_some_and(|partition| what.is_under(partition)) {
+            return Err(open::refuse(def, "a sharded table, outside the transaction's partition"));
+        }
+        tx.enter(self.clone())
+            .map(Some)
+            .map_err(|_| open::refuse(def, "the handle of another client or node"))
+    }
+
+    /// Refuses the version of a record that the transaction has written.
+    pub(super) fn check_unwritten(&self, key: &Bytes) -> Result<(), ReadError> {
+        let what = What::Keys(vec![key.clone()]);
+        let joined = self.joined(&what)?;
+        match &joined.as_ref().unwrap_or(self).attempt {
+            Some((attempt, table)) if !attempt.written(table.known.id, &what).is_empty() => {
+                Err(ReadError::Refused(unversioned(&table.shape.def)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// A unique violation, with the name that the handle's record type gives the index.
+    pub(super) fn in_own_terms(&self, failure: Failure) -> Failure {
+        let (Failure::Rejected(rejection), Some(own)) = (&failure, &self.own) else { return failure };
+        let Shape { def, layout } = &self.opened().shape;
+        Failure::Rejected(rejection.clone().in_terms_of(own, def, layout))
     }
 }
 

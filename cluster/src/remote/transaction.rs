@@ -1,8 +1,13 @@
 //! Transactions over remote tables. Each read brings back its guards, and one request has the leader check them all.
 
-use std::sync::Arc;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::rc::Rc;
+use std::sync::{Arc, OnceLock};
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tabularaft_engine::base::debug::impl_debug;
@@ -17,7 +22,7 @@ use super::link::Link;
 use super::message::{Ask, Opened};
 use super::source::Source;
 use crate::data::transaction::conflict::{key_as_text, pause};
-use crate::data::transaction::{TransactionError, TxError};
+use crate::data::transaction::{TransactionError, TxError, open};
 use crate::node::call_span::CallSpan;
 
 /// No attempt begins this close to the deadline, since its outcome might be unknown.
@@ -29,6 +34,8 @@ pub struct RemoteTx {
     link: Arc<Link>,
     pub(super) attempt: Arc<Attempt>,
     tables: Arc<Mutex<Entered>>,
+    /// The partition key, in a transaction of a sharded table.
+    pub(super) partition: Arc<OnceLock<Bytes>>,
 }
 impl_debug!(RemoteTx);
 
@@ -41,9 +48,32 @@ impl RemoteTx {
         self.tables.lock().iter().map(|(source, _)| source.name.clone()).collect()
     }
 
+    pub(super) fn partition(&self) -> Option<&Bytes> {
+        self.partition.get()
+    }
+
+    /// Runs the closure and its future so that reads through captured handles join this attempt. The outer error is that of a read
+    /// that could not join.
+    async fn around<T, F: Future<Output = T>>(
+        &self,
+        body: &mut impl FnMut(Self) -> F,
+    ) -> Result<T, Rejection> {
+        let mut future = pin!(async { body(self.clone()).await });
+        let mut captures = None;
+        poll_fn(|context| {
+            let mut poll = Poll::Pending;
+            open::within(Rc::new(self.clone()), &mut captures, &mut || poll = future.as_mut().poll(context));
+            let refusal = captures.as_mut().and_then(|captures| captures.refusal.take());
+            refusal.map_or(poll.map(Ok), |refusal| Poll::Ready(Err(refusal)))
+        })
+        .await
+    }
+
     /// Adds writes that are not counted against the limits of a transaction.
-    pub(super) fn extend(&self, ops: Vec<Op>) {
-        self.attempt.collected.lock().bulk.extend(ops);
+    pub(super) fn extend(&self, ops: Vec<Op>, is_copy: bool) {
+        let mut collected = self.attempt.collected.lock();
+        collected.bulk.extend(ops);
+        collected.is_copy = is_copy;
     }
 
     pub(super) fn enter(&self, mut source: Source) -> Result<Source, TxError> {
@@ -121,7 +151,7 @@ impl Run {
     ) -> Result<T, TransactionError> {
         loop {
             let tx = self.begin();
-            let outcome = body(tx.clone()).await;
+            let outcome = tx.around(&mut body).await.map_err(WriteError::Rejected)?;
             span.note_tables(&|| tx.table_names());
             if let Some(value) = self.end(&tx, outcome).await? {
                 return Ok(value);
@@ -136,6 +166,7 @@ impl Run {
             link: Arc::clone(&self.link),
             attempt: Arc::new(Attempt { deadline: self.deadline, collected }),
             tables: Arc::default(),
+            partition: Arc::default(),
         }
     }
 
@@ -179,7 +210,7 @@ impl Run {
     /// Whether the leader has accepted the attempt.
     fn submit(&self, tables: Entered, collected: Collected) -> BoxFuture<'_, Result<bool, TransactionError>> {
         Box::pin(async move {
-            let Collected { guards, ops, durability, .. } = collected;
+            let Collected { guards, ops, durability, is_copy, .. } = collected;
             if tables.is_empty() {
                 return self.settle().await.map(|()| true);
             }
@@ -189,8 +220,13 @@ impl Run {
                 return Err(WriteError::from(Failure::unavailable(why)).into());
             }
             let reads_only = ops.is_empty();
+            // This transaction may run in the closure of another.
+            for (_, opened) in tables.iter().filter(|_| !reads_only) {
+                open::check_outside_write(&opened.shape.def).map_err(WriteError::Rejected)?;
+            }
             let known: Vec<_> = tables.iter().map(|(_, opened)| opened.known).collect();
-            let request = Request::transaction(guards, ops, None).with_durability(durability);
+            let request =
+                Request { is_copy, ..Request::transaction(guards, ops, None) }.with_durability(durability);
             let request = known
                 .iter()
                 .fold(request, |request, table| request.with_record_version(table.id, table.version));
@@ -218,7 +254,11 @@ impl Run {
                     }
                 }
                 Failure::Unknown(_) if reads_only => return Err(WriteError::NoLeader.into()),
-                failure => return Err(WriteError::from(failure).into()),
+                failure => {
+                    let named =
+                        tables.iter().fold(failure, |failure, (source, _)| source.in_own_terms(failure));
+                    return Err(WriteError::from(named).into());
+                }
             }
             Ok(false)
         })

@@ -4,10 +4,9 @@ use tabularaft_engine::error::ReadError;
 use tabularaft_engine::write::{Rejection, not_applicable};
 use tabularaft_schema::{Key, KeyFor, Record, TableDef};
 
-use super::message::What;
 use super::tx_table::RemoteTxTable;
 use crate::data::table::Versioned;
-use crate::data::table::requests::{Encoded, bytes, check_one_per_key, check_version, replaced, unversioned};
+use crate::data::table::requests::{Encoded, bytes, check_one_per_key, check_version, replaced};
 use crate::data::transaction::TxError;
 
 /// # Writing on a condition
@@ -20,11 +19,7 @@ impl<R: Record> RemoteTxTable<R> {
     /// # Cancel safety
     /// Safe: dropping the future changes nothing.
     pub async fn get_versioned(&self, key: impl KeyFor<R::Key>) -> Result<Option<Versioned<R>>, ReadError> {
-        let key = bytes(key.to_key());
-        if !self.attempt.written(self.table.known.id, &What::Keys(vec![key.clone()])).is_empty() {
-            return Err(ReadError::Refused(unversioned(self.def())));
-        }
-        self.versioned(key).await
+        self.versioned(bytes(key.to_key())).await
     }
 
     /// Changes one record with a closure, which must leave the key as it is. Returns the changed record, or `None` if
@@ -45,7 +40,7 @@ impl<R: Record> RemoteTxTable<R> {
         if record.key() != key {
             return Err(not_applicable(self.def(), "an update must not change the key").into());
         }
-        self.insert(&record).await?;
+        self.store(&record, true).await?;
         Ok(Some(record))
     }
 

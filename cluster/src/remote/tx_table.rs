@@ -50,6 +50,11 @@ impl<R: Record> RemoteTxTable<R> {
     /// Safe: if the future is dropped, the transaction does not have the write.
     #[doc(alias = "put")]
     pub async fn insert(&self, record: &R) -> Result<(), TxError> {
+        self.store(record, false).await
+    }
+
+    /// An edit keeps the owner of a record, and is never of a bag.
+    pub(super) async fn store(&self, record: &R, is_edit: bool) -> Result<(), TxError> {
         let key = bytes(record.key());
         let mut value = record.encode()?;
         if self.converts() {
@@ -64,7 +69,12 @@ impl<R: Record> RemoteTxTable<R> {
             let replaced = if self.is_bag() { None } else { self.stored(&key).await? };
             value = self.table.shape.layout.written(&value, Layout::of::<R>(), replaced.as_deref())?;
         }
-        self.push(Op::Put { table: self.table.known.id, key, value: value.into() })
+        let (table, value) = (self.table.known.id, value.into());
+        self.push(if is_edit {
+            Op::edit(table, &self.table.shape.def, key, value, &[])
+        } else {
+            Op::Put { table, key, value }
+        })
     }
 
     /// Inserts the record, and fails if its key is taken, as [`RemoteTable::insert_new`](super::RemoteTable::insert_new)
@@ -224,7 +234,7 @@ impl<R: Record> RemoteTxTable<R> {
         let before = self.stored(key).await?;
         let (after, result) = computed::<R>(&shape.def, &shape.layout, key, change, before.as_ref())?;
         if let Some(value) = after {
-            self.push(Op::Put { table: self.table.known.id, key: key.clone(), value })?;
+            self.push(Op::edit(self.table.known.id, &shape.def, key.clone(), value, &[]))?;
         }
         Ok(result)
     }

@@ -35,6 +35,8 @@ pub struct Rows {
 pub enum Writes {
     /// Inserts records that have this shape.
     Put(Shape, Vec<Bytes>),
+    /// As `Put`, for the records of a backup.
+    Restore(Shape, Vec<Bytes>),
     /// Deletes all records under these keys.
     Delete(Vec<Bytes>),
     /// Deletes exactly these records, which have this shape.

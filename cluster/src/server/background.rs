@@ -45,7 +45,7 @@ use crate::server::stop;
 type Node = Weak<NodeShared>;
 type Run = fn(Node, Weak<Replica>) -> BoxFuture<'static, ()>;
 
-const TASKS: [(&str, When, Run); 41] = [
+const TASKS: [(&str, When, Run); 42] = [
     ("supervisor", When::Raft, |_, replica| supervisor::run(replica)),
     ("log purge", When::Raft, |_, replica| background::log_purge(replica)),
     ("unsaved copies", When::Raft, |_, replica| background::unsaved_copies(replica)),
@@ -58,6 +58,7 @@ const TASKS: [(&str, When, Run); 41] = [
     ("expiry", When::Raft, |_, replica| background::expiry(replica)),
     ("lock sessions", When::Raft, |node, replica| run(SessionExpiry::new(node), replica)),
     ("lock sweep", When::Raft, |_, replica| run(LockSweep::default(), replica)),
+    ("clocks", When::Raft, |_, replica| background::clock_comparisons(replica)),
     ("record ends", When::Leading, |_, replica| background::record_ends(replica)),
     ("owned records", When::Leading, |_, replica| background::owner_cleanup(replica)),
     ("member changes", When::Leading, |_, replica| run(MemberChanges::default(), replica)),

@@ -50,7 +50,7 @@ impl Drop for Starting {
 #[must_use]
 pub struct NodeBuilder {
     name: String,
-    data_dir: Option<PathBuf>,
+    pub(super) data_dir: Option<PathBuf>,
     diskless: bool,
     pub(super) listen: String,
     pub(super) advertise: Option<String>,
@@ -126,7 +126,7 @@ impl NodeBuilder {
     }
 
     /// Keeps nothing on disk: disc tables are held in memory here, and each start is a new node to the cluster. A
-    /// [`data_dir`](Self::data_dir) stays unused.
+    /// builder that also has a [`data_dir`](Self::data_dir) is refused.
     pub fn diskless(mut self) -> Self {
         self.diskless = true;
         self
@@ -348,9 +348,6 @@ impl NodeBuilder {
         self.config.voter &= self.held_tables.is_none() && !self.config.disposable;
         self.diskless |= self.config.disposable;
         self.transport.seats = Arc::new(Seats::new(self.config.clients_max));
-        if let Some(dir) = self.data_dir.as_ref().filter(|_| self.diskless) {
-            tracing::warn!(dir = %dir.display(), "the node is diskless, so it keeps nothing in its `data_dir`");
-        }
 
         Box::pin(async move {
             let runtimes = self.start_runtimes().map_err(StartError::Configuration)?;
@@ -383,6 +380,13 @@ impl NodeBuilder {
         if let Some(address) = &self.advertise {
             advertise::check(address)?;
         }
+        // A disposable member may share its settings with the voters.
+        if self.data_dir.is_some() && self.diskless && !self.config.disposable {
+            return Err(StartError::Configuration(
+                "a diskless node keeps nothing in a data directory; remove `diskless` to keep the disc tables there, \
+                 or remove `data_dir`".to_owned(),
+            ));
+        }
         if self.data_dir.is_none() && !self.diskless {
             return Err(StartError::Configuration(
                 "a node needs a data directory, or to be diskless".to_owned(),
@@ -410,6 +414,7 @@ impl NodeBuilder {
             return Err(error);
         }
         self.note_addresses(&inner).await;
+        inner.owned_loss.note_started();
         self.spawn_tasks(&inner);
         Ok(starting)
     }

@@ -26,13 +26,19 @@ pub(crate) async fn stop(node: &NodeShared, leaves: bool) {
     }
     // After the hooks, which may still write through HTTP, and while the cluster counts this node as up.
     node.admin.finish_writes().await;
+    // While the node is a member, and holds the locks whose tokens the writes may need.
+    complete_queued_writes(node).await;
     node.coordination.close().await;
     crate::coordination::locks::keeper::end_session(node).await;
     if let Some(replica) = node.replica() {
         leave_or_stay(node, &replica, leaves).await;
     }
     node.membership.formation.withdraw(&node.local_node()).await;
-    hooks.run_shutdown_hooks(ShutdownPhase::Flush..=ShutdownPhase::Flush, reason).await;
+    if hooks.has_shutdown_hooks(ShutdownPhase::Flush) {
+        node.queued_writes.reopen();
+        hooks.run_shutdown_hooks(ShutdownPhase::Flush..=ShutdownPhase::Flush, reason).await;
+        complete_queued_writes(node).await;
+    }
     if node.replica().is_some() {
         node.stop_replica().await;
     }
@@ -44,6 +50,10 @@ pub(crate) async fn stop(node: &NodeShared, leaves: bool) {
     }
     node.storage.close();
     hooks.run_shutdown_hooks(ShutdownPhase::Close.., reason).await;
+}
+
+async fn complete_queued_writes(node: &NodeShared) {
+    node.queued_writes.complete(runtime::after(node.config.write_timeout())).await;
 }
 
 async fn leave_or_stay(node: &NodeShared, replica: &Replica, leaves: bool) {

@@ -80,6 +80,12 @@ impl NodeBuilder {
         self
     }
 
+    /// Diskless, although the test cluster has given it a data directory.
+    pub fn without_disk(mut self) -> Self {
+        self.data_dir = None;
+        self.diskless()
+    }
+
     /// Faults of the disk.
     pub fn disk(mut self, disk: Arc<dyn FileSystem>) -> Self {
         self.seams.disk = disk;

@@ -7,11 +7,10 @@ use quote::{ToTokens as _, quote, quote_spanned};
 use syn::{DeriveInput, Error, Ident, Member, Result};
 
 use crate::attributes::field::{self, Field};
-use crate::attributes::misplaced;
 use crate::attributes::serde_attributes::Serde;
-use crate::attributes::stored_field;
 use crate::attributes::struct_index::{IndexedField, StructIndex};
 use crate::attributes::table::Table;
+use crate::attributes::{misplaced, stored_field};
 
 pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
     if !input.generics.params.is_empty() {
@@ -33,7 +32,7 @@ pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
     let (ident, name, root) = (&input.ident, &table.name, &table.crate_path);
     let key_type = key_type(&fields);
     let ordered = fields.iter().map(|field| field.shape(root, quote!(ORDERED)));
-    let stored_indexes = table.stored_indexes;
+    let (stored_indexes, drops) = (table.stored_indexes, &table.drops);
     let table_def = table_def(&table, &fields)?;
     let key = key(&table, &fields);
     let declaration = declaration(&table, &fields, &serde);
@@ -51,6 +50,8 @@ pub(crate) fn record(input: &DeriveInput) -> Result<TokenStream> {
             const ORDERED: bool = #(#ordered)&*;
 
             const STORED_INDEXES: bool = #stored_indexes;
+
+            const DROPS: &'static [&'static str] = &[#(#drops),*];
 
             fn table_def() -> #root::TableDef {
                 #table_def
@@ -111,7 +112,7 @@ fn table_def(table: &Table, fields: &[Field]) -> Result<TokenStream> {
         })
     });
     let add_struct_index = |index: &StructIndex| {
-        let StructIndex { name, unique, .. } = index;
+        let StructIndex { name, unique, nulls_distinct, .. } = index;
         if let Some(function) = &index.function {
             return Ok(
                 quote!(let table = #root::__private::function_index(table, #name, #function, #unique);),
@@ -123,7 +124,7 @@ fn table_def(table: &Table, fields: &[Field]) -> Result<TokenStream> {
         };
         let paths = index.fields.iter().map(path).collect::<Result<Vec<_>>>()?;
         Ok(
-            quote!(let table = #root::__private::fields_index(table, #name, ::std::vec![#(#paths),*], #unique);),
+            quote!(let table = #root::__private::fields_index(table, #name, ::std::vec![#(#paths),*], #unique, #nulls_distinct);),
         )
     };
     let add_struct_indexes = table.indexes.iter().map(add_struct_index).collect::<Result<Vec<_>>>()?;

@@ -1,6 +1,6 @@
 //! How a changed declaration takes effect: at the expansion if it can lose nothing, and otherwise at the contraction.
 //!
-//! Persistent: every node computes this when it applies a change of a layout, so the outcome must never change.
+//! Persistent: every node computes [`settle`] when it applies a change of a layout, so the outcome must never change.
 
 use crate::index::definition::IndexDef;
 use crate::layout::history::{Declared, History};
@@ -19,6 +19,7 @@ pub(super) fn settle(def: &mut TableDef, present: &Layout, next: &Layout, is_fin
     if next.oldest > present.version {
         history.migrations.clone_from(&next.history.migrations);
     }
+    history.follow_notes(&next.history, is_final.then_some(next.version));
     let Some(own) = next.history.declared.last() else { return history };
     let last = history.declared.last().map(|declared| declared.version);
     if last.is_none_or(|last| own.version > last || (is_final && own.version < last)) {

@@ -60,7 +60,7 @@ impl Schema {
                 && declared
                     .indexes
                     .iter()
-                    .any(|index| wanted.stands_for(index) && wanted.unique == index.unique)
+                    .any(|index| wanted.stands_for(index) && wanted.strictness() == index.strictness())
         });
         version != layout.version || (is_remembered && layout.history.declared.len() > 1)
     }
@@ -133,30 +133,18 @@ fn settings(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<Gap> {
     let history = &layout.history;
     let warning = |(wanted, now): (Setting, Setting)| {
         let name = wanted.name();
-        let is_remembered =
-            history.declared.last().is_some_and(|declared| declared.settings().contains(&wanted));
-        let way_out = match is_remembered {
-            true if history.waiting.contains(name) => at_contraction(def),
-            // An operator has set it.
-            true if !history.unexplained.contains(name) => return None,
-            _ => by_command(def, wanted),
+        let way_out = match history.waiting.contains(name) {
+            true => at_contraction(def),
+            false if history.unexplained.contains(name) || history.declared.is_empty() => {
+                by_command(def, wanted)
+            }
+            // An operator has set it. A changed declaration is refused.
+            false => return None,
         };
         Some(Gap::of_setting(wanted, differing(wanted, now, &way_out)))
     };
     let pairs = Setting::of(&own.def).into_iter().zip(Setting::of(def));
-    let warnings = pairs.filter(|(wanted, now)| wanted != now).filter_map(warning);
-    warnings.chain(stored_indexes(def, layout, own).map(Gap::other)).collect()
-}
-
-fn stored_indexes(def: &TableDef, layout: &Layout, own: &Declaration) -> Option<String> {
-    let option = layout.history.stored_indexes;
-    let stores_indexes = own.layout.stores_indexes();
-    // If the table remembers this declaration, an operator has set the option since.
-    if stores_indexes == option.is_on || stores_indexes == option.is_declared {
-        return None;
-    }
-    let wanted = Setting::stored_indexes(stores_indexes);
-    Some(differing(wanted, Setting::stored_indexes(option.is_on), &by_command(def, wanted)))
+    pairs.filter(|(wanted, now)| wanted != now).filter_map(warning).collect()
 }
 
 fn by_command(def: &TableDef, wanted: Setting) -> String {
@@ -176,13 +164,21 @@ fn indexes(def: &TableDef, layout: &Layout, own: &Declaration) -> Vec<String> {
     let wanted: Vec<IndexDef> =
         own.def.indexes.iter().filter_map(|index| index.renamed(&own.layout, layout)).collect();
     let text = |index: &IndexDef| {
-        format!("{} index {} over {}", if index.unique { "a unique" } else { "an" }, index.name, index.on)
+        let option = if index.nulls_distinct { " with nulls_distinct" } else { "" };
+        format!(
+            "{} index {} over {}{option}",
+            if index.unique { "a unique" } else { "an" },
+            index.name,
+            index.on
+        )
     };
     let history = &layout.history;
     let mut warnings = Vec::new();
     for index in &wanted {
-        let is_there =
-            def.indexes.iter().any(|present| present.stands_for(index) && present.unique == index.unique);
+        let is_there = def
+            .indexes
+            .iter()
+            .any(|present| present.stands_for(index) && present.strictness() == index.strictness());
         let Some(present) = def.index(&index.name).filter(|_| !is_there) else { continue };
         let is_former = history.declared.iter().any(|declared| declared.indexes.contains(present));
         let way_out = match present.stands_for(index) && is_former {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use crate::catalog::changed_declaration::Redeclaration;
 use crate::catalog::declared::settle;
 use crate::catalog::table::Table;
 use crate::error::SchemaError;
@@ -11,6 +12,7 @@ use crate::index::definition::IndexDef;
 use crate::layout::table_layout::Layout;
 use crate::lean::collect::LeanCollect;
 use crate::logical::expansion::Expansion;
+use crate::logical::renames;
 use crate::name::TableName;
 use crate::record::declaration::Fit;
 use crate::table::definition::TableDef;
@@ -201,6 +203,11 @@ pub(super) fn expansion(
     if program.version < present.version {
         return Ok(merged);
     }
+
+    // The list of all differences would bury the reason.
+    let asked = |why| SchemaError::NotExpandable { table: def.name.clone(), differences: Vec::new(), why };
+    renames::refuse_exchange(&program.root, &present.root, &|path| program.drops(path)).map_err(asked)?;
+
     let is_newer = program.version > present.version;
     let expansion = Expansion { is_newer, is_open: present.oldest < present.version, is_in_json: false };
     let mut root = merged.root.clone();
@@ -214,7 +221,11 @@ pub(super) fn expansion(
         true => expanded.with_safe_expiry(present, program),
         false => expanded,
     };
-    Ok(expanded.with_history(program.history.clone()))
+    let mut history = Redeclaration::check(&table.def, present, program, &expanded).map_err(asked)?;
+    if is_newer {
+        history.note_reader(present, &expanded);
+    }
+    Ok(expanded.with_history(history))
 }
 
 /// A program gives all its new records the same value of a field that it does not have.

@@ -131,15 +131,15 @@ fn counterpart<'o>(index: &IndexDef, own: Definition<'_>, other: Definition<'o>)
         let plain = IndexDef { unique: false, ..IndexDef::clone(form) };
         same.stands_for(&plain) || plain.stands_for(&same)
     });
-    forms.max_by_key(|form| form.unique)
+    forms.max_by_key(|form| form.strictness())
 }
 
 fn of_new_index(index: &IndexDef, live: Definition<'_>, next: Definition<'_>) -> Option<Loss> {
-    let IndexDef { name, on, unique } = index;
+    let IndexDef { name, on, unique, .. } = index;
     let (kind, what) = match (counterpart(index, next, live), *unique) {
         (None, false) => (LossKind::Harmless, format!("adds the index {name} over {on}")),
         (None, true) => (LossKind::Limit, format!("adds the unique index {name} over {on}")),
-        (Some(before), true) if !before.unique => {
+        (Some(before), true) if before.strictness() < index.strictness() => {
             (LossKind::Limit, format!("refuses duplicates in the index {name}"))
         }
         (Some(_), _) => return None,
@@ -148,13 +148,13 @@ fn of_new_index(index: &IndexDef, live: Definition<'_>, next: Definition<'_>) ->
 }
 
 fn of_lost_index(index: &IndexDef, live: Definition<'_>, next: Definition<'_>) -> Option<Loss> {
-    let IndexDef { name, on, unique } = index;
+    let IndexDef { name, on, unique, .. } = index;
     let table = &live.def.name;
     let add = format!("store-admin index add {table} {name} {}", flags_of(index));
     let (kind, what, undo) = match (counterpart(index, live, next), *unique) {
         (None, false) => (LossKind::Index, format!("drops the index {name} over {on}"), add),
         (None, true) => (LossKind::Uniqueness, format!("drops the unique index {name} over {on}"), add),
-        (Some(kept), true) if !kept.unique => (
+        (Some(kept), true) if kept.strictness() < index.strictness() => (
             LossKind::Uniqueness,
             format!("allows duplicates in the index {}", kept.name),
             format!("store-admin index drop {table} {} && {add}", kept.name),
@@ -172,7 +172,11 @@ fn flags_of(index: &IndexDef) -> String {
         IndexOn::Each(field) => format!("--each {field}"),
         IndexOn::Function(function) => format!("--function {function}"),
     };
-    if index.unique { format!("{on} --unique") } else { on }
+    match (index.unique, index.nulls_distinct) {
+        (true, true) => format!("{on} --unique --nulls-distinct"),
+        (true, false) => format!("{on} --unique"),
+        (false, _) => on,
+    }
 }
 
 /// The part of the [`losses`] that `store-admin table set` undoes.

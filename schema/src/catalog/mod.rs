@@ -11,6 +11,7 @@
 
 pub(crate) mod alter_table;
 pub(crate) mod change;
+mod changed_declaration;
 mod declared;
 mod drift;
 pub(crate) mod layout_change;

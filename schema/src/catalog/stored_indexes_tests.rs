@@ -76,11 +76,11 @@ fn a_table_without_a_record_type_has_the_option_and_stays_without_a_record_type(
 }
 
 #[test]
-fn a_changed_declaration_takes_effect_with_a_higher_version_and_is_reported_without_one() {
+fn a_changed_declaration_takes_effect_with_a_higher_version_and_is_refused_without_one() {
     let first = deploy(&Schema::default(), &program(1, false));
-    let same_version = deploy(&first, &program(1, true));
-    assert!(!layout(&same_version).stores_indexes());
-    assert!(drift(&same_version, &program(1, true)).contains("table set t --stored-indexes on"));
+    let same_version = program(1, true);
+    let refusal = first.declare(&same_version.def, &same_version.declared).unwrap_err();
+    assert!(refusal.to_string().contains("version = 2"), "{refusal}");
 
     let second = deploy(&first, &program(2, true));
     assert!(layout(&second).stores_indexes());

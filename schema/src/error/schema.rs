@@ -36,8 +36,8 @@ pub enum SchemaError {
     },
     /// The table cannot hold the records of a program without a migration.
     #[error(
-        "table `{table}` exists with another definition: {}; {why}",
-        Difference::from_table(differences, "the program")
+        "table `{table}` exists with another definition: {}{}{why}", Difference::from_table(differences, "the program"),
+        if differences.is_empty() { "" } else { "; " }
     )]
     #[non_exhaustive]
     NotExpandable {

@@ -20,6 +20,9 @@ pub struct IndexDef {
     pub on: IndexOn,
     /// Whether at most one record may have any one indexed value. Any number of records may lack an optional value.
     pub unique: bool,
+    /// For a unique index over several fields: whether any number of records may have a value with a `None` in it, as in SQL.
+    /// Otherwise `None` counts as a value there. It needs feature level 7.
+    pub nulls_distinct: bool,
 }
 
 /// What a secondary index is over.
@@ -41,7 +44,7 @@ pub enum IndexOn {
 impl IndexDef {
     /// An index that is not unique.
     pub fn new(name: impl Into<String>, on: IndexOn) -> Self {
-        Self { name: name.into(), on, unique: false }
+        Self { name: name.into(), on, unique: false, nulls_distinct: false }
     }
 
     /// An index over the value of a field, named as the field.
@@ -54,6 +57,15 @@ impl IndexDef {
     #[must_use]
     pub fn unique(self) -> Self {
         Self { unique: true, ..self }
+    }
+
+    /// How much it forbids: nothing, equal values without a `None`, or all equal values.
+    pub(crate) const fn strictness(&self) -> u8 {
+        match (self.unique, self.nulls_distinct) {
+            (false, _) => 0,
+            (true, true) => 1,
+            (true, false) => 2,
+        }
     }
 
     /// Whether the index's entries may be kept on disk. A function may be another one after a restart, so its values
@@ -103,7 +115,8 @@ impl std::fmt::Display for IndexOn {
 struct Binary<S, O> {
     name: S,
     on: O,
-    unique: bool,
+    /// 0: not unique, 1: unique, 2: unique with `nulls_distinct`. Below feature level 7 it is a `bool`, which has the same bytes.
+    uniqueness: u8,
 }
 
 /// In JSON, what the index is over is the property `field`, `each`, `function` or `fields`.
@@ -121,13 +134,16 @@ struct Json {
     fields: Option<Vec<String>>,
     #[serde(default)]
     unique: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    nulls_distinct: bool,
 }
 
 impl Serialize for IndexDef {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { name, on, unique } = self;
+        let Self { name, on, unique, nulls_distinct } = self;
         if !serializer.is_human_readable() {
-            return Binary { name, on, unique: *unique }.serialize(serializer);
+            return Binary { name, on, uniqueness: u8::from(*unique) + u8::from(*unique && *nulls_distinct) }
+                .serialize(serializer);
         }
         let mut json = Json {
             name: name.clone(),
@@ -136,6 +152,7 @@ impl Serialize for IndexDef {
             function: None,
             fields: None,
             unique: *unique,
+            nulls_distinct: *nulls_distinct,
         };
         match on.clone() {
             IndexOn::Field(field) => json.field = Some(field),
@@ -150,10 +167,14 @@ impl Serialize for IndexDef {
 impl<'de> Deserialize<'de> for IndexDef {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         if !deserializer.is_human_readable() {
-            let Binary { name, on, unique } = Binary::deserialize(deserializer)?;
-            return Ok(Self { name, on, unique });
+            let Binary { name, on, uniqueness: uniqueness @ 0..=2 } = Binary::deserialize(deserializer)?
+            else {
+                return Err(D::Error::custom("an index has an option of a newer release"));
+            };
+            return Ok(Self { name, on, unique: uniqueness > 0, nulls_distinct: uniqueness == 2 });
         }
-        let Json { name, field, each, function, fields, unique } = Json::deserialize(deserializer)?;
+        let Json { name, field, each, function, fields, unique, nulls_distinct } =
+            Json::deserialize(deserializer)?;
         let on = match (field, each, function, fields) {
             (Some(field), None, None, None) => IndexOn::Field(field),
             (None, Some(field), None, None) => IndexOn::Each(field),
@@ -165,7 +186,7 @@ impl<'de> Deserialize<'de> for IndexDef {
                 return Err(D::Error::custom(problem));
             }
         };
-        Ok(Self { name, on, unique })
+        Ok(Self { name, on, unique, nulls_distinct: unique && nulls_distinct })
     }
 }
 

@@ -49,6 +49,7 @@ pub struct IndexKeys {
     value_type: FieldType,
     /// What the values mean; of an index over several fields, what each of them means.
     parts: Vec<LogicalType>,
+    nulls_distinct: bool,
     /// The table's layout and a record type, if the values are those that this type reads.
     read_by: Option<(Arc<Layout>, Arc<Layout>, RecordShape)>,
 }
@@ -119,7 +120,7 @@ impl IndexKeys {
             }
         };
         let value_type = if let [only] = parts.as_slice() { only.stored() } else { FieldType::Bytes };
-        Ok(Self { source, value_type, parts, read_by: None })
+        Ok(Self { source, value_type, parts, nulls_distinct: index.nulls_distinct, read_by: None })
     }
 
     /// The values of an index as a program finds them in the records that it reads from a table with this layout.
@@ -136,41 +137,54 @@ impl IndexKeys {
         &self.parts
     }
 
-    /// The encoding of a value in its readable form. For an index over several fields that is a list, or the value of
-    /// the first field; with fewer values than fields the result is the prefix of all entries that begin with them.
+    /// The stored parts of a value in its readable form. For an index over several fields that is a list, or the value of
+    /// the first field.
     #[doc(hidden)]
     #[must_use]
-    pub fn encode(&self, given: &Value) -> Option<Vec<u8>> {
-        let is_compound = self.parts.len() > 1;
+    pub fn operands(&self, given: &Value) -> Option<Vec<Value>> {
         let values = match given {
-            Value::List(values) if is_compound => values.as_slice(),
+            Value::List(values) if self.parts.len() > 1 => values.as_slice(),
             single => std::slice::from_ref(single),
         };
-        let mut key = Vec::new();
-        for (place, value) in values.iter().enumerate() {
-            let of = self.parts.get(place)?;
-            codec::put_bound(&mut key, &of.stored(), &of.operand(value)?).ok()?;
-        }
-        Some(self.bound(key))
+        values.iter().enumerate().map(|(place, value)| self.parts.get(place)?.operand(value)).collect()
     }
 
-    /// What the entries of a value begin with. The value is plain text, or for several fields a JSON array of the first ones.
+    /// The same of plain text, or for several fields of a JSON array of the first ones.
     #[doc(hidden)]
-    pub fn parse(&self, text: &str) -> Result<Vec<u8>, String> {
+    pub fn parse(&self, text: &str) -> Result<Vec<Value>, String> {
         let values = match (self.parts.as_slice(), read_json(text.as_bytes())) {
-            ([only], _) => vec![only.parse_text(text)],
+            ([only], _) => only.parse_text(text).map(|value| vec![value]),
             (parts, Ok(serde_json::Value::Array(given))) if given.len() <= parts.len() => {
                 parts.iter().zip(&given).map(|(of, json)| of.parse_json_or_digits(json)).collect()
             }
             (parts, _) => return Err(format!("expected a JSON array of at most {} values", parts.len())),
         };
+        values.map_err(|error| error.within("value").to_string())
+    }
+
+    /// What all entries begin with that have these stored parts. They may be fewer than the index has.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn encode(&self, stored: &[Value]) -> Option<Vec<u8>> {
         let mut key = Vec::new();
-        for (of, value) in self.parts.iter().zip(values) {
-            value
-                .and_then(|value| codec::put_value(&mut key, &of.stored(), &value))
-                .map_err(|error| error.within("value").to_string())?;
+        for (place, value) in stored.iter().enumerate() {
+            codec::put_bound(&mut key, &self.parts.get(place)?.stored(), value).ok()?;
         }
-        Ok(self.bound(key))
+        Some(self.bound(key))
+    }
+
+    /// The stored parts of an encoded value.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn decode(&self, encoded: &[u8]) -> Option<Vec<Value>> {
+        match (self.parts.as_slice(), self.value_type.value_of_key(encoded)?) {
+            ([_], value) => Some(vec![value]),
+            (parts, Value::Bytes(bytes)) => {
+                let mut rest = bytes.as_slice();
+                parts.iter().map(|of| codec::take_value(&mut rest, &of.stored()).ok()).collect()
+            }
+            _ => None,
+        }
     }
 
     /// The bound on entries that stands for a bound on the key encodings of the parts, one after the other.
@@ -189,16 +203,9 @@ impl IndexKeys {
     #[doc(hidden)]
     #[must_use]
     pub fn readable(&self, encoded: &[u8]) -> Option<Value> {
-        match (self.parts.as_slice(), self.value_type.value_of_key(encoded)?) {
-            ([only], value) => only.readable(value).ok(),
-            (parts, Value::Bytes(bytes)) => {
-                let mut rest = bytes.as_slice();
-                let part =
-                    |of: &LogicalType| of.readable(codec::take_value(&mut rest, &of.stored()).ok()?).ok();
-                parts.iter().map(part).collect::<Option<_>>().map(Value::List)
-            }
-            _ => None,
-        }
+        let parts = self.parts.iter().zip(self.decode(encoded)?).map(|(of, part)| of.readable(part).ok());
+        let mut parts = parts.collect::<Option<Vec<_>>>()?;
+        if parts.len() == 1 { parts.pop() } else { Some(Value::List(parts)) }
     }
 
     /// The type of the values.
@@ -210,11 +217,13 @@ impl IndexKeys {
     /// Whether this encoded value represents a missing one. Even a unique index may hold any number of these.
     #[must_use]
     pub fn is_missing(&self, value: &[u8]) -> bool {
-        let (Source::Paths(paths), true) = (&self.source, self.has_added_part()) else {
+        let (Source::Paths(paths), true) =
+            (&self.source, self.has_added_part() || (self.nulls_distinct && self.parts.len() > 1))
+        else {
             return matches!((&self.value_type, value), (FieldType::Optional(_), [0]));
         };
         let Some(Value::List(parts)) = self.readable(value) else { return false };
-        paths.iter().zip(parts).any(|(path, part)| path.is_added && part.is_null())
+        paths.iter().zip(parts).any(|(path, part)| (path.is_added || self.nulls_distinct) && part.is_null())
     }
 
     /// Whether an open expansion has added one of several fields. Older programs leave it missing in every record, so

@@ -1,10 +1,12 @@
 //! The field that holds the end of a record, and the index by which the leader finds the records that have ended.
 
+use std::time::Duration;
+
 use super::table_layout::Layout;
 use crate::index::definition::{IndexDef, IndexOn};
 use crate::logical::logical_type::{LogicalType, Named};
 use crate::logical::marks::Mark;
-use crate::logical::scalars::{time, time_bytes};
+use crate::logical::scalars::time;
 use crate::record::value::Value;
 use crate::table::definition::TableDef;
 
@@ -14,7 +16,17 @@ pub const EXPIRY_INDEX: &str = "tabularaft_expires";
 /// The stored value of a time in milliseconds since 1970.
 #[must_use]
 pub fn time_value(unix_ms: u64) -> Value {
-    Value::Bytes(time_bytes((unix_ms / 1_000) as i64, (unix_ms % 1_000) as u32 * 1_000_000))
+    Value::Bytes(stored_time(Duration::from_millis(unix_ms)).into())
+}
+
+/// The stored bytes of a time since 1970. They compare as the times do.
+#[must_use]
+#[inline]
+pub fn stored_time(since_1970: Duration) -> [u8; 12] {
+    let seconds = since_1970.as_secs() | 1 << 63;
+    let [_, _, _, _, bytes @ ..] =
+        (u128::from(seconds) << 32 | u128::from(since_1970.subsec_nanos())).to_be_bytes();
+    bytes
 }
 
 /// The milliseconds since 1970 of a stored time; 0 for an earlier one.
@@ -25,14 +37,22 @@ pub fn unix_ms_of(value: &Value) -> Option<u64> {
 }
 
 impl Layout {
-    /// The field at whose time a record is deleted, if the table has one: `#[expires]`.
+    /// The field from whose time on a record is absent, if the table has one: `#[expires]`.
     #[must_use]
     pub fn expires(&self) -> Option<&str> {
         self.expiry_field().map(|field| field.name.as_str())
     }
 
     pub(crate) fn expiry_field(&self) -> Option<&Named> {
-        self.fields().iter().find(|field| field.is(Mark::Expires))
+        self.fields().get(self.expiry_place?)
+    }
+
+    /// The place of that field in a record.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub const fn expiry_place(&self) -> Option<usize> {
+        self.expiry_place
     }
 
     /// The name that this layout has for the field by which the records of the other one expire.
@@ -62,14 +82,18 @@ impl Layout {
         defaults.filter(|end| unix_ms_of(end).is_some_and(|end_ms| end_ms <= now_unix_ms)).collect()
     }
 
-    /// The same, with records that expire by this field or by none.
+    /// The same, with records that expire by this field or by none. A program that declares the former rule still starts.
     #[doc(hidden)]
     #[must_use]
     pub fn with_expiry(&self, name: Option<&str>) -> Self {
-        self.with_each_field(|field| {
+        let mut layout = self.with_each_field(|field| {
             field.marks.remove(&Mark::Expires);
             field.marks.extend((name == Some(field.name.as_str())).then_some(Mark::Expires));
-        })
+        });
+        if name != self.expires() {
+            layout.history.note_declared_expiry(self.version, self.expires());
+        }
+        layout
     }
 
     /// As [`with_expiry`](Self::with_expiry), and gives the definition the index for that.

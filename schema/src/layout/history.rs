@@ -21,7 +21,7 @@ pub(crate) struct History {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) waiting: BTreeSet<String>,
     /// The settings that differed from the first remembered declaration, for a reason that the table does not know.
-    /// Since feature level 4 also the record versions that were passed without a migration: see `unmigrated`.
+    /// Since feature level 4 also the record versions that were passed without a migration: see `unmigrated`. And the `notes`.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) unexplained: BTreeSet<String>,
     /// The versions from and to which the registered migrations lead that records take on their way to this layout.

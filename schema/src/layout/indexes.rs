@@ -60,6 +60,6 @@ impl IndexDef {
             |rest: &str| rest.strip_prefix(INTERIM).is_some_and(|version| version.parse::<u32>().is_ok());
         let has_name =
             self.name.strip_prefix(&declared.name).is_some_and(|rest| rest.is_empty() || is_version(rest));
-        has_name && self.on == declared.on && (self.unique || !declared.unique)
+        has_name && self.on == declared.on && self.strictness() >= declared.strictness()
     }
 }

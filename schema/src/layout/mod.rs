@@ -15,6 +15,7 @@ mod format;
 pub(crate) mod history;
 pub(crate) mod indexes;
 pub(crate) mod keys;
+mod notes;
 pub(crate) mod path;
 pub(crate) mod records;
 pub(crate) mod stored_indexes;

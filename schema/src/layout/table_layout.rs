@@ -5,7 +5,10 @@ use std::hash::{DefaultHasher, Hash, Hasher as _};
 use serde_json::Value as Json;
 
 use super::history::History;
+use super::notes::NarrowReaders;
+use crate::index::definition::IndexDef;
 use crate::logical::logical_type::{LogicalType, Named, validate_names};
+use crate::logical::marks::Mark;
 use crate::record::field_type::FieldDef;
 use crate::record::shape::RecordShape;
 use crate::table::definition::TableDef;
@@ -52,6 +55,10 @@ pub struct Layout {
     /// The number of fields up to the last one in which a Rust type of this encoding can have a value that the table
     /// cannot hold.
     pub(crate) limited_fields: usize,
+    /// The place of the field with `#[expires]`. Each read asks for it.
+    pub(crate) expiry_place: Option<usize>,
+    /// Follows from the history. Each write asks for it.
+    pub(super) narrow_readers: Option<NarrowReaders>,
 }
 
 /// Persistent: the property of a definition in JSON.
@@ -97,6 +104,7 @@ impl Layout {
             let stored = field.of.stored();
             stored.has_floats() || field.of != LogicalType::plain(&stored)
         });
+        let expiry_place = fields.iter().position(|field| field.is(Mark::Expires));
         let (root, limited_fields) = (LogicalType::Struct(fields), last_limited.map_or(0, |last| last + 1));
         let history = History::default();
         Self {
@@ -110,6 +118,8 @@ impl Layout {
             structure,
             stamp,
             limited_fields,
+            expiry_place,
+            narrow_readers: None,
         }
     }
 
@@ -133,7 +143,7 @@ impl Layout {
     }
 
     pub(crate) fn with_history(self, history: History) -> Self {
-        Self { history, ..self }
+        Self { narrow_readers: history.narrow_readers(self.oldest..self.version), history, ..self }
     }
 
     /// The same as the layout of a record type, or as one that only stands for a shape.
@@ -177,6 +187,12 @@ impl Layout {
     pub fn field(&self, name: &str) -> Option<(usize, &Named)> {
         let place = Named::position(self.fields(), name)?;
         Some((place, self.fields().get(place)?))
+    }
+
+    /// The indexes that the remembered record versions have declared.
+    #[doc(hidden)]
+    pub fn declared_indexes(&self) -> impl Iterator<Item = &IndexDef> {
+        self.history.declared.iter().flat_map(|declared| &declared.indexes)
     }
 
     /// Whether the record type that has declared the table names this table.

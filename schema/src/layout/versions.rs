@@ -28,11 +28,11 @@ impl Layout {
         paths
     }
 
-    /// Where the program drops fields and adds others, in words. It may have meant to rename them.
+    /// Whether a table with this layout loses fields or variants if it gets the program's layout without a migration.
     #[doc(hidden)]
     #[must_use]
-    pub fn exchanged_fields(&self, program: &Self) -> Vec<String> {
-        renames::exchanged(&program.root, &self.root)
+    pub fn loses_fields_to(&self, program: &Self) -> bool {
+        !self.awaits_migration(program) && !self.lacked_by(program).is_empty()
     }
 
     /// The paths of the program's fields whose aliases have no effect, each with its alias.

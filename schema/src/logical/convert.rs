@@ -5,7 +5,7 @@
 use super::items::{Form as _, Types};
 use super::logical_type::{LogicalType, Named};
 use super::scalars::is_date;
-use super::tagged_versions::read_json;
+use super::tagged_versions::{is_readable, read_json};
 use crate::error::RecordError;
 use crate::name::{NodeName, TableName};
 use crate::record::json_text::json_text;
@@ -21,6 +21,8 @@ pub(crate) enum Convert {
     Read,
     /// From a program to its table: nothing is dropped.
     Write,
+    /// As `Read`, and also fails where only serde would, inside a tagged enum.
+    Check,
 }
 
 impl Convert {
@@ -58,11 +60,17 @@ impl Convert {
                 };
                 to.with_entries(from.entries_in(value)?.into_iter().map(entry).collect::<Result<_, _>>()?)
             }
+            (from @ (Tagged(_) | Json), Tagged(_), _) if matches!(self, Self::Check) => {
+                match is_readable(&from.to_json(value)?, from, to) {
+                    true => Ok(value.clone()),
+                    false => Err(to.mistyped("a value of a newer version")),
+                }
+            }
             // `canonical` passes one type twice, and leaves the members as their writer has given them.
             (from @ Tagged(_), Tagged(_), _) if !std::ptr::eq(from, to) => {
                 let json = from.to_json(value)?;
                 to.parse_json(&match self {
-                    Self::Read => read_json(&json, from, to),
+                    Self::Read | Self::Check => read_json(&json, from, to),
                     Self::Write => json.fresh(Types { program: from, table: to })?,
                 })
             }

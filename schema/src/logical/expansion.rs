@@ -216,6 +216,19 @@ pub(crate) fn lacked_fields(
     }
 }
 
+/// Whether `table` has values that a program with the type `former` cannot read.
+pub(crate) fn is_narrower(former: &LogicalType, table: &LogicalType) -> bool {
+    let (ours, theirs) = (former.required(), table.required());
+    let lacks_values = match (ours, theirs, ours.variants().zip(theirs.variants())) {
+        (.., Some((ours, theirs))) => theirs.iter().any(|variant| variant.read_as(theirs, ours).is_none()),
+        (LogicalType::Json, ..) => false,
+        _ => ours.children().is_empty() && !matches!(ours, LogicalType::Struct(_)) && ours != theirs,
+    };
+    lacks_values
+        || (former == ours && table != theirs)
+        || pairs(former, table).into_iter().any(|(_, former, table)| is_narrower(former, table))
+}
+
 /// The types directly inside two versions of a type that belong together, with their names if they have any.
 pub(super) fn pairs<'t>(
     program: &'t LogicalType,

@@ -146,7 +146,12 @@ impl Merge {
         })
     }
 
-    fn types(self, stored: &LogicalType, declared: &LogicalType, path: &str) -> Result<LogicalType, String> {
+    pub(super) fn types(
+        self,
+        stored: &LogicalType,
+        declared: &LogicalType,
+        path: &str,
+    ) -> Result<LogicalType, String> {
         use LogicalType::{Array, Enum, List, Map, Optional, Set, Struct, Tuple};
         if let Some(merged) = self.json(stored, declared, path) {
             return merged;

@@ -3,6 +3,7 @@
 use super::expansion::pairs;
 use super::logical_type::{LogicalType, Named};
 use super::marks::Mark;
+use super::merge::{Merge, Relation};
 
 /// The fields of one struct, as a program and its table have them.
 struct StructPair<'t> {
@@ -12,17 +13,31 @@ struct StructPair<'t> {
     table: &'t [Named],
 }
 
-/// For each struct that loses fields and gets others, these fields in words.
-pub(crate) fn exchanged(program: &LogicalType, table: &LogicalType) -> Vec<String> {
-    let mut found = Vec::new();
+/// Refuses a program that drops a field and adds one that could hold its values: a rename without an alias looks the same.
+pub(crate) fn refuse_exchange(
+    program: &LogicalType,
+    table: &LogicalType,
+    is_meant: &dyn Fn(&str) -> bool,
+) -> Result<(), String> {
     for StructPair { within, program, table } in struct_pairs(program, table, "") {
-        let gone = paths(&within, unmatched(table, program));
-        let come = paths(&within, unmatched(program, table));
-        if !gone.is_empty() && !come.is_empty() {
-            found.push(format!("drops {gone} and adds {come}"));
+        let dropped = unmatched(table, program).filter(|old| !is_meant(&format!("{within}{}", old.name)));
+        let mut exchanges = dropped.flat_map(|old| unmatched(program, table).map(move |new| (old, new)));
+        let could_hold = |(old, new): &(&Named, &Named)| {
+            match (old.of.required(), new.of.required()) {
+                // Whatever their signs are.
+                (LogicalType::Integer(old), LogicalType::Integer(new)) => new.bits >= old.bits,
+                (old, _) => Merge::of(Relation::Newer).types(old, &new.of, "").is_ok(),
+            }
+        };
+        if let Some((Named { name: old, .. }, Named { name: new, .. })) = exchanges.find(could_hold) {
+            return Err(format!(
+                "the field `{within}{old}` is dropped, and the new field `{within}{new}` could hold its values; if it is the same \
+                 field, give `{new}` #[serde(alias = \"{old}\")]; if it is another, give the record \
+                 #[record(drops = \"{within}{old}\")]"
+            ));
         }
     }
-    found
+    Ok(())
 }
 
 /// The path and the alias of each field that the table has added beside the field which the alias names.
@@ -42,10 +57,6 @@ pub(crate) fn ignored_aliases(program: &LogicalType, table: &LogicalType) -> Vec
 /// Those of `fields` that `others` lack, unless an earlier version has removed them.
 pub(super) fn unmatched<'f>(fields: &'f [Named], others: &'f [Named]) -> impl Iterator<Item = &'f Named> {
     fields.iter().filter(|field| !field.is(Mark::Removed) && field.counterpart(fields, others).is_none())
-}
-
-fn paths<'f>(within: &str, fields: impl Iterator<Item = &'f Named>) -> String {
-    fields.map(|field| format!("`{within}{}`", field.name)).collect::<Vec<_>>().join(", ")
 }
 
 fn struct_pairs<'t>(program: &'t LogicalType, table: &'t LogicalType, within: &str) -> Vec<StructPair<'t>> {

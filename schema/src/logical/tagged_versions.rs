@@ -50,6 +50,44 @@ fn converted(json: &Json, from: &LogicalType, to: &LogicalType) -> Option<Json> 
     })
 }
 
+/// Whether serde reads JSON of type `from`, or any JSON in its place, as the former type `to`.
+pub(super) fn is_readable(json: &Json, from: &LogicalType, to: &LogicalType) -> bool {
+    use LogicalType::{Enum, Map, Optional, Struct, Tagged, Tuple};
+    if json.is_null() && matches!(from, Optional(_)) {
+        return matches!(to, Optional(_) | LogicalType::Json);
+    }
+    let to = to.required();
+    let from = if *from.required() == LogicalType::Json { to } else { from.required() };
+    match (from, to, json) {
+        (_, LogicalType::Json, _) => true,
+        (Struct(theirs), Struct(ours), Json::Object(object)) => ours.iter().all(|field| {
+            let same = field.counterpart(ours, theirs).map(|(_, same)| same);
+            let given = same.and_then(|same| Some((same.member(theirs, object)?, same)));
+            given.is_none_or(|(json, same)| is_readable(json, &same.of, &field.of))
+        }),
+        (Enum(_) | Tagged(_), ..) => from.open_variant(json).is_some_and(|(variant, data)| {
+            let same =
+                from.variants().zip(to.variants()).and_then(|(theirs, ours)| variant.read_as(theirs, ours));
+            same.is_some_and(|(_, same)| {
+                same.of.is_unit() || data.is_none_or(|data| is_readable(&data, &variant.of, &same.of))
+            })
+        }),
+        (Tuple(theirs), Tuple(ours), Json::Array(items)) => {
+            items.iter().zip(theirs.iter().zip(ours)).all(|(item, (from, to))| is_readable(item, from, to))
+        }
+        (Map(their_key, their_item), Map(key, item), Json::Object(object)) => {
+            object.iter().all(|(name, json)| {
+                (their_key == key || key.parse_text(&read_key(name, their_key, key)).is_ok())
+                    && is_readable(json, their_item, item)
+            })
+        }
+        _ => match from.item().zip(to.item()).zip(json.as_array()) {
+            Some(((theirs, ours), items)) => items.iter().all(|item| is_readable(item, theirs, ours)),
+            None => from == to || to.parse_json(json).is_ok(),
+        },
+    }
+}
+
 /// The key of a map may be a renamed variant.
 fn read_key(name: &str, from: &LogicalType, to: &LogicalType) -> String {
     let renamed = || {

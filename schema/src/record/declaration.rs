@@ -10,7 +10,7 @@ use parking_lot::RwLock;
 
 use crate::error::RecordError;
 use crate::key::encoded::Key;
-use crate::layout::history::History;
+
 use crate::layout::table_layout::Layout;
 use crate::logical::deserializer::read_record;
 use crate::logical::logical_type::{LogicalType, Named};
@@ -50,6 +50,7 @@ pub type Reader = fn(&[u8]) -> Result<(), RecordError>;
 pub(crate) struct RecordType {
     table: &'static str,
     stored_indexes: bool,
+    drops: &'static [&'static str],
     table_def: fn() -> TableDef,
     reader: Reader,
 }
@@ -59,6 +60,7 @@ impl RecordType {
         Self {
             table: R::TABLE,
             stored_indexes: R::STORED_INDEXES,
+            drops: R::DROPS,
             table_def: R::table_def,
             reader: |record| R::decode(record).map(drop),
         }
@@ -99,10 +101,10 @@ impl Declaration {
         let version = def.shape.version;
         let layout = Layout::from_parts(version, version, Some(def.name.to_string()), fields, true);
         // A client sends this layout as its declaration.
-        let layout = layout.with_stored_indexes(of.stored_indexes);
+        let layout = layout.with_drops(of.drops).with_stored_indexes(of.stored_indexes);
         let is_opaque = layout.root.has(LogicalType::is_json) || !by_hand.as_ref().is_some_and(Vec::is_empty);
         Self {
-            declared: Arc::new(layout.clone().with_history(History::of(&def, of.stored_indexes))),
+            declared: Arc::new(layout.declaring(&def)),
             reader: is_opaque.then_some(of.reader),
             has_derived: serde.has_derived,
             def,
@@ -116,9 +118,8 @@ impl Declaration {
     /// The declaration of another program's type. It encodes and decodes nothing.
     #[must_use]
     pub fn foreign(def: TableDef, layout: Arc<Layout>) -> Self {
-        let history = History::of(&def, layout.stores_indexes());
         Self {
-            declared: Arc::new((*layout).clone().with_history(history).with_declared(true)),
+            declared: Arc::new(layout.declaring(&def).with_declared(true)),
             reader: None,
             has_derived: false,
             def,

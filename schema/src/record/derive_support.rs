@@ -47,7 +47,7 @@ pub fn function_index(builder: TableDefBuilder, name: &str, function: &str, uniq
 }
 
 fn add_index(builder: TableDefBuilder, name: &str, on: IndexOn, unique: bool) -> TableDefBuilder {
-    builder.add_index(IndexDef { name: name.to_owned(), on, unique })
+    builder.add_index(IndexDef { unique, ..IndexDef::new(name, on) })
 }
 
 /// A list whose items can be indexed one by one.
@@ -87,12 +87,13 @@ pub fn fields_index(
     name: &str,
     paths: Vec<String>,
     unique: bool,
+    nulls_distinct: bool,
 ) -> TableDefBuilder {
     let on = match paths.as_slice() {
         [field] if builder.0.shape.field(field).is_some() => IndexOn::Field(field.clone()),
         _ => IndexOn::Fields(paths),
     };
-    add_index(builder, name, on, unique)
+    builder.add_index(IndexDef { unique, nulls_distinct, ..IndexDef::new(name, on) })
 }
 
 /// The path of a field that can be indexed.

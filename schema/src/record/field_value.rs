@@ -72,7 +72,7 @@ impl<'r> FieldValue<'r> {
         }
     }
 
-    /// The order of [`Value`].
+    /// The order in a condition: that of [`Value`], except that both zeros are equal.
     #[inline]
     #[must_use]
     pub fn compare(&self, other: &Value) -> Ordering {
@@ -80,7 +80,7 @@ impl<'r> FieldValue<'r> {
             // Most filters compare whole numbers, which need no call.
             (Self::Owned(Value::U64(number)), Value::U64(other)) => number.cmp(other),
             (Self::Owned(Value::I64(number)), Value::I64(other)) => number.cmp(other),
-            (Self::Owned(value), _) => value.cmp(other),
+            (Self::Owned(value), _) => value.compare(other),
             (Self::Text(text), Value::String(other)) => (*text).cmp(other.as_str()),
             (Self::Bytes(bytes), Value::Bytes(other)) => (*bytes).cmp(other.as_slice()),
             // Values of different kinds are ordered by their kinds alone.

@@ -45,6 +45,7 @@ use crate::table::definition::TableDef;
 /// | `kind = "set"`, `"ordered-set"`, `"bag"` | see [`TableKind`](crate::table::table_kind::TableKind) | `"set"` |
 /// | `copy = "ram"`, `"disc"`, `"disc-only"` | the default mode in which nodes hold the table, see [`CopyMode`](crate::table::copy_mode::CopyMode) | `"disc"` |
 /// | `version = 1` | the record version; raise it when the fields change | `1` |
+/// | `drops = "fax"` | this version drops that former field, and no new field is its new name; once for each such field | none |
 /// | `owned` | records are deleted with the incarnation that wrote them | no |
 /// | `local_content` | every node has a private content | no |
 /// | `stored_indexes` | disc-only copies keep their field indexes and their expiry index on disk | no |
@@ -92,6 +93,9 @@ pub trait Record: Serialize + DeserializeOwned + Send + Sync + 'static {
     /// Whether the type declares the option [`StoredIndexes`](crate::TableOption::StoredIndexes), for which a
     /// [`TableDef`] has no field.
     const STORED_INDEXES: bool = false;
+
+    /// The former fields that this version drops, although a new field could hold their values.
+    const DROPS: &'static [&'static str] = &[];
 
     /// The definition of the table.
     fn table_def() -> TableDef;

@@ -77,6 +77,35 @@ impl Value {
         }
     }
 
+    /// The order of values in a condition, where both zeros are equal.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn compare(&self, other: &Self) -> Ordering {
+        let is_alike = |(a, b): (&Self, &Self)| a.compare(b).is_eq();
+        match (self, other) {
+            (Self::F64(a), Self::F64(b)) if a == b => Ordering::Equal,
+            (Self::List(a), Self::List(b)) => a
+                .iter()
+                .zip(b)
+                .map(|(a, b)| a.compare(b))
+                .find(|order| order.is_ne())
+                .unwrap_or(a.len().cmp(&b.len())),
+            (Self::Map(a), Self::Map(b))
+                if a.keys().eq(b.keys()) && a.values().zip(b.values()).all(is_alike) =>
+            {
+                Ordering::Equal
+            }
+            _ => self.cmp(other),
+        }
+    }
+
+    /// Whether this is one of the two zeros of a float, which have different keys.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_float_zero(&self) -> bool {
+        matches!(self, Self::F64(number) if *number == 0.0)
+    }
+
     const fn rank(&self) -> u8 {
         match self {
             Self::Null => 0,

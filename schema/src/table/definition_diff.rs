@@ -55,7 +55,9 @@ impl TableDef {
             );
         }
         for index in indexes {
-            let unique = if index.unique { "unique " } else { "" };
+            let unique = ["", "unique with nulls_distinct ", "unique "]
+                .get(usize::from(index.strictness()))
+                .unwrap_or(&"");
             properties.insert(Property::Index(&index.name).to_string(), format!("{unique}on {}", index.on));
         }
         properties

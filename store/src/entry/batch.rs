@@ -128,6 +128,7 @@ impl Effect {
     pub fn feature_level(&self) -> u8 {
         let is_over_paths = |index: &IndexDef| matches!(index.on, IndexOn::Fields(_));
         match self {
+            _ if self.has_nulls_distinct() => feature_level::NULLS_DISTINCT,
             Effect::Layout(LayoutChange::Planned(..)) => feature_level::EPOCHS,
             Effect::Layout(change) if change.layout().stores_indexes() => feature_level::STORED_INDEXES,
             Effect::Schema(SchemaChange::SetOption { option: TableOption::StoredIndexes(_), .. }) => {
@@ -146,6 +147,23 @@ impl Effect {
             Effect::Member(MemberChange::HoldOnly { .. }) => feature_level::HOLD_ONLY,
             Effect::Member(MemberChange::Disposable { .. }) => feature_level::DISPOSABLE_MEMBERS,
             _ => feature_level::FIRST,
+        }
+    }
+
+    /// Whether it defines or declares an index with the option `nulls_distinct`.
+    #[doc(hidden)]
+    pub fn has_nulls_distinct(&self) -> bool {
+        let any_of = |indexes: &[IndexDef]| indexes.iter().any(|index| index.nulls_distinct);
+        match self {
+            Effect::Schema(SchemaChange::CreateTable(def)) => any_of(&def.indexes),
+            Effect::Schema(SchemaChange::AddIndex { index, .. }) => index.nulls_distinct,
+            Effect::Layout(LayoutChange::Create(def, _) | LayoutChange::Planned(def, _))
+                if any_of(&def.indexes) =>
+            {
+                true
+            }
+            Effect::Layout(change) => change.layout().declared_indexes().any(|index| index.nulls_distinct),
+            _ => false,
         }
     }
 

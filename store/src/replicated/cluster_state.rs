@@ -272,8 +272,8 @@ mod tests {
 
     #[test]
     fn a_state_of_a_newer_build_is_refused_by_name() {
-        let sealed = checksummed::seal(7, &0u8);
+        let sealed = checksummed::seal(8, &0u8);
         let refused = ClusterState::unseal(&sealed).unwrap_err();
-        assert_eq!(refused, SealError::NewerFormat { found: 7, newest: feature_level::NEWEST.into() });
+        assert_eq!(refused, SealError::NewerFormat { found: 8, newest: feature_level::NEWEST.into() });
     }
 }

@@ -18,6 +18,12 @@ use crate::entry::position::LogIndex;
 const VERSIONS_PER_EPOCH: u64 = 1 << 48;
 
 impl SystemState {
+    /// Whether both are states of one cluster, at any of its epochs.
+    #[doc(hidden)]
+    pub fn is_same_cluster(&self, other: &Self) -> bool {
+        self.cluster.as_ref().map(|cluster| cluster.id) == other.cluster.as_ref().map(|cluster| cluster.id)
+    }
+
     /// The cluster's epoch. A recovery adds one, and the restore of another cluster's backup raises it above the
     /// backup's.
     pub fn epoch(&self) -> u16 {

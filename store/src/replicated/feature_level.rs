@@ -33,13 +33,16 @@ pub const FORMER_STARTS: u8 = 5;
 /// Members may be disposable.
 pub const DISPOSABLE_MEMBERS: u8 = 6;
 
+/// A unique index may have the option `nulls_distinct`.
+pub const NULLS_DISTINCT: u8 = 7;
+
 /// The oldest level at which a cluster serves. A leader raises a cluster that was stored at a lower level before any other work.
 ///
 /// Release 0.1.6 has this level, so nothing is added to it: whatever is stored in a new way needs the next level.
 pub const OLDEST_SERVED: u8 = DISPOSABLE_MEMBERS;
 
 /// The newest level that this build understands. New clusters start at it.
-pub const NEWEST: u8 = DISPOSABLE_MEMBERS;
+pub const NEWEST: u8 = NULLS_DISTINCT;
 
 /// A level that no release has, with which tests raise the level of a cluster.
 #[cfg(feature = "test-hooks")]

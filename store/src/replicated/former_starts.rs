@@ -4,11 +4,18 @@ use tabularaft_schema::NodeId;
 
 use super::feature_level::FORMER_STARTS;
 use super::membership::SystemState;
+use crate::data_dir::incarnation::Incarnation;
 
 /// Persistent: all nodes must keep the same number of starts.
 const FORMER_STARTS_KEPT: usize = 16;
 
 impl SystemState {
+    /// An incarnation has ended when its node was removed, or has started a newer one.
+    #[doc(hidden)]
+    pub fn has_ended(&self, incarnation: Incarnation) -> bool {
+        self.members.get(&incarnation.node).is_none_or(|member| !incarnation.is_current(member.start))
+    }
+
     /// The last starts of a member or of a recently removed member, oldest first. Below feature level 5, only the newest start.
     #[doc(hidden)]
     pub fn starts_of(&self, node: NodeId) -> Vec<u64> {

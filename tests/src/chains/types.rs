@@ -59,17 +59,19 @@ macro_rules! version {
 version!(First(table = "team") Member1, Line1, Grant1, Plan1, State1, Body1 {
     #[index(name = "who")] name: u32, fax: u32
 });
-version!(Second(table = "team", version = 2) Member2, Line2, Grant2, Plan2, State2, Body2 {
+version!(Second(table = "team", version = 2, drops = "fax") Member2, Line2, Grant2, Plan2, State2, Body2 {
     note: Option<u32>, #[index(name = "who")] #[serde(alias = "name")] login: u32
 });
-version!(Third(table = "team", version = 3) Member3, Line2, Grant2, Plan2, State2, Body3 {
+version!(Third(table = "team", version = 3, drops = "fax", drops = "members.role",
+    drops = "homes.role", drops = "body.Order.guests.role", drops = "body.Text.text") Member3, Line2, Grant2, Plan2, State2, Body3 {
     #[index(name = "who")] note: Option<u32>, #[serde(alias = "name")] login: u64
 });
 // Migrations are registered by the table that their type names, so this one names another than it uses.
 version!(Migrated(table = "team_in_cents", version = 4) Member3, Line2, Grant2, Plan2, State2, Body3 {
     #[index(name = "who")] note: Option<u32>, #[serde(alias = "name")] login: u64
 });
-version!(Renamed(table = "team", version = 4) Member3, Line2, Grant2, Plan2, State2, Body3 {
+version!(Renamed(table = "team", version = 4, drops = "fax", drops = "members.role",
+    drops = "homes.role", drops = "body.Order.guests.role", drops = "body.Text.text") Member3, Line2, Grant2, Plan2, State2, Body3 {
     #[index(name = "who")] note: Option<u32>, login: u64, #[serde(default)] name: u32
 });
 

@@ -15,17 +15,18 @@ use super::event_counts::EventCounts;
 use super::mutations::{MUTATIONS, OPERATOR_MUTATIONS, SEEDS_MAX, all_mutations, hunt, mutation_named};
 use super::plan::{Failure, Plan, Report};
 use super::random::seed_range;
-use super::{durability, log_output, old_files, on_call, restores, shard_losses, shards};
+use super::{durability, expiry, log_output, old_files, on_call, restores, shard_losses, shards};
 
 type TrialWithBug = fn(u64, Option<Mutation>) -> Result<Figures, String>;
 
 /// The trials that have bugs of their own to find.
-const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 8] = [
+const TRIALS_WITH_BUGS: [(&[Mutation], TrialWithBug); 9] = [
     (&pods::BUGS, pods::run_with),
     (&on_call::BUGS, on_call::run_with),
     (&old_files::BUGS, old_files::run_with),
     (&old_files::rollbacks::BUGS, old_files::rollbacks::run_with),
     (&durability::BUGS, durability::run_with),
+    (&expiry::BUGS, expiry::run_with),
     (&shards::BUGS, shards::run_with),
     (&shard_losses::BUGS, shard_losses::run_with),
     (&restores::BUGS, restores::run_with),

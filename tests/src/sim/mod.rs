@@ -34,6 +34,7 @@ mod discovering;
 mod driver;
 mod durability;
 pub(crate) mod execute;
+mod expiry;
 mod fault;
 mod faults;
 mod final_reads;

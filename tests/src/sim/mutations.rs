@@ -52,6 +52,7 @@ pub(super) fn all_mutations() -> impl Iterator<Item = Mutation> {
         .map(|(bug, _)| bug)
         .chain(OPERATOR_MUTATIONS)
         .chain(super::durability::BUGS)
+        .chain(super::expiry::BUGS)
         .chain(super::old_files::BUGS)
         .chain(super::old_files::rollbacks::BUGS)
         .chain(super::on_call::BUGS)

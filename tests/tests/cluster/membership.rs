@@ -273,7 +273,7 @@ async fn a_node_without_a_disk_that_is_stopped_and_started_again_takes_no_vote_w
     let peer = cluster[0].address();
     for _ in 0..2 {
         let peer = peer.clone();
-        cluster.start_with(guest, |builder| builder.diskless().join(peer)).await.unwrap();
+        cluster.start_with(guest, |builder| builder.without_disk().join(peer)).await.unwrap();
         eventually("the guest votes", PATIENCE, || cluster[0].node().voters().len() == 2).await;
         cluster.stop(guest).await;
         let words = cluster[0].node().table::<DiscWord>().unwrap();
@@ -288,7 +288,7 @@ async fn a_node_without_a_disk_that_is_removed_keeps_its_records_and_says_that_i
     cluster[0].node().table::<DiscWord>().unwrap().insert(&DiscWord::new("a", "b")).await.unwrap();
     let guest = cluster.add("n2@localhost");
     let peer = cluster[0].address();
-    cluster.start_with(guest, |builder| builder.diskless().join(peer)).await.unwrap();
+    cluster.start_with(guest, |builder| builder.without_disk().join(peer)).await.unwrap();
     let name = cluster[guest].name().clone();
     cluster[0].node().remove(&name, RemoveOptions { live: true, force: false }).await.unwrap();
     let node = cluster[guest].node();
@@ -312,7 +312,7 @@ async fn what_an_operator_has_set_for_a_node_without_a_disk_outlives_its_process
     let guest = cluster.add("n4@localhost");
     let (name, table) = (cluster[guest].name().clone(), "disc_word".parse().unwrap());
     let peer = cluster[0].address();
-    cluster.start_with(guest, |builder| builder.diskless().join(peer)).await.unwrap();
+    cluster.start_with(guest, |builder| builder.without_disk().join(peer)).await.unwrap();
     cluster[0].node().demote(&name).await.unwrap();
     cluster[0].node().copy_table(&table, &name, CopyMode::Ram).await.unwrap();
     let ends: [fn(&mut TestCluster, usize) -> BoxFuture<'_, ()>; 2] =
@@ -320,7 +320,7 @@ async fn what_an_operator_has_set_for_a_node_without_a_disk_outlives_its_process
     for end in ends {
         end(&mut cluster, guest).await;
         let peer = cluster[0].address();
-        cluster.start_with(guest, |builder| builder.diskless().join(peer)).await.unwrap();
+        cluster.start_with(guest, |builder| builder.without_disk().join(peer)).await.unwrap();
         let view = cluster[0].node().store_view().unwrap();
         assert_eq!(view.schema().mode_on("disc_word", &name), Some(CopyMode::Ram));
         let member = view.system().member_named(&name).map(|(_, member)| member.may_vote);

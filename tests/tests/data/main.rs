@@ -18,6 +18,7 @@ mod hot_records;
 mod indexes;
 mod large_reads;
 mod limits;
+mod natural;
 mod paging;
 mod positions;
 mod queries;

@@ -185,8 +185,7 @@ async fn attempts(node: &Node, client: &Client, narrow: Narrow, first: u64, chan
         let job = narrow(jobs.query()).first().await?.unwrap();
         assert_eq!(job.id, first);
         if attempts.fetch_add(1, Ordering::SeqCst) == 0 {
-            let other = local.get(changed).unwrap().unwrap();
-            local.insert(&Job { note: other.note + 1, ..other }).await.unwrap();
+            local.add(changed, "note", 1, None).await.unwrap();
         }
         jobs.insert(&Job { note: job.note + 1, ..job }).await
     });

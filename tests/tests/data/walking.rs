@@ -264,6 +264,7 @@ async fn an_operators_scan_of_a_set_in_memory_is_in_key_order_over_all_pages() {
     let client = AdminClient::connect(&cluster[0].address(), None, PATIENCE).await.unwrap();
     let id = client.table(words.name()).await.unwrap().id;
     let scan = ScanRequest {
+        as_stored: false,
         table: TableRef { name: words.name().clone(), id },
         from: Some(key_bytes("a05")),
         to: Some(key_bytes("c05")),

@@ -129,7 +129,8 @@ fn rejections() -> Vec<Rejection> {
     let fields = json!({
         "table": "t", "index": "i", "why": "", "function": "f", "lock": "l", "name": "n", "holder": "n@h", "value": "",
         "version": 0, "expected": 0, "found": 0, "bytes": 0, "limit": 0, "now": 0, "values": 0, "written": 0,
-        "present": 0, "token": 0, "since_unix_ms": 0, "by_key": true, "is_disk_full": false, "of": "Bytes", "first": [],
+        "present": 0, "token": 0, "since_unix_ms": 0, "by_key": true,
+        "record": 0, "has_none": false, "is_disk_full": false, "of": "Bytes", "first": [],
     });
     let mut with_key = fields.clone();
     with_key["key"] = json!("k");

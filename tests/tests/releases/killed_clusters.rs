@@ -92,6 +92,8 @@ impl Killed {
         let (voter, learner) = (&self.nodes[LAGGING], &self.nodes[LEARNER]);
         voter.done(r#"put item {"id":1000,"g":0,"text":"new"}"#);
         voter.until_done("verify");
+        let needs_level_7 = voter.refused("index add item pair --on id,g --unique --nulls-distinct");
+        assert!(needs_level_7.contains("cluster upgrade"), "{needs_level_7}");
         voter.await_json("cluster status", |status: &Value| {
             let nodes = status["nodes"].as_array().unwrap();
             let member = nodes.iter().find(|member| member["name"] == learner.name).unwrap();

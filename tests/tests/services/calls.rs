@@ -91,7 +91,7 @@ fn each_failure_of_a_handler_or_a_request_has_its_own_error() {
         .timeout_max(ms(300))
         .on(Faulty::FAIL, async |code, _| Err((code, "no".to_owned())))
         .on(Faulty::PANIC, async |(), _| panic!("on purpose"))
-        .on(Faulty::FILL, async |bytes, _| Ok("x".repeat(bytes - 1)));
+        .on(Faulty::FILL, async |bytes, _| Ok("x".repeat(bytes - 2)));
     let _faulty = serve(&mut cluster, 1, "faulty", service);
     for at in [0, 1] {
         cluster.run(at, async |node| {
@@ -101,7 +101,7 @@ assert!(matches!(client.panic(&()).await, Err(CallError::Failed(why)) if why.con
 for (bytes, fits) in [(100, true), (101, false)] {
 let error = |is_reply| (!fits).then_some(CallError::TooLarge { bytes, limit: 100, is_reply });
 assert_eq!(client.fill(&bytes).await.err(), error(true));
-assert_eq!(proxy.call(ECHO, &(0, vec![0; bytes - 2].into())).await.err(), error(false));
+assert_eq!(proxy.call(ECHO, &(0, vec![0; bytes - 4].into())).await.err(), error(false));
 }
 assert_eq!(proxy.call(Faulty::FILL.version(3), &1).await, Err(CallError::WrongVersion { wanted: 3, served: vec![2] }));
 for (proxy, for_ms) in [(&client.0, 310), (&proxy, 290)] { assert_eq!(proxy.call(SLEEP, &for_ms).await, Err(CallError::Deadline)); }
@@ -122,7 +122,7 @@ assert!(matches!(node.proxy("").call(SLEEP, &0).await, Err(CallError::BadRequest
 fn a_service_that_hangs_fills_only_its_own_mailbox_and_its_senders_queues() {
     let (mut cluster, ledger) = (cluster(2), Ledger::default());
     let _held = ["hung", "other"].map(|name| ledger.serve(&mut cluster, 1, name));
-    let _small = serve(&mut cluster, 1, "small", ledger.service(1).concurrency(1).mailbox(9, 2));
+    let _small = serve(&mut cluster, 1, "small", ledger.service(1).concurrency(1).mailbox(9, 4));
     cluster.run(0, async |node| {
         let senders = [(); 5].map(|()| node.proxy("hung").timeout(ms(2_000)));
         for sender in &senders {
@@ -334,7 +334,7 @@ fn the_trace_context_and_the_deadline_travel_through_nested_calls() {
 #[test]
 fn replies_that_their_caller_does_not_read_take_bounded_memory() {
     let (mut cluster, ledger) = (cluster(2), Ledger::default());
-    let (large, noted) = (Bytes::from(vec![0; (16 << 20) - 4]), ledger.clone());
+    let (large, noted) = (Bytes::from(vec![0; (16 << 20) - 5]), ledger.clone());
     let service = Service::builder().on(ECHO, move |_, _| {
         noted.push(0);
         std::future::ready(Ok(large.clone()))

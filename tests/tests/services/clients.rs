@@ -118,12 +118,12 @@ async fn messages_are_carried_up_to_the_largest_size() {
     node.address_book().set("x", node.listen_address()).unwrap();
     let (proxy, bytes) =
         (node.proxy(Target::at("x", "db")).timeout(5 * MINUTE), Bytes::from(vec![1; LARGEST]));
-    // The number and the length take five bytes.
-    for size in (64_400..64_520).chain([0, LARGEST - 5]) {
+    // The pair, the number and the length take seven bytes.
+    for size in (64_400..64_520).chain([0, LARGEST - 7]) {
         assert!(proxy.call(ECHO, &(0, bytes.slice(..size))).await.unwrap() == bytes[..size]);
     }
     assert!(matches!(
-        proxy.call(ECHO, &(0, bytes.slice(4..))).await,
+        proxy.call(ECHO, &(0, bytes.slice(6..))).await,
         Err(CallError::TooLarge { is_reply: false, .. })
     ));
     node.shutdown().await;

@@ -75,6 +75,7 @@ impl NodeRecords<'_> {
             limit: u32::try_from(selection.limit).unwrap_or(u32::MAX).min(PAGE_RECORDS_MAX),
             after: None,
             read: self.read,
+            as_stored: selection.as_stored,
         }
     }
 
@@ -133,7 +134,9 @@ impl UntypedTable<AdminError, AdminError> for NodeRecords<'_> {
     fn write(&self, writes: Writes) -> BoxFuture<'_, Result<u64, AdminError>> {
         Box::pin(async move {
             match writes {
-                Writes::Put(_, records) => Ok(self.client.put_records(self.info, records).await?.records),
+                Writes::Put(_, records) | Writes::Restore(_, records) => {
+                    Ok(self.client.put_records(self.info, records).await?.records)
+                }
                 Writes::Delete(keys) => self.client.delete_many(&self.reference(), keys).await,
                 Writes::DeleteRecords(_, records) => self.client.delete_records(self.info, records).await,
             }

@@ -43,9 +43,13 @@ pub(crate) fn is_paused() -> bool {
 /// Milliseconds since 1970, for reports, the schedules of jobs and `#[expires]`. The age of records does not depend on
 /// it: see `engine::replica::cluster_time`.
 pub fn unix_ms() -> u64 {
-    let since_1970 =
-        || SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64);
-    simulation::unix_ms().unwrap_or_else(since_1970)
+    unix_time().as_millis() as u64
+}
+
+/// As [`unix_ms`], as exactly as the clock has it.
+pub fn unix_time() -> Duration {
+    let since_1970 = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    simulation::unix_ms().map_or_else(since_1970, ms)
 }
 
 pub fn ms(ms: u64) -> Duration {

@@ -127,6 +127,8 @@ pub enum Mutation {
     HistoriesUncompared,
     /// A step of a bulk change checks only the filter again.
     SortFieldsUnchecked,
+    /// The leader decides on a record whose `#[expires]` time has come.
+    DueRecordsServed,
     /// A copy or a first save that has passed the estimate never looks at the volume again.
     VolumeUnwatched,
     /// A member that answers counts as a member that works, even if it refuses the handshake.
@@ -153,6 +155,7 @@ struct Simulation {
     faults: BTreeSet<(NodeFault, u64)>,
     has_caches: bool,
     has_slow_rewrites: bool,
+    keeps_due_records: bool,
     has_small_load_buffers: bool,
     memory_limit: Option<u64>,
 }
@@ -194,6 +197,7 @@ mod control {
             faults: Default::default(),
             has_caches: true,
             has_slow_rewrites: false,
+            keeps_due_records: false,
             has_small_load_buffers: false,
             memory_limit: None,
         }));
@@ -247,6 +251,11 @@ mod control {
         running(|simulation| simulation.has_slow_rewrites = true);
     }
 
+    /// Whether leaders leave the records whose `#[expires]` time has come until a request meets them.
+    pub fn keep_due_records(keeps: bool) {
+        running(|simulation| simulation.keeps_due_records = keeps);
+    }
+
     /// From now on all nodes report this many bytes as their limit of memory.
     pub fn limit_memory(bytes: Option<u64>) {
         running(|simulation| simulation.memory_limit = bytes);
@@ -260,8 +269,8 @@ mod control {
 
 #[cfg(any(test, feature = "test-hooks"))]
 pub use control::{
-    begin, clear, disable_caches, end, inject, limit_memory, mutate, mutate_process, set_unix_ms,
-    shrink_load_buffers, slow_rewrites,
+    begin, clear, disable_caches, end, inject, keep_due_records, limit_memory, mutate, mutate_process,
+    set_unix_ms, shrink_load_buffers, slow_rewrites,
 };
 #[cfg(any(test, feature = "test-hooks"))]
 use control::{process_has, running};
@@ -293,6 +302,10 @@ pub fn store_defaults(node: NodeName) -> StoreOptions {
 
 pub(super) fn memory_limit() -> Option<u64> {
     running(|simulation| simulation.memory_limit).flatten()
+}
+
+pub(crate) fn keeps_due_records() -> bool {
+    running(|simulation| simulation.keeps_due_records).unwrap_or(false)
 }
 
 pub(crate) fn has_slow_rewrites() -> bool {

@@ -1,7 +1,7 @@
 //! Why a table was not written, read or changed. Write errors distinguish what certainly did not happen from what
 //! may have.
 
-use tabularaft_schema::{Difference, KeyError, RecordError, SchemaError, TableName};
+use tabularaft_schema::{Difference, IndexHandle, KeyError, Record, RecordError, SchemaError, TableName};
 use tabularaft_store::{IndexReadError, LogIndex, StoreError};
 
 use super::RemoteError;
@@ -78,6 +78,18 @@ impl WriteError {
     /// request could write twice.
     pub fn is_retryable(&self) -> bool {
         self.fate().is_retryable()
+    }
+}
+
+impl WriteError {
+    /// Why the write was refused; `None` if it has failed for another reason, such as a missing leader.
+    pub fn rejection(&self) -> Option<&Rejection> {
+        if let Self::Rejected(rejection) = self { Some(rejection) } else { None }
+    }
+
+    /// Whether the write was refused because another record has its value in this unique index, such as `User::indexes().email`.
+    pub fn violates<R: Record, V>(&self, index: IndexHandle<R, V>) -> bool {
+        self.rejection().is_some_and(|rejection| rejection.violates(index))
     }
 }
 

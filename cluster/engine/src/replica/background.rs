@@ -5,6 +5,7 @@ use std::sync::Weak;
 use futures::future::BoxFuture;
 
 use super::Replica;
+use super::clock_comparisons::ClockComparisons;
 use super::commit_index::CommitIndex;
 use super::copy_loader::CopyLoader;
 use super::log_purge::LogPurge;
@@ -16,6 +17,10 @@ use super::record_ends::RecordEnds;
 use super::ttl::Expiry;
 use super::unsaved_copies::UnsavedCopies;
 use super::view_ages::ViewAges;
+
+pub fn clock_comparisons(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
+    run(ClockComparisons, replica)
+}
 
 pub fn commit_index(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
     run(CommitIndex::default(), replica)
@@ -42,7 +47,7 @@ pub fn postponed_loads(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
 }
 
 pub fn record_ends(replica: Weak<Replica>) -> BoxFuture<'static, ()> {
-    run(RecordEnds::default(), replica)
+    run(RecordEnds, replica)
 }
 
 pub fn expiry(replica: Weak<Replica>) -> BoxFuture<'static, ()> {

@@ -6,7 +6,6 @@ use tabularaft_schema::TableId;
 use tabularaft_store::{Incarnation, StoreError, SystemState, TableView};
 
 use super::Replica;
-use super::owner_cleanup::has_ended;
 use super::sliced_scan::SlicedScan;
 use crate::base::runtime::{self, Boxed};
 
@@ -86,7 +85,7 @@ fn next_orphans(
     scan.read_slice(copy, &mut |key, row| {
         let Some(owner) = row.owner().filter(|owner| *owner != own) else { return };
         // This incarnation may not be announced yet.
-        if owner.node == own.node || has_ended(system, owner) {
+        if owner.node == own.node || system.has_ended(owner) {
             orphans.push(Orphan { storage_key: key.to_vec(), version: row.version() });
         }
     })?;

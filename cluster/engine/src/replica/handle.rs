@@ -14,6 +14,7 @@ use tokio::sync::{mpsc, watch};
 
 use super::held_views::HeldViews;
 use super::progress::{Loading, Rewriting};
+use crate::base::clocks::Clocks;
 use crate::base::handover::chained;
 use crate::base::runtime;
 use crate::base::runtime::Boxed;
@@ -76,6 +77,7 @@ pub struct Replica {
     pub drained_at: Mutex<Option<u64>>,
     /// Tells the sequencer how much it may accept for the disk.
     pub voter_space: SharedVoterSpace,
+    pub clocks: Arc<Clocks>,
     pub(crate) digests: Digests,
     pub loading: Loading,
     pub rewriting: Rewriting,
@@ -168,6 +170,7 @@ impl Replica {
             held_views: HeldViews::default(),
             drained_at: Mutex::default(),
             voter_space: Arc::default(),
+            clocks: Arc::default(),
             digests: Digests::default(),
             loading: Loading::default(),
             rewriting: Rewriting::default(),
@@ -271,6 +274,7 @@ impl Replica {
                     is_local: false,
                 },
                 voter_space: Arc::clone(&self.voter_space),
+                clocks: Arc::clone(&self.clocks),
                 member_disks: Arc::clone(&self.member_disks),
                 unconfirmed,
                 activity,

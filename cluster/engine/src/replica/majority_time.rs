@@ -9,6 +9,7 @@ use litemap::LiteMap;
 use tabularaft_schema::NodeId;
 
 use super::Replica;
+use crate::base::clocks::MajorityTime;
 use crate::base::runtime::{self, Boxed};
 use crate::rpc::message::{Answer, Call};
 use crate::voters::Voters;
@@ -16,20 +17,6 @@ use crate::voters::Voters;
 const ANSWER_MS: u64 = 1_000;
 /// How long the other voters get once a majority has answered. They matter if a clock of that majority is behind.
 const STRAGGLERS_MS: u64 = 150;
-
-/// The time of day by the voters' clocks, in milliseconds since 1970.
-///
-/// The true time lies between the two bounds, unless most of the voters' clocks are wrong. The bounds usually differ by a round
-/// trip. They are far apart if the clocks that have answered do not decide the time: for example, one of three voters is down, and
-/// the other two disagree.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct MajorityTime {
-    /// A majority of the clocks has passed this time. Compare a deadline with this bound.
-    pub earliest_unix_ms: u64,
-    /// A majority of the clocks has not passed this time. Compute a deadline from this bound.
-    pub latest_unix_ms: u64,
-}
 
 /// A clock has shown `unix_ms` between two moments.
 struct ClockReading {

@@ -23,6 +23,7 @@ mod absent_members;
 pub mod awaited_holder;
 pub mod background;
 mod checked_writes;
+mod clock_comparisons;
 mod closing;
 mod cluster_time;
 pub(crate) mod commit_index;

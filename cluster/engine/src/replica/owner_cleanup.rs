@@ -134,8 +134,7 @@ impl OwnerCleanup {
 }
 
 /// Everything, besides the record itself, that decides whether an owned record has outlived its owner. No record
-/// is written for an incarnation that has ended, so while this is unchanged, a table without such records gets
-/// none.
+/// gets an owner that has ended, so while this is unchanged, a table without such records gets none.
 #[derive(Debug, PartialEq, Eq)]
 struct Owners {
     starts: Starts,
@@ -212,11 +211,13 @@ fn next_orphans(
 ) -> Result<Orphans, StoreError> {
     let mut found = Orphans::new();
     scan.read_slice(copy, &mut |key, row| {
-        let Some(owner) = row.owner().filter(|_| row.version() <= last_version) else { return };
-        let has_ended = has_ended(system, owner);
+        let Some(owner) = row.owner() else { return };
+        let has_ended = system.has_ended(owner);
         if has_ended || unreachable.contains(&owner.node) {
-            let record = (Bytes::copy_from_slice(key), row.version());
-            found.entry((!has_ended).then_some(owner)).or_default().push(record);
+            // A newer record leaves the list empty, so that the next run looks again: another node may have edited the record.
+            let record =
+                (row.version() <= last_version).then(|| (Bytes::copy_from_slice(key), row.version()));
+            found.entry((!has_ended).then_some(owner)).or_default().extend(record);
         }
     })?;
     Ok(found)
@@ -263,9 +264,4 @@ fn operations_per_purge(replica: &Replica) -> usize {
         }
         None => OPERATIONS_PER_PURGE_MAX,
     }
-}
-
-/// An incarnation has ended when its node was removed, or has started a newer one.
-pub(super) fn has_ended(system: &SystemState, owner: Incarnation) -> bool {
-    system.members.get(&owner.node).is_none_or(|member| !owner.is_current(member.start))
 }

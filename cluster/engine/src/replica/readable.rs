@@ -32,11 +32,6 @@ pub fn decoded<R: Record>(
     decode(copy, &copy.record_bytes(&stored)?)
 }
 
-/// All records under an encoded key.
-pub fn all_decoded<R: Record>(copy: &TableView, key: &[u8]) -> Result<Vec<R>, ReadError> {
-    copy.get_all_with(key, |row| lend(copy, row, |record| Ok(record.to_record()?)))
-}
-
 /// Lends a row as a record of the type.
 #[inline]
 pub fn lend<R: Record, T>(

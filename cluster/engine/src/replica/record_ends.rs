@@ -5,44 +5,39 @@
 //! table's definition, so no deletion follows the removal of the rule. The index only proposes records: a record is deleted
 //! for the time in its own field.
 
-use std::ops::Bound;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::Duration;
 
 use bytes::Bytes;
-use tabularaft_schema::__private::{EXPIRY_INDEX, time_value, unix_ms_of};
-use tabularaft_schema::{IndexValues, TableId, Value};
-use tabularaft_store::{IndexBounds, IndexScan, IndexView, StoreError, TableView, View};
+use tabularaft_schema::__private::{EXPIRY_INDEX, unix_ms_of};
+use tabularaft_schema::TableId;
+use tabularaft_store::{IndexView, StoreError, TableView, View};
 
+use super::Replica;
 use super::reconcile::{Next, Reconcile};
 use super::task_writes::BulkWriter;
-use super::{Replica, majority_time};
-use crate::base::{logging, runtime};
+use crate::base::clocks::LEADER_COMPARES_EVERY;
+use crate::base::{logging, runtime, simulation};
+use crate::write::due::{Due, ends, expires};
 use crate::write::{Request, conditional_deletions};
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// How many records of a table are read at once.
 const BATCH_RECORDS: usize = 16_000;
-/// While no record is due, the clocks are read this often, since they may have been set.
-const CLOCKS_EVERY_MS: u64 = 5_000;
-
-#[derive(Default)]
-pub(crate) struct RecordEnds {
-    /// The last time that a majority had reached, and when that was read.
-    agreed: Option<(u64, Instant)>,
-}
+pub(crate) struct RecordEnds;
 
 impl Reconcile for RecordEnds {
     const PAUSE_MS: u64 = 200;
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
+        if simulation::keeps_due_records() {
+            return Next::Soon;
+        }
         let Some(first_ms) = first_of_all_ends_ms(replica.store.view()).await else { return Next::OnChange };
-        let look_at = self
-            .agreed
-            .map(|(then_ms, at)| at + runtime::ms(first_ms.saturating_sub(then_ms).min(CLOCKS_EVERY_MS)));
-        if let Some(look_at) = look_at.filter(|at| *at > runtime::now()) {
-            return Next::At(look_at);
+        let Some(now) = replica.agreed_time(LEADER_COMPARES_EVERY).await else { return Next::Soon };
+        if let Some(left) = runtime::ms(first_ms).checked_sub(now) {
+            return Next::At(runtime::after(left.min(LEADER_COMPARES_EVERY)));
         }
         let mut writer = BulkWriter::new(replica);
         loop {
@@ -61,12 +56,12 @@ impl Reconcile for RecordEnds {
 impl RecordEnds {
     /// Deletes one batch of each table, and returns whether more may be due.
     async fn delete_some(&mut self, replica: &Replica, writer: &mut BulkWriter<'_>) -> Result<bool, Failure> {
-        let time = majority_time::read(replica).await.ok_or("no majority of the voters tells its time")?;
-        let now_ms = time.earliest_unix_ms;
-        self.agreed = Some((now_ms, runtime::now()));
+        let now = replica
+            .agreed_time(LEADER_COMPARES_EVERY)
+            .await
+            .ok_or("no majority of the voters tells its time")?;
         let view = replica.store.view();
-        let read =
-            move || tables(&view).map(|copy| ended(&view, copy, now_ms)).collect::<Result<Vec<_>, _>>();
+        let read = move || tables(&view).map(|copy| ended(&view, copy, now)).collect::<Result<Vec<_>, _>>();
         let mut has_more = false;
         for Ended { table, digest, records } in runtime::blocking(read).await?? {
             has_more |= records.len() == BATCH_RECORDS;
@@ -81,24 +76,8 @@ impl RecordEnds {
     }
 }
 
-/// A table that is being restored keeps its records until it has been compared with the backup.
 fn tables(view: &View) -> impl Iterator<Item = &Arc<TableView>> {
-    let expires = |copy: &&Arc<TableView>| {
-        copy.def().index(EXPIRY_INDEX).is_some()
-            && copy.layout().expires().is_some()
-            && !copy.def().name.is_being_restored()
-    };
-    view.tables().filter(expires)
-}
-
-/// The entries of the records that have an end, up to this time.
-fn ends(index: &IndexView, upto_ms: Option<u64>) -> IndexScan<'_> {
-    let key = |value: Value| index.value_type()?.key_of_value(&value).ok();
-    let missing = key(Value::Null);
-    let upto = upto_ms.map(|ms| key(time_value(ms)).expect("an index over a timestamp holds every time"));
-    let low = missing.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(key.as_bytes()));
-    let high = upto.as_ref().map_or(Bound::Unbounded, |key| Bound::Included(key.as_bytes()));
-    index.try_entries(&IndexBounds::values(low, high), false)
+    view.tables().filter(|copy| expires(copy))
 }
 
 /// When the first record of any table ends.
@@ -123,28 +102,23 @@ struct Ended {
     records: Vec<(Bytes, u64)>,
 }
 
-fn ended(view: &View, copy: &TableView, now_ms: u64) -> Result<Ended, StoreError> {
-    let records = match copy.index(EXPIRY_INDEX) {
-        Ok(index) => ended_records(copy, index, now_ms)?,
-        // The task comes back until the table and its index are loaded.
-        Err(_) => Vec::new(),
-    };
+fn ended(view: &View, copy: &TableView, now: Duration) -> Result<Ended, StoreError> {
+    let records = Due::of(copy, || now).map_or(Ok(Vec::new()), |due| ended_records(copy, due))?;
     let schema = view.schema();
     let digest = schema.table_by_id(copy.id()).map_or(0, |table| schema.digest(table));
     Ok(Ended { table: copy.id(), digest, records })
 }
 
 /// The storage keys and versions of the first records that have ended.
-fn ended_records(copy: &TableView, index: &IndexView, now_ms: u64) -> Result<Vec<(Bytes, u64)>, StoreError> {
+fn ended_records(copy: &TableView, due: Due) -> Result<Vec<(Bytes, u64)>, StoreError> {
     let mut records = Vec::new();
-    let mut own_end = IndexValues::default();
-    for entry in ends(index, Some(now_ms)) {
+    // The task comes back until the table and its index are loaded.
+    for entry in due.entries(copy).into_iter().flatten() {
         let entry = entry?;
         let Some(row) = copy.get(entry.storage_key())? else { continue };
 
         // An entry that its record does not confirm is damage, which `verify` reports. It must not cost the record.
-        copy.index_values(index, &copy.record_of(row.as_row_ref())?, &mut own_end);
-        if own_end.iter().any(|end| end == entry.value()) {
+        if due.has_row(copy, row.as_row_ref()) {
             records.push((Bytes::copy_from_slice(entry.storage_key()), row.version()));
         }
         if records.len() == BATCH_RECORDS {

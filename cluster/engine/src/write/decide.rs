@@ -40,6 +40,10 @@ pub(crate) struct Decider {
     pub(super) placement: held_copies::Placement,
     bags: BagForms,
     pub(super) checks: OpenChecks,
+    /// A version of the schema, and whether it has a table whose records expire.
+    pub(super) has_expiry: Option<(u64, bool)>,
+    /// After a unique violation: the records that have values which the request wants.
+    pub(super) holders: Vec<RecordKey>,
     /// These lists are empty between requests, and kept only for their memory.
     spare_effects: Vec<Effect>,
     spare_rows: BTreeMap<RecordKey, Option<PendingRow>>,
@@ -59,6 +63,8 @@ impl Decider {
             placement: held_copies::Placement::default(),
             bags: BagForms::default(),
             checks: OpenChecks::default(),
+            has_expiry: None,
+            holders: Vec::new(),
             spare_effects: Vec::new(),
             spare_rows: BTreeMap::new(),
             spare_results: Vec::new(),
@@ -115,7 +121,7 @@ impl Decider {
         if held_copies::concerns(view.system(), request) {
             held_copies::follow_lists(&mut pending, &self.placement)?;
         }
-        let claims = claimed_values(&pending)?;
+        let claims = claimed_values(&pending, &mut self.holders)?;
         let entries = changed_entries(&pending, &self.recent.followed)?;
         if let Some(change) = pending.unchecked.take() {
             pending.effects.splice(..0, self.checks.require(view, change)?);

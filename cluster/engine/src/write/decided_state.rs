@@ -32,7 +32,11 @@ impl DecidedState<'_> {
             return Ok(None);
         };
         let record = copy.record_of(row.as_row_ref()).map_err(|error| not_applicable(copy.def(), error))?;
-        Ok(Some(PendingRow { version: row.version(), value: Bytes::copy_from_slice(&record) }))
+        Ok(Some(PendingRow {
+            version: row.version(),
+            value: Bytes::copy_from_slice(&record),
+            owner: row.owner(),
+        }))
     }
 
     /// The record, for the transaction that locks it.

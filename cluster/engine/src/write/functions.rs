@@ -9,6 +9,7 @@ use tabularaft_schema::__private::{Fit, unless_it_panics};
 use tabularaft_schema::{Layout, Record, RecordError, TableDef};
 
 use crate::base::debug::impl_debug;
+use crate::base::payload;
 
 /// A function of one record and an argument, which the leader runs, so that callers never conflict. The log
 /// contains its outcome: the other nodes do not run it.
@@ -84,7 +85,7 @@ impl<R, V> Update<R, V> {
         Self { left: Left::Nothing, value }
     }
 
-    /// Leaves the record as it is. Nothing is written, so the record also keeps its age and its owner.
+    /// Leaves the record as it is. Nothing is written, so the record also keeps its age.
     pub fn keep(value: V) -> Self {
         Self { left: Left::AsItWas, value }
     }
@@ -167,10 +168,11 @@ impl<R: Record, A: DeserializeOwned, V: Serialize> Function<R, A, V> {
         })?;
         let before = record.map(|record| layout.decode::<R>(def, record)).transpose().map_err(text)?;
         let key = before.as_ref().map(Record::key);
-        let argument = postcard::from_bytes(argument)
-            .map_err(|error| format!("its argument cannot be read: {error}"))?;
+        let argument =
+            payload::decode(argument).map_err(|error| format!("its argument cannot be read: {error}"))?;
         let update = (self.body)(before, argument)?;
-        let value = postcard::to_stdvec(&update.value).map_err(|error| error.to_string())?;
+        let value =
+            payload::encode(&update.value).map_err(|why| format!("its result cannot be sent: {why}"))?;
         let left = match update.left {
             Left::AsItWas => Left::AsItWas,
             Left::Nothing => Left::Nothing,

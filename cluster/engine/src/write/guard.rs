@@ -68,6 +68,31 @@ impl Guard {
         matches!(self, Guard::Unchanged { .. } | Guard::Content { .. } | Guard::Range { .. })
     }
 
+    /// The table on whose records it is a condition.
+    pub(super) fn read_table(&self) -> Option<TableId> {
+        match self {
+            Guard::Version { table, .. }
+            | Guard::Unchanged { table, .. }
+            | Guard::Range { table, .. }
+            | Guard::Content { table, .. }
+            | Guard::Present { table, .. }
+            | Guard::Value { table, .. } => Some(*table),
+            _ => None,
+        }
+    }
+
+    /// The storage key, if it is a condition on one record.
+    pub(super) fn key(&self) -> Option<&Bytes> {
+        match self {
+            Guard::Version { key, .. }
+            | Guard::Unchanged { key, .. }
+            | Guard::Content { key, .. }
+            | Guard::Present { key, .. }
+            | Guard::Value { key, .. } => Some(key),
+            _ => None,
+        }
+    }
+
     /// An estimate of the bytes this guard adds to a batch.
     pub fn bytes(&self) -> usize {
         match self {

@@ -26,8 +26,9 @@
 //!   deletion holds only the keys of its records (`size.rs`; decision 0024).
 //! - A write to a disc table that did not wait for a sync is followed by a synced entry about 200 ms later
 //!   (`durability.rs`; decision 0042).
-//! - Every accepted write restarts the record's age and makes the writer the record's owner, even if the
-//!   bytes are unchanged (`operations.rs`). `tests/tests/data/remote/model/` checks this rule.
+//! - Every accepted write restarts the record's age, even if the bytes are unchanged. An insert makes the writer
+//!   the record's owner, and an edit keeps the owner (`operations.rs`). `tests/tests/data/remote/model/` checks this rule.
+//! - No decision rests on a record whose `#[expires]` time has come (`due_first.rs`).
 //! - No write to a bag replaces a record of a former record version that merely has the same bytes. That
 //!   record moves first (`bag_moves.rs`).
 //! - A change that all records must fit, such as a contraction, is logged right after the check of the
@@ -53,6 +54,8 @@ mod decide;
 mod decide_tests;
 mod decided_state;
 mod disk_space;
+pub mod due;
+mod due_first;
 mod duplicates;
 mod durability;
 pub mod functions;

@@ -4,13 +4,15 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use tabularaft_schema::{SchemaChange, TableId, TableKind};
-use tabularaft_store::{Effect, LogIndex, MemberChange, OpResult, TableView, bag_storage_key};
+use tabularaft_store::{
+    Effect, Incarnation, LogIndex, MemberChange, OpResult, TableView, bag_storage_key, feature_level,
+};
 
 use super::bag_moves::make_room;
 use super::pending_effects::PendingEffects;
 use super::quota::check_values;
 use super::record_version::{
-    bag_records, in_present_shape, is_record, names_present_version, rewrite, updated,
+    bag_records, check_former_readers, in_present_shape, is_record, names_present_version, rewrite, updated,
 };
 use super::rejection::{Rejection, name, not_applicable};
 use super::request::Op;
@@ -22,6 +24,7 @@ use super::update::{Changed, Update};
 pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult, Rejection> {
     match op {
         Op::Put { table, key, value } => put(pending, *table, key, value),
+        Op::Edit { table, key, value, former } => edit(pending, *table, key, value, former.as_ref()),
         Op::InsertNew { table, key, value } => {
             require_absent(pending, *table, key)?;
             put(pending, *table, key, value)
@@ -41,7 +44,7 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
             }
             Ok(OpResult::HadEffect(copy.is_loading()))
         }
-        Op::Schema(change) => change_schema(pending, change),
+        Op::Schema(change) => change_schema(pending, change).and_then(|result| within_level(pending, result)),
         Op::Member(change) => change_members(pending, change),
         Op::System(op) => super::system_ops::decide(pending, op).map(OpResult::HadEffect),
         Op::Nothing => Ok(OpResult::Done),
@@ -60,9 +63,12 @@ pub(super) fn operate(pending: &mut PendingEffects, op: &Op) -> Result<OpResult,
             let change = SchemaChange::Transform { table: table.clone(), shape: shape.clone() };
             reshape(pending, table, Effect::Schema(change), Some(*checked))
         }
-        Op::Declare { def, layout } => declare(pending, def, layout),
+        Op::Declare { def, layout } => {
+            declare(pending, def, layout).and_then(|result| within_level(pending, result))
+        }
         Op::Reshape { change, checked } => {
-            reshape(pending, change.table(), Effect::Layout(change.clone()), Some(*checked))
+            let result = reshape(pending, change.table(), Effect::Layout(change.clone()), Some(*checked))?;
+            within_level(pending, result)
         }
         Op::Rewrite { table, record_version, records } => rewrite(pending, *table, *record_version, records),
         Op::DeleteIfUnchanged { table, records } => delete_if_unchanged(pending, *table, records),
@@ -78,6 +84,7 @@ fn put(
     let copy = pending.writable(table)?;
     let stored = in_present_shape(pending, copy, Some(key), value)?;
     check_size(pending, copy, key, &stored)?;
+    check_former_readers(pending, copy, key, &stored)?;
     if copy.def().kind != TableKind::Bag {
         return pending.put(copy, key.clone(), stored).map(OpResult::Version);
     }
@@ -93,6 +100,33 @@ fn put(
         }
     };
     Ok(OpResult::Version(version))
+}
+
+fn edit(
+    pending: &mut PendingEffects,
+    table: TableId,
+    key: &Bytes,
+    value: &Bytes,
+    former: Option<&Bytes>,
+) -> Result<OpResult, Rejection> {
+    let owner = match former {
+        Some(former) => pending.former_owners.get(&(table, bag_storage_key(key, former))).copied(),
+        None => pending.row(pending.writable(table)?, key)?.and_then(|row| row.owner),
+    };
+    on_behalf_of(owner, pending, |pending| put(pending, table, key, value))
+}
+
+/// Without an owner, the record is new and becomes the sender's.
+fn on_behalf_of<T>(
+    owner: Option<Incarnation>,
+    pending: &mut PendingEffects,
+    write: impl FnOnce(&mut PendingEffects) -> T,
+) -> T {
+    let sender = pending.owner;
+    pending.owner = owner.unwrap_or(sender);
+    let written = write(pending);
+    pending.owner = sender;
+    written
 }
 
 /// Whether a write matters although the record stays equal: the write restarts the record's time to live, or makes the
@@ -186,6 +220,11 @@ fn delete_object(
             .into_iter()
             .collect(),
     };
+    if let Some(storage_key) = found.first().filter(|_| copy.def().options.owned) {
+        let owner = pending.row(copy, storage_key)?.and_then(|row| row.owner);
+        pending.former_owners.extend(owner.map(|owner| ((table, bag_storage_key(key, value)), owner)));
+    }
+
     let count = found.len() as u64;
     found.into_iter().try_for_each(|storage_key| pending.delete(copy, storage_key))?;
     Ok(OpResult::Count(count))
@@ -198,18 +237,19 @@ fn update(
     change: &Update,
 ) -> Result<OpResult, Rejection> {
     let copy = pending.writable(table)?;
-    let before = pending.row(copy, key)?.map(|row| row.value);
+    let (before, owner) = pending.row(copy, key)?.map_or((None, None), |row| (Some(row.value), row.owner));
     let Changed { after, is_kept, result } = updated(pending, copy, change, before.as_ref())?;
     match after {
         _ if is_kept => {}
-        after if after == before && !is_renewed_by_writes(copy) => {}
+        after if after == before && copy.def().options.ttl_ms.is_none() => {}
         Some(record) => {
             let made = copy.def().key_of_record(&record);
             if made.map_err(|error| not_applicable(copy.def(), error))?.as_bytes() != &key[..] {
                 return Err(not_applicable(copy.def(), "the change makes a record with another key"));
             }
             check_size(pending, copy, key, &record)?;
-            pending.put(copy, key.clone(), record)?;
+            check_former_readers(pending, copy, key, &record)?;
+            on_behalf_of(owner, pending, |pending| pending.put(copy, key.clone(), record))?;
         }
         None => drop(delete(pending, table, key)?),
     }
@@ -238,6 +278,19 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
         }
         Err(error) => Err(Rejection::Schema(error.to_string())),
     }
+}
+
+/// Refuses a change of the schema that some member may not understand.
+fn within_level(pending: &PendingEffects, result: OpResult) -> Result<OpResult, Rejection> {
+    if pending.effects.iter().any(Effect::has_nulls_distinct) {
+        let allowed = pending
+            .state
+            .view
+            .system()
+            .require_level(feature_level::NULLS_DISTINCT, "the option `nulls_distinct`");
+        allowed.map_err(|error| Rejection::Schema(error.to_string()))?;
+    }
+    Ok(result)
 }
 
 fn change_members(pending: &mut PendingEffects, change: &MemberChange) -> Result<OpResult, Rejection> {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use litemap::LiteMap;
 use tabularaft_schema::TableId;
+use tabularaft_store::Incarnation;
 
 use super::hot::row_lock_table::RecordKey;
 use super::quota::{Count, Growth};
@@ -21,6 +22,7 @@ pub(crate) struct Pending {
 pub(crate) struct PendingRow {
     pub(crate) version: u64,
     pub(crate) value: Bytes,
+    pub(crate) owner: Option<Incarnation>,
 }
 
 /// Changes decided but not yet applied, in the order of their entries.
@@ -104,7 +106,7 @@ mod tests {
     use super::*;
 
     fn row(version: u64) -> Option<PendingRow> {
-        Some(PendingRow { version, value: Bytes::new() })
+        Some(PendingRow { version, value: Bytes::new(), owner: None })
     }
 
     #[test]

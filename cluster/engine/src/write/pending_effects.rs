@@ -38,7 +38,10 @@ pub(super) struct PendingEffects<'a> {
     pub(super) state: DecidedState<'a>,
     bags: &'a mut BagForms,
     pub(super) rules: Rules,
-    owner: Incarnation,
+    /// Of the records that are written from now on: the request's sender, except during an edit.
+    pub(super) owner: Incarnation,
+    /// The owners of the records that the request has deleted from bags, by the storage keys that the request knows.
+    pub(super) former_owners: BTreeMap<RecordKey, Incarnation>,
     request: &'a Request,
     /// The growth of tables with a limit.
     pub(super) growth: BTreeMap<TableId, Growth>,
@@ -74,6 +77,7 @@ impl<'a> PendingEffects<'a> {
             bags,
             rules,
             owner,
+            former_owners: BTreeMap::new(),
             request,
             growth: BTreeMap::new(),
             excesses: LiteMap::new(),
@@ -105,6 +109,10 @@ impl<'a> PendingEffects<'a> {
         let copy = self.table(id)?;
         check_writable(copy)?;
         Ok(copy)
+    }
+
+    pub(super) fn is_copy(&self) -> bool {
+        self.request.is_copy
     }
 
     /// The record version of what the request writes to a table.
@@ -249,7 +257,7 @@ impl<'a> PendingEffects<'a> {
         self.bags.note(copy, &key, &value);
         let (table, version) = (copy.id(), self.take_version());
         let owner = copy.def().options.owned.then_some(self.owner);
-        self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone() }));
+        self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone(), owner }));
         self.push(Effect::Put { table, key, value, version, owner });
         Ok(version)
     }
@@ -324,7 +332,7 @@ impl<'a> PendingEffects<'a> {
             self.grow_unchecked(copy, Growth::between(key.len(), None, Some(value.len())));
         }
         self.bags.note(copy, &key, &value);
-        self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone() }));
+        self.rows.insert((table, key.clone()), Some(PendingRow { version, value: value.clone(), owner }));
         self.push(Effect::Put { table, key, value, version, owner });
         Ok(())
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_schema::__private::Fit;
+use tabularaft_schema::__private::shard_tables::PART_SUFFIX;
 use tabularaft_schema::{Layout, TableId, TableKind, TableName};
 use tabularaft_store::{OpResult, Row, TableView, bag_storage_key};
 
@@ -22,6 +23,60 @@ pub(super) fn check_layout(copy: &TableView, layout: &Layout) -> Result<(), Reje
         Ok(Fit::Unexpanded) => Err(Rejection::NotExpanded { table: name(copy) }),
         Err(why) => Err(Rejection::RecordVersion { table: name(copy), written, present, why }),
     }
+}
+
+/// Until the contraction, refuses a new value that a former version cannot read, so that a rollback finds every record readable.
+#[inline(always)]
+pub(super) fn check_former_readers(
+    pending: &PendingEffects,
+    copy: &TableView,
+    key: &Bytes,
+    record: &[u8],
+) -> Result<(), Rejection> {
+    if copy.layout().has_narrow_readers() { refuse_unreadable(pending, copy, key, record) } else { Ok(()) }
+}
+
+#[cold]
+fn refuse_unreadable(
+    pending: &PendingEffects,
+    copy: &TableView,
+    key: &Bytes,
+    record: &[u8],
+) -> Result<(), Rejection> {
+    if pending.is_copy() || pending.rules.is_local || copy.def().name.is_being_restored() {
+        return Ok(());
+    }
+    let layout = copy.layout();
+    let mut unreadable = layout.unreadable_fields(record);
+    if unreadable.is_empty() {
+        return Ok(());
+    }
+
+    // A field that is unreadable under this key already gets no worse.
+    let stored_keys = match copy.def().kind {
+        TableKind::Bag => {
+            copy.prefix(key).flatten().map(|stored| Bytes::copy_from_slice(stored.key())).collect()
+        }
+        _ => vec![key.clone()],
+    };
+    for storage_key in stored_keys {
+        if let Some(stored) = pending.state.row(copy, &storage_key)? {
+            let before = layout.unreadable_fields(&stored.value);
+            unreadable.retain(|field| !before.contains(field));
+        }
+    }
+
+    let Some((version, field)) = unreadable.first() else { return Ok(()) };
+    let name = &copy.def().name;
+    let way_out = match name.ends_with(PART_SUFFIX) {
+        true => "call `Shards::contract`".to_owned(),
+        false => format!("call `contract` in the program, or run `store-admin table contract {name}`"),
+    };
+    let why = format!(
+        "programs of record version {version} could not read this value of the field `{field}`, and may still use the table; once \
+         they are gone for good, {way_out}"
+    );
+    Err(not_applicable(copy.def(), why))
 }
 
 /// The layout of the request's records, if they have to be converted.

@@ -1,7 +1,7 @@
 //! Why the leader refuses a request.
 
 use serde::{Deserialize, Serialize};
-use tabularaft_schema::{NodeName, TableDef};
+use tabularaft_schema::{NodeName, TableDef, TableName};
 use tabularaft_store::TableView;
 
 /// Why a request did not and will not happen. Wire format: add, never change or reuse a variant.
@@ -129,17 +129,30 @@ pub enum Rejection {
     },
     /// Another record has a value that only one may have.
     #[error(
-        "table {table}: the value {value} of the unique index {index} is taken by the record with key {key}"
+        "table {table}: the value {value} of the unique index {index} is taken by the record with key {key}{}",
+        if *.has_none {
+            "; `None` counts as a value in an index over several fields, unless the index has the option `nulls_distinct`"
+        } else {
+            ""
+        }
     )]
+    #[non_exhaustive]
     UniqueViolation {
         /// The table's name.
-        table: String,
-        /// The index.
+        table: TableName,
+        /// The index, by the name that the writer's record type gives it.
         index: String,
         /// The value, as JSON.
         value: String,
         /// The key of the record that has it, as JSON.
         key: String,
+        /// A checksum of the table that the writer's record type names; a handle may have opened another. The name itself would
+        /// make every error too large for Clippy.
+        #[doc(hidden)]
+        record: u32,
+        /// Whether a part of the value is `None`.
+        #[doc(hidden)]
+        has_none: bool,
     },
     /// The leader has not built the index yet.
     #[error("secondary index {index} of table {table} is still being built on the leader")]
@@ -275,6 +288,13 @@ pub enum Rejection {
     /// A failover or a later write of the same client has overtaken the write. A client repeats such a write by itself.
     #[error("a failover or a later write of the same client has overtaken the write")]
     Overtaken,
+    /// The request depends on records that may have expired. The leader has yet to compare the voters' clocks, or to delete
+    /// many such records.
+    #[error("table {table}: the leader is still finding or deleting the expired records; try again")]
+    ExpiryPending {
+        /// The table's name.
+        table: String,
+    },
 }
 
 pub(super) fn name(copy: &TableView) -> String {
@@ -350,7 +370,10 @@ impl Rejection {
     pub fn is_leader_preparing(&self) -> bool {
         matches!(
             self,
-            Rejection::TableLoading { .. } | Rejection::IndexBuilding { .. } | Rejection::NotExpanded { .. }
+            Rejection::TableLoading { .. }
+                | Rejection::IndexBuilding { .. }
+                | Rejection::NotExpanded { .. }
+                | Rejection::ExpiryPending { .. }
         )
     }
 

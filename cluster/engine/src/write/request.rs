@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tabularaft_schema::__private::LayoutChange;
-use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, TableName};
+use tabularaft_schema::{Layout, RecordShape, SchemaChange, TableDef, TableId, TableKind, TableName};
 use tabularaft_store::{LogIndex, MemberChange, OpResult, OpResults, Position};
 
 use super::client_order::{GivenUpNumbers, WriteStamp};
@@ -37,6 +37,9 @@ pub struct Request {
     /// A lock that is released as soon as this request is decided, whatever the outcome.
     pub releases: Option<LockId>,
     pub durability: Durability,
+    /// Its records were stored before, in a backup or on another shard, so they are no new values.
+    #[serde(default)]
+    pub is_copy: bool,
 }
 
 impl Request {
@@ -57,6 +60,7 @@ impl Request {
             silent: true,
             releases,
             durability: Durability::Synced,
+            is_copy: false,
         }
     }
 
@@ -209,13 +213,39 @@ pub enum Op {
         change: LayoutChange,
         checked: u64,
     },
+    /// As `Put`, but the record keeps its owner. In a bag, `former` is the record that the request has deleted for this one.
+    Edit {
+        table: TableId,
+        key: Bytes,
+        value: Bytes,
+        former: Option<Bytes>,
+    },
 }
 
 impl Op {
+    /// Writes a record that was changed, and not replaced as a whole. `former` is what the record was.
+    pub fn edit(table: TableId, def: &TableDef, key: Bytes, value: Bytes, former: &[u8]) -> Self {
+        if !def.options.owned {
+            return Op::Put { table, key, value };
+        }
+        Op::Edit {
+            table,
+            key,
+            value,
+            former: (def.kind == TableKind::Bag).then(|| Bytes::copy_from_slice(former)),
+        }
+    }
+
+    /// Whether it may leave a record that was not there, or another one.
+    pub fn stores_record(&self) -> bool {
+        matches!(self, Op::Put { .. } | Op::InsertNew { .. } | Op::Update { .. } | Op::Edit { .. })
+    }
+
     /// The table whose records it changes, if it is one that changes records.
     pub fn table(&self) -> Option<TableId> {
         match self {
             Op::Put { table, .. }
+            | Op::Edit { table, .. }
             | Op::InsertNew { table, .. }
             | Op::Delete { table, .. }
             | Op::DeleteObject { table, .. }
@@ -240,6 +270,7 @@ impl Op {
     pub fn key(&self) -> Option<&Bytes> {
         match self {
             Op::Put { key, .. }
+            | Op::Edit { key, .. }
             | Op::InsertNew { key, .. }
             | Op::Delete { key, .. }
             | Op::DeleteObject { key, .. }
@@ -274,6 +305,7 @@ impl Op {
             | Op::Reshape { .. }
             | Op::Transform { .. } => true,
             Op::Put { .. }
+            | Op::Edit { .. }
             | Op::InsertNew { .. }
             | Op::Delete { .. }
             | Op::DeleteObject { .. }
@@ -291,6 +323,9 @@ impl Op {
             Op::Put { key, value, .. }
             | Op::InsertNew { key, value, .. }
             | Op::DeleteObject { key, value, .. } => key.len() + value.len(),
+            Op::Edit { key, value, former, .. } => {
+                key.len() + value.len() + former.as_ref().map_or(0, Bytes::len)
+            }
             Op::Delete { key, .. } => key.len(),
             Op::System(op) => op.bytes(),
             Op::Rewrite { records, .. } => records.iter().map(Rewritten::bytes).sum(),

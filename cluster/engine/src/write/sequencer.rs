@@ -62,6 +62,7 @@ use super::request::{Committed, Op, Request};
 use super::session::{OpenEntry, ProposedEntry, Session, SessionOver, Term, next_outcome};
 use super::size::ENTRY_BYTES;
 use super::work::Work;
+use crate::base::clocks::Clocks;
 use crate::base::runtime;
 use crate::base::runtimes::Runtimes;
 use crate::base::send_window::NextSend;
@@ -79,6 +80,7 @@ pub(crate) struct Sequencer {
     pub(crate) work: mpsc::Receiver<Work>,
     pub(crate) rules: Rules,
     pub(crate) voter_space: SharedVoterSpace,
+    pub(crate) clocks: Arc<Clocks>,
     pub(crate) member_disks: Arc<MemberDisks>,
     pub(crate) unconfirmed: mpsc::Sender<Unconfirmed>,
     pub(crate) runtimes: Runtimes,
@@ -316,8 +318,19 @@ impl Sequencer {
 
         let effects = &mut entry.payload.effects;
         let first_effect = effects.len();
-        let decision = copy_rules::check_voters(&self.raft, &entry.view, request)
-            .and_then(|()| decider.decide(&entry.view, entry.serial, id.incarnation, request, effects));
+        let decision = copy_rules::check_voters(&self.raft, &entry.view, request).and_then(|()| {
+            let now = || self.clocks.agreed();
+            decider.decide_without_due((&entry.view, entry.serial), id.incarnation, request, effects, &now)
+        });
+
+        // A request that is rejected, or that only reads, may have had due records deleted.
+        let (_, effects) = effects.split_at(first_effect);
+        let written = if decision.is_ok() { ops.as_slice() } else { &[] };
+        entry.needs_sync |= session.term.unsynced.note(entry.view.schema(), written, effects, durability);
+        entry.bytes += match simulation::has(Mutation::EntriesClosedByRequests) {
+            true => request.bytes(),
+            false => effects.iter().map(Effect::bytes_max).sum::<usize>(),
+        };
         match decision {
             // The guards of a request that only reads hold, which needs no entry.
             Ok(_) if ops.is_empty() => {
@@ -330,12 +343,7 @@ impl Sequencer {
                 let outcome = PendingOutcome::InEntry(entry.index.clone(), results.as_slice().into());
                 let decided = Decided { request: id, completed_below, results };
 
-                let (_, effects) = entry.payload.effects.split_at(first_effect);
-                entry.needs_sync |= session.term.unsynced.note(entry.view.schema(), ops, effects, durability);
-                entry.bytes += match simulation::has(Mutation::EntriesClosedByRequests) {
-                    true => request.bytes(),
-                    false => effects.iter().map(Effect::bytes_max).sum::<usize>() + decided.bytes_max(),
-                };
+                entry.bytes += decided.bytes_max();
                 entry.payload.decided.push(decided);
                 outcome
             }
@@ -386,7 +394,7 @@ impl Sequencer {
         session: &mut Session<'_>,
         mut entry: OpenEntry,
     ) -> Result<(), SessionOver> {
-        if entry.payload.decided.is_empty() && !entry.needs_sync {
+        if entry.payload.decided.is_empty() && entry.payload.effects.is_empty() && !entry.needs_sync {
             self.reply_without_entry(session, entry.replies);
             return Ok(());
         }

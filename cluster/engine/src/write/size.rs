@@ -14,8 +14,10 @@ use super::rejection::Rejection;
 pub(crate) const ENTRY_BYTES: usize = 1024 * 1024;
 /// The largest size of the effects of one request.
 pub(crate) const EFFECTS_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The most that the deletions of due records before one attempt of a request add to its entry.
+pub(super) const DELETED_BYTES_MAX: usize = 512 * 1024;
 // Each entry can be sent, with its outcomes and metadata.
-const _: () = assert!(ENTRY_BYTES + EFFECTS_BYTES_MAX + (1 << 20) < PAYLOAD_BYTES_MAX);
+const _: () = assert!(ENTRY_BYTES + EFFECTS_BYTES_MAX + DELETED_BYTES_MAX + (1 << 20) < PAYLOAD_BYTES_MAX);
 
 /// The largest request to the leader: two of the largest records, as in a replacement, and their keys.
 pub(crate) const REQUEST_BYTES_MAX: usize = 18 * 1024 * 1024;

@@ -76,9 +76,10 @@ fn record_op() -> impl Strategy<Value = Op> {
                 number: Delta::Integer(100),
                 otherwise,
             }),
-            12..=14 => {
-                update(Update::Call { function: "resize".to_owned(), argument: encoded(&(id, bytes)) })
-            }
+            12..=14 => update(Update::Call {
+                function: "resize".to_owned(),
+                argument: crate::base::payload::encode(&(id, bytes)).unwrap().into(),
+            }),
             _ => Op::Put { table, key, value },
         }
     })
@@ -116,7 +117,7 @@ fn entry() -> impl Strategy<Value = Vec<Vec<Op>>> {
 /// How many bytes of effects the operation may cause. A new operation must be added here, and to the strategies.
 fn own_bytes(op: &Op) -> usize {
     match op {
-        Op::Put { .. } | Op::InsertNew { .. } => op.bytes(),
+        Op::Put { .. } | Op::InsertNew { .. } | Op::Edit { .. } => op.bytes(),
         Op::Update { .. } => RECORD_BYTES_MAX,
         Op::Delete { .. } | Op::DeleteObject { .. } | Op::DeleteIfUnchanged { .. } | Op::Clear { .. } => 0,
         Op::Schema(_) | Op::Transform { .. } | Op::Declare { .. } | Op::Reshape { .. } => encoded(op).len(),

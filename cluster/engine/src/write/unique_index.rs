@@ -9,16 +9,23 @@ use tabularaft_schema::{IndexDef, IndexError, IndexKeys, IndexValues, SchemaChan
 use tabularaft_store::os::activity::note_step;
 use tabularaft_store::{Effect, IndexBounds, IndexState, IndexView, TableView};
 
+use super::due::expires;
 use super::duplicates::taken;
+use super::hot::row_lock_table::RecordKey;
 use super::index_changes::gather;
 use super::overlay::Pending;
 use super::pending_effects::PendingEffects;
 use super::rejection::{Rejection, name, not_applicable};
 use super::unique_claims::UniqueValue;
 
-/// Checks the records as a request leaves them, and returns the values that they claim.
-pub(super) fn claimed_values(pending: &PendingEffects) -> Result<BTreeMap<UniqueValue, Bytes>, Rejection> {
+/// Checks the records as a request leaves them, and returns the values that they claim. After a violation in a table whose
+/// records expire, `holders` has all records in the way, since they may be due.
+pub(super) fn claimed_values(
+    pending: &PendingEffects,
+    holders: &mut Vec<RecordKey>,
+) -> Result<BTreeMap<UniqueValue, Bytes>, Rejection> {
     let mut claims = BTreeMap::new();
+    let mut violation = None;
     let mut values = IndexValues::default();
     for ((table, key), row) in &pending.rows {
         note_step();
@@ -33,13 +40,17 @@ pub(super) fn claimed_values(pending: &PendingEffects) -> Result<BTreeMap<Unique
                     None => holder_of(&claimed, pending, copy, index, key)?,
                 };
                 if let Some(holder) = holder {
-                    return Err(taken(copy, index, value, &holder));
+                    if !expires(copy) {
+                        return Err(taken(copy, index, value, &holder));
+                    }
+                    violation.get_or_insert_with(|| taken(copy, index, value, &holder));
+                    holders.push((*table, holder));
                 }
                 claims.insert(claimed, key.clone());
             }
         }
     }
-    Ok(claims)
+    violation.map_or(Ok(claims), Err)
 }
 
 /// Another record, untouched by this request, that has the value.

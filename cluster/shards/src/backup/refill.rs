@@ -256,7 +256,7 @@ impl Refill<'_> {
             while let Some((saved, batch)) = records.next_batch().await? {
                 let Some(part) = parts.get(&saved.table) else { continue };
                 let (shape, batch) = Conversion::ForRefill.records(saved, &part.shape(), batch)?;
-                written += part.write(Writes::Put(shape, batch)).await?;
+                written += part.write(Writes::Restore(shape, batch)).await?;
                 progress(Progress { records: written, records_total, ..Progress::default() });
             }
         }

@@ -328,7 +328,7 @@ impl<'a> Restore<'a> {
                 steps.note_one();
                 let inserted = match self.options.only_absent {
                     true => parts.put_absent(shape, batch).await?,
-                    false => Insertions::all(parts.write(Writes::Put(shape, batch)).await?),
+                    false => Insertions::all(parts.write(Writes::Restore(shape, batch)).await?),
                 };
                 written.entry(saved.table.clone()).or_default().include(inserted);
                 progress(read);

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use tabularaft::internal::raw::{RawTable, Selection, Slotted, UntypedTable as _};
-use tabularaft::internal::store::IndexBounds;
 
 use super::checks::MoveEnds;
 use crate::error::ShardError;
@@ -74,7 +73,7 @@ impl MoveEnds {
             return Ok(self.share_of(*whole_bytes, slots));
         }
 
-        let mut selection = Selection::of_keys(part.shape(), IndexBounds::ALL);
+        let mut selection = Selection::of_stored(part.shape());
         selection.slots = Some(Slotted::new(*fields, slots.iter().copied()));
         let tally = part.tally(selection).await;
         let tally = tally.map_err(|error| ShardError::from(error).at(&self.source.shard.name))?;

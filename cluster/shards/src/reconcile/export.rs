@@ -6,9 +6,7 @@ use std::sync::Arc;
 
 use tabularaft::error::BackupError;
 use tabularaft::internal::raw::{self, RawTable, Selection, Shape, Slotted, UntypedTable as _, blocking};
-use tabularaft::internal::store::{
-    BackupFile, BackupHeader, BackupRecord, BackupTable, BackupWriter, IndexBounds,
-};
+use tabularaft::internal::store::{BackupFile, BackupHeader, BackupRecord, BackupTable, BackupWriter};
 use tabularaft::schema::TableId;
 
 use crate::error::{ShardError, refused};
@@ -61,7 +59,7 @@ impl Leftovers {
     }
 
     fn selection(&self) -> Selection {
-        let mut selection = Selection::of_keys(self.shape.clone(), IndexBounds::ALL);
+        let mut selection = Selection::of_stored(self.shape.clone());
         selection.slots = Some(self.slots.clone());
         selection
     }

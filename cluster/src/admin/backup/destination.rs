@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tabularaft_schema::__private::{LeanCollect, LeanSort};
-use tabularaft_schema::{CopyMode, NodeName, TableId, TableName};
+use tabularaft_schema::{CopyMode, Layout, NodeName, TableId, TableName};
 use tabularaft_store::{BackupHeader, BackupTable};
 
 use super::expiry_rules::{ExpiryRules, FullDefinition};
@@ -60,14 +60,16 @@ impl Destination {
         let live = self.tables.get(&planned.def.name).filter(|_| !settings.exact_definition);
         let has_option =
             planned.layout.stores_indexes() || live.is_some_and(|live| live.layout.stores_indexes());
-        let layout = Arc::new(planned.layout.with_stored_indexes(has_option));
-        let saved = FullDefinition { def: planned.def.clone(), layout };
-
-        let types = self.types_of(&saved.def.name);
+        let types = self.types_of(&planned.def.name);
         let deployed = types.iter().filter(|(own, _)| own.is_deployed);
         let programs: Vec<_> = deployed.filter_map(|(own, members)| Some((*own, members.first()?))).collect();
 
         let declared: Vec<_> = programs.iter().map(|(own, _)| *own).collect();
+        let in_use = self.tables.get(&planned.def.name).map(|live| &*live.layout).into_iter();
+        let in_use = in_use.chain(declared.iter().map(|own| &*own.layout));
+        let layout = in_use.fold(planned.layout.with_stored_indexes(has_option), Layout::also_declared_as);
+        let saved = FullDefinition { def: planned.def.clone(), layout: Arc::new(layout) };
+
         let dropped = self.facts(&table.def.name).map(Into::into).unwrap_or_default();
         let rules = match self.successor(table, &saved) {
             _ if settings.no_expiry => Some(ExpiryRules::none(&saved)),

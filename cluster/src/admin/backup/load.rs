@@ -166,9 +166,12 @@ async fn write(
     let (table, stored_version) = (target.table.clone(), target.stored_version);
     let request = match target.only_absent {
         true => AdminRequest::Restore(RestoreRequest::PutAbsent { table, stored_version, records }),
-        false => {
-            AdminRequest::Layouts(LayoutRequest::Put { table, stored_version: Some(stored_version), records })
-        }
+        false => AdminRequest::Layouts(LayoutRequest::Put {
+            table,
+            stored_version: Some(stored_version),
+            records,
+            is_copy: true,
+        }),
     };
     match ask_patiently(client, request).await? {
         // A table does not get its former shape back.

@@ -132,7 +132,8 @@ impl AdminClient {
     ///
     /// If the future is dropped the node may carry the request out all the same.
     pub async fn put_many(&self, table: &TableRef, records: Vec<Bytes>) -> Result<Written, AdminError> {
-        let request = LayoutRequest::Put { table: table.clone(), stored_version: None, records };
+        let request =
+            LayoutRequest::Put { table: table.clone(), stored_version: None, records, is_copy: false };
         self.write(&AdminRequest::Layouts(request)).await
     }
 

@@ -146,7 +146,13 @@ impl AdminClient {
     pub async fn put_records(&self, table: &TableInfo, records: Vec<Bytes>) -> Result<Written, AdminError> {
         let stored_version = Some(table.def.shape.version);
         let table = TableRef { name: table.def.name.clone(), id: table.id };
-        self.write(&AdminRequest::Layouts(LayoutRequest::Put { table, stored_version, records })).await
+        self.write(&AdminRequest::Layouts(LayoutRequest::Put {
+            table,
+            stored_version,
+            records,
+            is_copy: false,
+        }))
+        .await
     }
 
     /// Deletes all records of these encoded keys, and returns how many they were.

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::WriteError;
+use tabularaft_engine::write::due::Due;
 use tabularaft_engine::write::hot::{Lease, marks};
 use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::__private::checked_text;
@@ -111,6 +112,8 @@ impl Session {
         let key = table.key(key_text)?;
         let copy = records::copy(&view, &table.reference)?.clone();
         let row = copy.get(&key).map_err(AdminError::internal)?;
+        let due = Due::of(&copy, || self.node.time());
+        let row = row.filter(|row| !due.is_some_and(|due| due.has_row(&copy, row.as_row_ref())));
         let version = row.as_ref().map_or(0, |row| row.version());
         if !condition.holds(version) {
             return Err(WriteFailure::VersionDiffers(version));

@@ -1,6 +1,7 @@
 //! Pages of records and of changes, as JSON text.
 
 use std::ops::Bound;
+use std::time::Duration;
 
 use tabularaft_engine::base::budget::{Part, Share};
 use tabularaft_engine::error::ReadError;
@@ -20,6 +21,7 @@ use crate::admin::protocol::{
     PAGE_BYTES_MAX, ReadMode, WatchPage, WatchRecords, WatchRequest, WatchScope, WatchedKind,
 };
 use crate::data::events::ClusterPosition;
+use crate::data::indexes::value_range::{ValueRange, WantedEntries};
 use crate::data::paging::{PageLimits, Paged, Pager, Resume, place_after};
 use crate::data::transaction::Reading;
 
@@ -89,8 +91,9 @@ impl Session {
         loop {
             let view = replica.store.view();
             let table = OpenTable::of(self, &view, name, role_to_read(name))?;
-            let query = query.clone();
-            let reading = self.node.transport.budget.work(Part::Pages, move || page(&view, &table, &query));
+            let (query, now) = (query.clone(), self.node.time());
+            let reading =
+                self.node.transport.budget.work(Part::Pages, move || page(&view, &table, &query, now));
             let page = reading.await.map_err(AdminError::internal)??;
             let bytes = page.records.len();
             if admitted.try_hold(bytes) {
@@ -149,17 +152,23 @@ impl Session {
     }
 }
 
-fn page(view: &View, table: &OpenTable, query: &RecordQuery) -> Result<RecordPage, AdminError> {
+fn page(
+    view: &View,
+    table: &OpenTable,
+    query: &RecordQuery,
+    now: Duration,
+) -> Result<RecordPage, AdminError> {
     let copy = records::copy(view, &table.reference)?;
     let index = query.index.as_deref().map(|name| open_index(copy, name)).transpose()?;
-    let bounds = match index {
-        Some(index) => value_bounds(index, &query.keys)?,
-        None => key_bounds(table, &query.keys)?,
+    let wanted = match index {
+        Some(index) => wanted_entries(index, &query.keys)?,
+        None => WantedEntries::within(key_bounds(table, &query.keys)?),
     };
-    let Paged { records, next } = find(copy, index, bounds, query).map_err(|error| match error {
-        ReadError::Cursor => AdminError::invalid(error),
-        other => AdminError::internal(other),
-    })?;
+    let Paged { records, next } =
+        find(Reading::at(copy, || now), index, &wanted, query).map_err(|error| match error {
+            ReadError::Cursor => AdminError::invalid(error),
+            other => AdminError::internal(other),
+        })?;
 
     let mut page = RecordPage {
         records: String::new(),
@@ -183,26 +192,38 @@ fn page(view: &View, table: &OpenTable, query: &RecordQuery) -> Result<RecordPag
 
 /// The bounds are those of the index, or else of the storage keys.
 fn find(
-    copy: &TableView,
+    reading: Reading<'_>,
     index: Option<&IndexView>,
-    bounds: IndexBounds,
+    wanted: &WantedEntries,
     query: &RecordQuery,
 ) -> Result<Paged, ReadError> {
+    let (copy, bounds) = (reading.copy, wanted.bounds.clone());
     let value_type = index.and_then(IndexView::value_type);
     let resume = query.after.as_ref().map(|after| Resume::parse(copy, value_type, after, query.reverse));
     let limits = PageLimits::of_request(query.limit as usize, PAGE_BYTES_MAX);
-    let mut pager = Pager::new(Reading::of(copy), limits, query.reverse, resume.transpose()?);
+    let mut pager = Pager::new(reading, limits, query.reverse, resume.transpose()?);
 
     match index {
-        Some(index) => pager.read_index(index, bounds, &|_, _| Ok(true))?,
+        Some(index) => pager.read_index(index, bounds, wanted, &|_, _| Ok(true))?,
         None => pager.read_keys(bounds, &|_, _| Ok(true))?,
     }
     Ok(pager.finish())
 }
 
 fn key_bounds(table: &OpenTable, keys: &KeyRange) -> Result<IndexBounds, AdminError> {
+    let encoded =
+        |text: &Option<String>| text.as_deref().map(|key| table.key(key).map(Vec::from)).transpose();
+    let range = IndexBounds {
+        low: encoded(&keys.from)?.map_or(Bound::Unbounded, Bound::Included),
+        high: encoded(&keys.to)?.map_or(Bound::Unbounded, Bound::Excluded),
+    };
+    // No whole key is the beginning of another.
+    let prefixes = [
+        encoded(&keys.key)?,
+        keys.prefix.as_deref().map(|prefix| table.prefix(prefix).map(Vec::from)).transpose()?,
+    ];
     let bounds =
-        keys.bounds(|key| table.key(key).map(Vec::from), |prefix| table.prefix(prefix).map(Vec::from))?;
+        prefixes.iter().flatten().fold(range, |bounds, prefix| bounds.and(IndexBounds::prefix(prefix)));
     let Some(key) = keys.key.as_ref().filter(|_| !table.is_bag()) else { return Ok(bounds) };
 
     // With these bounds a set in memory looks the key up, and does not scan.
@@ -235,23 +256,6 @@ impl RecordPage {
     }
 }
 
-impl KeyRange {
-    fn bounds(
-        &self,
-        whole: impl Fn(&str) -> Result<Vec<u8>, AdminError>,
-        start: impl Fn(&str) -> Result<Vec<u8>, AdminError>,
-    ) -> Result<IndexBounds, AdminError> {
-        let encoded = |text: &Option<String>| text.as_deref().map(&whole).transpose();
-        let range = IndexBounds {
-            low: encoded(&self.from)?.map_or(Bound::Unbounded, Bound::Included),
-            high: encoded(&self.to)?.map_or(Bound::Unbounded, Bound::Excluded),
-        };
-        // No whole key is the beginning of another.
-        let prefixes = [encoded(&self.key)?, self.prefix.as_deref().map(start).transpose()?];
-        Ok(prefixes.iter().flatten().fold(range, |bounds, prefix| bounds.and(IndexBounds::prefix(prefix))))
-    }
-}
-
 fn open_index<'v>(copy: &'v TableView, name: &str) -> Result<&'v IndexView, AdminError> {
     copy.index(name).map_err(|error| match error {
         StoreError::Index(error @ IndexReadError::NoSuchIndex { .. }) => AdminError::invalid(error),
@@ -260,20 +264,30 @@ fn open_index<'v>(copy: &'v TableView, name: &str) -> Result<&'v IndexView, Admi
     })
 }
 
-fn value_bounds(index: &IndexView, values: &KeyRange) -> Result<IndexBounds, AdminError> {
+fn wanted_entries(index: &IndexView, values: &KeyRange) -> Result<WantedEntries, AdminError> {
     let invalid = |why: &str| AdminError::invalid(format!("index {}: {why}", index.def().name));
     let keys = index.keys().ok_or_else(|| invalid("this node cannot compute its values"))?;
-    let text = keys.parts().first().filter(|first| first.required().stored() == FieldType::String);
-    values.bounds(
-        |value| keys.parse(value).map_err(|why| invalid(&why)),
-        |prefix| {
-            if keys.parts().len() > 1 && serde_json::from_str::<Vec<serde::de::IgnoredAny>>(prefix).is_ok() {
-                return keys.parse(prefix).map_err(|why| invalid(&why));
-            }
-            let start = text.and_then(|first| first.stored().key_prefix_of_text(prefix));
-            start
-                .map(|start| keys.bound(start))
-                .ok_or_else(|| invalid("only text has a prefix; use value, from or to"))
-        },
-    )
+    let parsed =
+        |text: Option<&str>| text.map(|text| keys.parse(text).map_err(|why| invalid(&why))).transpose();
+    let is_list = |prefix: &&str| {
+        keys.parts().len() > 1 && serde_json::from_str::<Vec<serde::de::IgnoredAny>>(prefix).is_ok()
+    };
+
+    let mut wanted = WantedEntries::ALL;
+    if let Some(prefix) = values.prefix.as_deref().filter(|prefix| !is_list(prefix)) {
+        let text = keys.parts().first().filter(|first| first.required().stored() == FieldType::String);
+        let start = text.and_then(|first| first.stored().key_prefix_of_text(prefix));
+        let start = start.ok_or_else(|| invalid("only text has a prefix; use value, from or to"))?;
+        wanted.bounds = IndexBounds::prefix(&keys.bound(start));
+    }
+
+    let between = ValueRange {
+        low: parsed(values.from.as_deref())?.map_or(Bound::Unbounded, Bound::Included),
+        high: parsed(values.to.as_deref())?.map_or(Bound::Unbounded, Bound::Excluded),
+    };
+    let equal = [parsed(values.key.as_deref())?, parsed(values.prefix.as_deref().filter(is_list))?];
+    let mut ranges = equal.into_iter().flatten().map(ValueRange::only).chain([between]);
+    ranges
+        .try_fold(wanted, |wanted, range| wanted.and(keys, range))
+        .ok_or_else(|| invalid("a value is of another type"))
 }

@@ -16,6 +16,7 @@ use crate::admin::auth::serve::answer_caller;
 use crate::admin::auth::tokens;
 use crate::admin::client::admin_client::AdminClient;
 use crate::admin::client::link::Link;
+use crate::admin::handlers::records::write_from_outside;
 use crate::admin::protocol::error::AdminError;
 use crate::admin::protocol::token_role::TokenRole;
 use crate::admin::protocol::{AdminReply, AdminRequest, TokenInfo};
@@ -93,10 +94,7 @@ impl Session {
 
     /// Sends a write of this caller. The request stays, so that the caller can explain or repeat a rejection.
     pub(super) async fn send(&self, request: &Request, deadline: Instant) -> Result<Committed, WriteError> {
-        if let Some(replica) = self.node.replica() {
-            self.node.record_types.cautions.note_outside_write(&replica, request);
-        }
-        self.node.write(request.clone(), deadline).await
+        write_from_outside(&self.node, request.clone(), deadline).await
     }
 
     /// An empty share of the node's budget.

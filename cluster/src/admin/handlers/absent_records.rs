@@ -7,13 +7,14 @@ use tabularaft_engine::base::runtime;
 use tabularaft_engine::write::absent::Insertions;
 use tabularaft_engine::write::{Op, Request};
 use tabularaft_schema::TableKind;
-use tabularaft_store::{TableView, bag_storage_key};
+use tabularaft_store::bag_storage_key;
 
 use super::records;
 use super::response::replica;
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, TableRef};
 use crate::data::ddl::current_schema::catch_up;
+use crate::data::transaction::Reading;
 use crate::node::shared::NodeShared;
 
 pub(super) async fn put(
@@ -32,25 +33,32 @@ pub(super) async fn put(
         return Ok(AdminReply::Reshaped(table.name.clone()));
     }
 
-    let ops = runtime::blocking(move || insertions(&copy, records)).await.map_err(AdminError::internal)??;
+    let now = node.time();
+    let ops = runtime::blocking(move || insertions(Reading::at(&copy, || now), records))
+        .await
+        .map_err(AdminError::internal)??;
     let inserted = Insertions::of(ops, |batch| {
-        let request =
-            Request::transaction(Vec::new(), batch, None).with_record_version(table.id, stored_version);
-        node.record_types.cautions.note_outside_write(&replica, &request);
-        async { node.write(request, runtime::after(node.config.write_timeout())).await.map(drop) }
+        let request = Request { is_copy: true, ..Request::transaction(Vec::new(), batch, None) }
+            .with_record_version(table.id, stored_version);
+        async {
+            records::write_from_outside(node, request, runtime::after(node.config.write_timeout()))
+                .await
+                .map(drop)
+        }
     });
     Ok(AdminReply::Json(serde_json::json!(inserted.await?).to_string()))
 }
 
 /// In a bag the whole record is what is present or absent, and a write replaces no other record.
-fn insertions(copy: &TableView, records: Vec<Bytes>) -> Result<Vec<Op>, AdminError> {
+fn insertions(reading: Reading<'_>, records: Vec<Bytes>) -> Result<Vec<Op>, AdminError> {
+    let copy = reading.copy;
     let table = copy.id();
     let is_bag = copy.def().kind == TableKind::Bag;
     let mut ops = Vec::new();
     for value in records {
         let key = records::checked_key(copy.def(), &value)?;
         let storage_key = if is_bag { bag_storage_key(&key, &value) } else { key.clone() };
-        if copy.get_with(&storage_key, |_| ()).map_err(AdminError::internal)?.is_none() {
+        if reading.record(&storage_key, |_| ()).map_err(AdminError::internal)?.is_none() {
             ops.push(if is_bag {
                 Op::Put { table, key, value }
             } else {

@@ -33,11 +33,11 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share
             check_room(node, &table, &change).await?;
             start_change(node, table, change, accepted)
         }
-        LayoutRequest::Put { table, stored_version: None, records } => {
+        LayoutRequest::Put { table, stored_version: None, records, .. } => {
             unversioned_puts::put(node, &table, records).await
         }
-        LayoutRequest::Put { table, stored_version, records } => {
-            records::put_many(node, &table, stored_version, records).await
+        LayoutRequest::Put { table, stored_version, records, is_copy } => {
+            records::put_many(node, &table, stored_version, records, is_copy).await
         }
         LayoutRequest::Delete { table, keys } => records::delete(node, &table, keys).await,
         LayoutRequest::DeleteRecords { table, stored_version, records } => {

@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use std::time::Instant;
 use tabularaft_engine::base::runtime;
+use tabularaft_engine::error::WriteError;
 use tabularaft_engine::replica::Replica;
-use tabularaft_engine::write::{Op, Request};
+use tabularaft_engine::write::{Committed, Op, Request, not_applicable};
 use tabularaft_schema::TableDef;
 use tabularaft_store::{TableView, View};
 
@@ -29,6 +31,7 @@ pub(crate) async fn put_many(
     table: &TableRef,
     version: Option<u32>,
     records: Vec<Bytes>,
+    is_copy: bool,
 ) -> AdminResult {
     check_count(records.len())?;
     let replica = replica(node)?;
@@ -41,11 +44,32 @@ pub(crate) async fn put_many(
     let written = ops.len() as u64;
     // A transaction, because single results would keep each record's version in the log and in the exactly-once
     // window, and no caller needs them.
-    let request = Request::transaction(Vec::new(), ops, None);
+    let request = Request { is_copy, ..Request::transaction(Vec::new(), ops, None) };
     let request = request.with_record_version(found.id, found.def.shape.version);
-    node.record_types.cautions.note_outside_write(&replica, &request);
-    let committed = node.write(request, runtime::after(node.config.write_timeout())).await?;
+    let committed = write_from_outside(node, request, runtime::after(node.config.write_timeout())).await?;
     Ok(AdminReply::Written { records: written, log_index: committed.index.0 })
+}
+
+/// Each request that stores records for a caller outside the cluster comes here. Such a caller can own no record.
+pub(crate) async fn write_from_outside(
+    node: &NodeShared,
+    request: Request,
+    deadline: Instant,
+) -> Result<Committed, WriteError> {
+    if let Some(replica) = node.replica() {
+        let view = replica.store.read();
+        let mut stored = request
+            .ops
+            .iter()
+            .filter(|op| op.stores_record())
+            .filter_map(|op| view.schema().table_by_id(op.table()?));
+        if let Some(table) = stored.find(|table| table.def.options.owned) {
+            let why = "its records are owned by nodes and end with them, so only the program of a member can store them; call that \
+                       program, or use a table that is not owned";
+            return Err(not_applicable(&table.def, why).into());
+        }
+    }
+    node.write(request, deadline).await
 }
 
 fn put(def: &TableDef, table: &TableRef, record: Bytes) -> Result<Op, AdminError> {

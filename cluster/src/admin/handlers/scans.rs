@@ -51,10 +51,8 @@ pub(crate) async fn get(
     *share = node.transport.budget.share(Part::Pages);
     let stored_bytes = copy.get_with(key, |row| row.value().len()).map_err(AdminError::not_ready)?;
     room(node, share, stored_bytes.unwrap_or(0)).await?;
-    let records = copy.get_all(key).map_err(AdminError::not_ready)?;
-    let bytes = |record| copy.record_bytes(record).map(|record| Bytes::copy_from_slice(&record));
-    let records = records.iter().map(bytes).collect::<Result<_, _>>();
-    let records = records.map_err(AdminError::internal)?;
+    let record = Reading::at(copy, || node.time()).record(key, Bytes::copy_from_slice);
+    let records = Vec::from_iter(record.map_err(AdminError::internal)?);
     Ok(AdminReply::Page(Page { records, next: None, log_index: view.applied_index().0 }))
 }
 
@@ -195,7 +193,7 @@ impl HeldScan {
         }
 
         let mut records = 0;
-        let next = read_in_own_order(copy, &keys, after, &mut |record| {
+        let next = read_in_own_order(reading(node, copy, scan), &keys, after, &mut |record| {
             records += u64::from(filter.passes(copy.def(), record));
             if records < scan.limit.max(1).into() {
                 ControlFlow::Continue(())
@@ -220,7 +218,7 @@ impl HeldScan {
 
         let limits = PageLimits::of_request(scan.limit.min(PAGE_RECORDS_MAX) as usize, PAGE_BYTES_MAX);
         let resume = after.map(|after| Resume::in_held_view(after, scan.reverse));
-        let mut pager = Pager::new(Reading::of(copy), limits, scan.reverse, resume).in_held_view();
+        let mut pager = Pager::new(reading(node, copy, scan), limits, scan.reverse, resume).in_held_view();
 
         // Most scans have no second page, and a page that ends before the lowest key only releases the view.
         let needs_order =
@@ -291,6 +289,10 @@ impl ScanStep {
         let bytes = postcard::to_stdvec(&ScanCursor { view, key }).map_err(AdminError::internal)?;
         Ok(Some(Cursor(bytes.into())))
     }
+}
+
+pub(super) fn reading<'c>(node: &NodeShared, copy: &'c TableView, scan: &ScanRequest) -> Reading<'c> {
+    if scan.as_stored { Reading::as_stored(copy) } else { Reading::at(copy, || node.time()) }
 }
 
 /// The tightest bounds of the range and the prefix.

@@ -15,7 +15,7 @@ use tabularaft_store::{IndexBounds, TableView, key_of_storage_key};
 
 use super::records::{copy, wait};
 use super::response::replica;
-use super::scans::{bounds, take_room_for_page};
+use super::scans::{bounds, reading, take_room_for_page};
 use crate::admin::protocol::error::reshaped;
 use crate::admin::protocol::{
     AdminReply, AdminResult, Comparison, Cursor, PAGE_BYTES_MAX, PAGE_RECORDS_MAX, ScanRequest, Slice,
@@ -57,14 +57,16 @@ pub(super) async fn slice(
     wait(node, &replica, scan.read).await?;
     take_room_for_page(node, &replica.store, &scan, share).await?;
 
+    let inner = Arc::clone(node);
     let slice = node.transport.budget.work(Part::Pages, move || {
         let view = replica.store.view();
-        read(copy(&view, &scan.table)?, &scan, &comparisons)
+        read(reading(&inner, copy(&view, &scan.table)?, &scan), &scan, &comparisons)
     });
     slice.await.map_err(AdminError::internal)?.map(AdminReply::Slice)
 }
 
-fn read(copy: &TableView, scan: &ScanRequest, comparisons: &[Comparison]) -> Result<Slice, AdminError> {
+fn read(reading: Reading<'_>, scan: &ScanRequest, comparisons: &[Comparison]) -> Result<Slice, AdminError> {
+    let copy = reading.copy;
     let after = scan.after.as_ref().map(|cursor| postcard::from_bytes(&cursor.0)).transpose();
     let (after, last_key) =
         match after.map_err(|_| AdminError::invalid("the cursor was not issued for a slice"))? {
@@ -72,7 +74,7 @@ fn read(copy: &TableView, scan: &ScanRequest, comparisons: &[Comparison]) -> Res
             None => (None, last_key_of(copy).map_err(AdminError::internal)?),
         };
     let reader = SliceReader {
-        copy,
+        reading,
         filter: RecordFilter::new(copy.def(), copy.layout(), &scan.filters, comparisons)?,
         keys: bounds(scan),
         present_keys: IndexBounds {
@@ -120,7 +122,7 @@ fn order_mark_of(copy: &TableView) -> u64 {
 }
 
 struct SliceReader<'c> {
-    copy: &'c TableView,
+    reading: Reading<'c>,
     filter: RecordFilter,
     keys: IndexBounds,
     /// Up to the last key at the first slice. The planner does not see these bounds, which would make a range look narrow.
@@ -130,14 +132,14 @@ struct SliceReader<'c> {
 
 impl SliceReader<'_> {
     fn path(&self) -> Prepared {
-        self.filter.plan(self.copy, self.keys.clone(), false)
+        self.filter.plan(self.reading.copy, self.keys.clone(), false)
     }
 
     fn in_own_order(&self, after: Option<&[u8]>) -> Found {
         let (mut records, mut bytes) = (Vec::new(), 0);
         let keys = self.keys.clone().and(self.present_keys.clone());
-        let last_key = read_in_own_order(self.copy, &keys, after, &mut |record| {
-            if !self.filter.passes(self.copy.def(), record) {
+        let last_key = read_in_own_order(self.reading, &keys, after, &mut |record| {
+            if !self.filter.passes(self.reading.copy.def(), record) {
                 return ControlFlow::Continue(());
             }
             bytes += record.len();
@@ -146,14 +148,17 @@ impl SliceReader<'_> {
             let is_full = records.len() >= self.records_max || bytes >= PAGE_BYTES_MAX;
             if is_full { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
-        Ok((records, last_key.map(|key| Place::OwnOrder { order_mark: order_mark_of(self.copy), key })))
+        Ok((
+            records,
+            last_key.map(|key| Place::OwnOrder { order_mark: order_mark_of(self.reading.copy), key }),
+        ))
     }
 
     fn in_key_order(&self, path: &Prepared, after: Option<&[u8]>) -> Found {
-        let resume = after.map(|after| Resume::parse(self.copy, None, after, false)).transpose()?;
+        let resume = after.map(|after| Resume::parse(self.reading.copy, None, after, false)).transpose()?;
         let limits = PageLimits::of_request(self.records_max, PAGE_BYTES_MAX);
-        let mut pager = Pager::new(Reading::of(self.copy), limits, false, resume);
-        let def = self.copy.def();
+        let mut pager = Pager::new(self.reading, limits, false, resume);
+        let def = self.reading.copy.def();
         path.fill(&mut pager, &|key, record| {
             Ok(self.present_keys.contain(key_of_storage_key(def, key)) && self.filter.passes(def, record))
         })?;

@@ -30,7 +30,7 @@ pub(super) async fn put(node: &Arc<NodeShared>, table: &TableRef, records: Vec<B
     let has_counters = found.def.name == Counter::TABLE && Counter::fits(&found.def);
     // The ordinary path also refuses a batch that is too large.
     if !has_counters || records.len() > BATCH_RECORDS_MAX {
-        return records::put_many(node, table, None, records).await;
+        return records::put_many(node, table, None, records, false).await;
     }
 
     let counters: Result<Vec<_>, _> = records.iter().map(|record| Counter::decode(record)).collect();

@@ -40,6 +40,9 @@ pub enum LayoutRequest {
         /// Encoded records.
         #[serde(deserialize_with = "super::batch::bounded")]
         records: Vec<Bytes>,
+        /// The records come from a backup, so they are no new values.
+        #[serde(default)]
+        is_copy: bool,
     },
     /// All records of these encoded keys are deleted, at one log index.
     Delete {

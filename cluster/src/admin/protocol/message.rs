@@ -183,6 +183,7 @@ mod tests {
                 table: table(),
                 stored_version: Some(1),
                 records: Vec::new(),
+                is_copy: false,
             }),
             AdminRequest::Layouts(LayoutRequest::Delete { table: table(), keys: Vec::new() }),
             AdminRequest::Layouts(LayoutRequest::DeleteRecords {

@@ -51,6 +51,8 @@ pub struct ScanRequest {
     pub after: Option<Cursor>,
     /// How fresh the view of the first page must be.
     pub read: ReadMode,
+    /// Also the records that have expired and are not deleted yet, as a copy of the table needs them.
+    pub as_stored: bool,
 }
 
 impl ScanRequest {
@@ -59,7 +61,7 @@ impl ScanRequest {
     pub fn of_key(table: TableRef, key: Bytes, read: ReadMode) -> Self {
         let (filters, limit) = (Vec::new(), PAGE_RECORDS_MAX);
         let (from, to, prefix) = (None, None, Some(key));
-        Self { table, from, to, prefix, filters, reverse: false, limit, after: None, read }
+        Self { table, from, to, prefix, filters, reverse: false, limit, after: None, read, as_stored: false }
     }
 }
 

@@ -83,6 +83,7 @@ fn position() -> ClusterPosition {
 fn scan() -> ScanRequest {
     let bytes = || Bytes::from_static(b"\x01a");
     ScanRequest {
+        as_stored: false,
         table: reference(),
         from: Some(bytes()),
         to: None,

@@ -103,7 +103,7 @@ impl Proxy {
         request: &Q,
     ) -> Result<R, CallError<E>> {
         let request = self.prepare(method, request, true);
-        self.exchange(request, Encoding::Postcard).await
+        self.exchange(request, Encoding::Cbor).await
     }
 
     /// As [`Proxy::call`], for a tool without the types. Without a version it calls the newest one. It runs at most once.
@@ -137,7 +137,7 @@ impl Proxy {
     ///
     /// Safe: dropping the future changes nothing.
     pub async fn describe(&self) -> Result<ServiceInfo, CallError> {
-        self.exchange(self.caller.prepare(RequestSubject::Describe, Ok(Vec::new()), true), Encoding::Postcard)
+        self.exchange(self.caller.prepare(RequestSubject::Describe, Ok(Vec::new()), true), Encoding::Cbor)
             .await
     }
 
@@ -212,7 +212,7 @@ impl Proxy {
         request: &Q,
         wants_reply: bool,
     ) -> Result<Outgoing, RawError> {
-        let encoding = Encoding::Postcard;
+        let encoding = Encoding::Cbor;
         let subject = RequestSubject::Method {
             name: method.name.into(),
             version: Some(method.version),

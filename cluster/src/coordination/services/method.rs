@@ -7,9 +7,8 @@ use tabularaft_engine::base::debug::impl_debug;
 
 /// A method with the types of its request, its reply and its error. [`interface!`](crate::interface) declares several, with a client.
 ///
-/// Between programs the types are encoded by postcard, which has no field names. So raise the version when a type
-/// changes, avoid `#[serde(flatten, untagged)]`, and use `bytes::Bytes` or `serde_bytes` for large binary data. Nothing limits
-/// the depth of a recursive type, so a caller that has the secret can overflow the stack with one.
+/// Between programs the types travel with the names of their fields and variants, so a changed type follows serde's rules or
+/// fails. Use `bytes::Bytes` or `serde_bytes` for large binary data.
 ///
 /// ```
 /// use tabularaft::services::Method;

@@ -117,7 +117,7 @@ pub(crate) fn deliver(
         RequestSubject::Ping => return responder.send(Ok(Vec::new()), Duration::ZERO),
         RequestSubject::Describe => {
             return responder
-                .send(Encoding::Postcard.encode(&service.info()).map_err(CallError::Failed), Duration::ZERO);
+                .send(Encoding::Cbor.encode(&service.info()).map_err(CallError::Failed), Duration::ZERO);
         }
     };
     let (bytes, limit, arrived) = (body.len(), service.settings.message_bytes_max, runtime::now());

@@ -13,6 +13,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::payload;
 use tabularaft_engine::transport::wire::confirmed;
 use tabularaft_store::Incarnation;
 
@@ -70,27 +71,21 @@ pub(crate) struct ReplyHeader {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Encoding {
-    Postcard,
+    Cbor,
     Json,
 }
 
 impl Encoding {
     pub(crate) fn encode(self, value: &(impl Serialize + ?Sized)) -> Result<Vec<u8>, String> {
         match self {
-            Self::Postcard => postcard::to_stdvec(value).map_err(|error| error.to_string()),
+            Self::Cbor => payload::encode(value),
             Self::Json => serde_json::to_vec(value).map_err(|error| error.to_string()),
         }
     }
 
     pub(crate) fn decode<T: DeserializeOwned>(self, bytes: &[u8]) -> Result<T, String> {
         match self {
-            Self::Postcard => match postcard::take_from_bytes(bytes) {
-                Ok((value, [])) => Ok(value),
-                Ok((_, rest)) => {
-                    Err(format!("{} bytes remain after decoding it as the expected type", rest.len()))
-                }
-                Err(error) => Err(format!("it is of another type ({error})")),
-            },
+            Self::Cbor => payload::decode(bytes),
             Self::Json => serde_json::from_slice(bytes).map_err(|error| error.to_string()),
         }
     }

@@ -1,7 +1,6 @@
 //! The singletons of this node.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -12,16 +11,6 @@ pub(crate) struct LocalSingletons {
     pub(super) names: Mutex<BTreeMap<String, u64>>,
     /// Each one that holds its lock has a receiver.
     pub(super) running: watch::Sender<()>,
-    pub(super) clock: tokio::sync::Mutex<Option<ClockComparison>>,
-}
-
-/// The last comparison of this node's clock with those of the voters.
-#[derive(Clone, Copy)]
-pub(super) struct ClockComparison {
-    pub(super) at: Instant,
-    /// What this node's clock showed then.
-    pub(super) own_unix_ms: u64,
-    pub(super) correction_ms: i64,
 }
 
 impl LocalSingletons {

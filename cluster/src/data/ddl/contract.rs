@@ -36,7 +36,7 @@ impl Node {
     ///
     /// #[derive(Record, Serialize, Deserialize)]
     /// #[record(table = "user", copy = "ram", version = 2)]
-    /// struct User { #[key] id: u64, avatar: Option<String> }
+    /// struct User { #[key] id: u64, age: Option<u8> }
     ///
     /// # let node = Node::builder("n1@localhost").diskless().listen("127.0.0.1:0").start().await?;
     /// node.create_table::<UserV1>().await?;

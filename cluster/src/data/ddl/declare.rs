@@ -88,14 +88,6 @@ async fn declare(node: &Arc<NodeShared>, wanted: &Wanted<'_>, own: &Declaration)
         return Ok(());
     };
     let present = schema.layout(before);
-    let is_expanded = present.is_declared() && own.layout.version() >= present.version();
-    for change in present.exchanged_fields(&own.layout).into_iter().filter(|_| is_expanded) {
-        tracing::warn!(
-            table = %name, change,
-            "a new field does not get the values of a dropped field; a renamed field needs #[serde(alias = \"…\")] from its \
-             first deployment on"
-        );
-    }
 
     let expanded = next.layout(after);
     let versions = [&present, &own.layout];

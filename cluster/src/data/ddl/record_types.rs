@@ -14,7 +14,6 @@ use tabularaft_store::{Store, TableView, View};
 
 use super::sharded::declared_for;
 use super::wanted::{Attempt, Wanted, unmigrated_version};
-use crate::data::cautions::Cautions;
 
 /// The status shows this many of a node; its log has all.
 const WARNINGS_MAX: usize = 20;
@@ -32,7 +31,6 @@ pub(crate) struct RecordTypes {
     /// The last result of [`RecordTypes::warnings`], and the schema for which it holds.
     warnings: Mutex<(Weak<Schema>, Vec<String>)>,
     notes: AtomicU64,
-    pub(crate) cautions: Cautions,
 }
 
 #[derive(Default)]

@@ -38,8 +38,8 @@ pub(crate) async fn transform_shape(
 
 /// Transforms a table to a layout. One of the version to which the table is expanded contracts it.
 ///
-/// Programs call this at their start. So for their record type `own` it succeeds, with a warning, if the table has the version
-/// and only its contraction is not authorized.
+/// Programs call this at their start. So for their record type `own` it drops no field without a migration, and it succeeds,
+/// with a warning, if the table has the version and only its contraction is not authorized.
 pub(crate) fn transform<'a>(
     node: &'a Arc<NodeShared>,
     table: &'a TableName,
@@ -55,7 +55,11 @@ pub(crate) fn transform<'a>(
         let before = present_for(node, table, &layout)?;
         let is_done = before.encodes_as(&layout) && before.oldest_version() == layout.version();
         let is_rolled_back = (before.oldest_version()..before.version()).contains(&layout.version());
-        if is_done || (is_rolled_back && own.is_some()) {
+        if is_done || (own.is_some() && is_rolled_back) {
+            return Ok(());
+        }
+        if own.is_some() && before.loses_fields_to(&layout) {
+            node.record_types.note_left_expanded(table, layout.version());
             return Ok(());
         }
 
@@ -66,7 +70,11 @@ pub(crate) fn transform<'a>(
         let failed = |error: TableError| if is_migrated { after_migration(table, &error) } else { error };
         let after = Basis::of(node, table, Vec::new()).map_err(|error| failed(error.into()))?.layout;
         let has_version = after.version() == layout.version();
-        if outcome.is_ok() && has_version && after.new_expiry_in(&layout).is_some() {
+        if outcome.is_ok()
+            && has_version
+            && after.new_expiry_in(&layout).is_some()
+            && !(own.is_some() && after.loses_fields_to(&layout))
+        {
             // The rule was held back. No former program writes any more, so the records show now whether it is safe.
             let target = Target::Layout(Arc::clone(&layout), own);
             outcome = CheckedChange::new(node, table, &target).commit(on_progress).await;
@@ -125,6 +133,10 @@ impl Planner for Transformation<'_> {
 
     fn plan(&self, node: &NodeShared, basis: &Basis) -> Result<Option<Plan>, Setback> {
         let present = &basis.layout;
+        // Another program may have added a field since the caller has looked.
+        if self.own.is_some() && present.loses_fields_to(&self.layout) {
+            return Ok(None);
+        }
         let layout = self.layout_for(basis)?;
         if layout.version() == present.version() && present.oldest_version() < present.version() {
             return Target::Layout(layout, self.own).plan(node, basis);

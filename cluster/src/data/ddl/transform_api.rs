@@ -15,7 +15,7 @@ use crate::node::handle::Node;
 /// # Migrating records
 impl Node {
     /// Gives the records of a table the shape of this type, which has a higher record version than the table.
-    /// Fields may be dropped, reordered, renamed with an alias, widened and made optional, and new ones may be optional,
+    /// Fields may be reordered, renamed with an alias, widened and made optional, and new ones may be optional,
     /// lists or maps, or have a default; everything else needs a migration, which is registered with [`register_migration!`](crate::schema::register_migration)
     /// in the programs of all nodes.
     ///
@@ -25,7 +25,10 @@ impl Node {
     /// writes in flight. A warning in the log names the members that run one. [`Node::create_table`] expands
     /// a table while such programs keep running.
     ///
-    /// A table that is expanded to this version already is [contracted](Node::contract). If a member runs a former
+    /// Only a migration drops a field. If the type lacks a field otherwise, the table is expanded as by [`Node::create_table`],
+    /// and keeps the values until [`Node::contract`].
+    ///
+    /// Any other table that is expanded to this version already is contracted. If a member runs a former
     /// program or does not answer, the table stays expanded instead, and the status warns. A former version that
     /// can still use the table changes nothing, so a program that calls this at its start can be rolled back.
     ///
@@ -83,9 +86,9 @@ impl Node {
                     let view = view_of(&self.inner)?;
                     check_identity(&view, table, own)?;
                     let schema = view.schema();
-                    schema
-                        .table(table.as_str())
-                        .is_some_and(|it| schema.layout(it).version() < own.layout.version())
+                    schema.table(table.as_str()).map(|it| schema.layout(it)).is_some_and(|it| {
+                        it.version() < own.layout.version() && !it.loses_fields_to(&own.layout)
+                    })
                 };
 
                 transform(&self.inner, table, Arc::clone(&own.declared), Some(own), Arc::new(|_| {})).await?;

@@ -16,7 +16,7 @@ pub enum SubscribeError {
     #[error(
         "the changes after log index {wanted} are no longer kept, and the history now begins after log \
          index {oldest}: take a new view (resync). The history is limited by history_bytes, and begins again \
-         when the node was killed or has copied the table"
+         when the node was killed, has begun a new incarnation, or has copied the table"
     )]
     Compacted {
         /// The index after which changes were wanted.

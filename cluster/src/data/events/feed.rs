@@ -1,4 +1,4 @@
-//! The selected changes of one incarnation of a node, read from the store's history as they come.
+//! The selected changes of a node, read from the store's history as they come.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -15,7 +15,9 @@ use tokio::sync::watch;
 use super::error::SubscribeError;
 use super::position::ClusterPosition;
 use super::selector::Selector;
+use super::succession::{Succession, Successor};
 use crate::node::call_span::yield_if_retryable;
+use crate::node::shared::NodeShared;
 
 /// How many entries a subscriber takes from the history at once. They stay in memory until it has used them, at most
 /// a megabyte each.
@@ -44,6 +46,10 @@ pub(crate) struct Feed {
     ended: bool,
     /// The last read has found nothing more. The position then passes the changes of other scopes without a further read.
     is_caught_up: bool,
+    /// Set for a caller's subscription. Any other feed ends with its incarnation.
+    succession: Option<Succession>,
+    /// Set from a change of the incarnation until the next [`reposition`](Self::reposition).
+    gap: Option<SubscribeError>,
 }
 
 /// One selected change.
@@ -82,7 +88,39 @@ impl Feed {
             selected: VecDeque::new(),
             ended: false,
             is_caught_up: false,
+            succession: None,
+            gap: None,
         }
+    }
+
+    /// The feed goes on with the node's next incarnation. `table` is the name of the table that it follows.
+    pub(crate) fn outlasting(self, node: &Arc<NodeShared>, table: Option<&TableName>) -> Self {
+        Self { succession: Some(Succession { node: Arc::downgrade(node), table: table.cloned() }), ..self }
+    }
+
+    /// If the feed's incarnation has ended, moves to the next one. Returns whether there is or will be a next one.
+    pub(super) fn follow_node(&mut self) -> bool {
+        let has_ended = self.touched.has_changed().is_err() || self.store.strong_count() == 0;
+        let Some(succession) = self.succession.as_ref().filter(|_| has_ended).cloned() else { return false };
+        let replica = match succession.after(&self.store) {
+            Successor::Ready(replica) => replica,
+            Successor::Awaited => return true,
+            Successor::None => return false,
+        };
+
+        let view = replica.store.view();
+        let gap = SubscribeError::Compacted { wanted: self.position().index(), oldest: view.applied_index() };
+        let selector = succession.selector_in(&view, &self.system, self.selector.clone());
+        // The position stays that of the last change that was given.
+        let (system, after) = (Arc::clone(&self.system), self.after);
+        *self = Self {
+            succession: Some(succession),
+            gap: Some(gap),
+            system,
+            after,
+            ..Self::new(&replica, selector)
+        };
+        true
     }
 
     /// Moves to a position that was returned before, perhaps by another node. After an error the feed is still at
@@ -143,6 +181,7 @@ impl Feed {
         page.map_err(|error| SubscribeError::of(error, ClusterPosition::new(&self.system, after)))?;
         (self.after, self.read_upto, self.ended) = (after, after, false);
         self.is_caught_up = false;
+        self.gap = None;
         self.read.clear();
         self.selected.clear();
         Ok(())
@@ -204,7 +243,7 @@ impl Feed {
             if given.is_some() || self.ended {
                 return Ok(given);
             }
-            if self.touched.changed().await.is_err() {
+            if self.touched.changed().await.is_err() && !self.successor().await {
                 return Err(self.stopped());
             }
         }
@@ -222,11 +261,32 @@ impl Feed {
     pub(super) fn more(&self) -> impl Future<Output = bool> + Send + Sync + use<> {
         let mut touched = self.touched.clone();
         touched.borrow_and_update();
-        async move { touched.changed().await.is_ok() }
+        let successor = self.successor();
+        async move { touched.changed().await.is_ok() || successor.await }
+    }
+
+    /// Resolves once the next incarnation is ready; false if there is none.
+    fn successor(&self) -> impl Future<Output = bool> + Send + Sync + use<> {
+        let (succession, store) = (self.succession.clone(), Weak::clone(&self.store));
+        async move {
+            match succession {
+                Some(succession) => succession.until_after(&store).await,
+                None => false,
+            }
+        }
     }
 
     /// The next change, if there is one already.
     pub(crate) fn try_next(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
+        let next = self.gap.clone().map_or_else(|| self.next_of_incarnation(), Err);
+        let is_exhausted = matches!(next, Ok(None) | Err(SubscribeError::Read(ReadError::Stopped)));
+        if is_exhausted && !self.ended && self.follow_node() {
+            return self.gap.clone().map_or(Ok(None), Err);
+        }
+        next
+    }
+
+    fn next_of_incarnation(&mut self) -> Result<Option<SelectedChange>, SubscribeError> {
         while !self.ended {
             if let Some(given) = self.give() {
                 return Ok(Some(given));

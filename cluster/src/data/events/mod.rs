@@ -20,6 +20,7 @@ mod position;
 mod selector;
 mod store_events;
 mod subscription;
+mod succession;
 mod table_events;
 
 pub use crate::node::any_record::AnyRecord;

@@ -46,8 +46,8 @@ impl Node {
     pub fn subscribe(&self) -> Result<(ReadView, Subscription<AnyRecord>), SubscribeError> {
         let replica = self.inner.replica_to_read()?;
         let view = replica.store.view();
-        let feed = Feed::begin(&replica, Selector::Store, view.applied())?;
-        Ok((ReadView::at(&self.inner, view), Subscription::new(feed, as_any)))
+        let feed = Feed::begin(&replica, Selector::Store, view.applied())?.outlasting(&self.inner, None);
+        Ok((ReadView::as_stored(&self.inner, view), Subscription::new(feed, as_any)))
     }
 
     /// All tables as of now. This view replaces the changes that the subscription has not returned yet; it
@@ -57,6 +57,6 @@ impl Node {
     ///
     /// As [`Node::subscribe`].
     pub fn resync(&self, subscription: &mut Subscription<AnyRecord>) -> Result<ReadView, SubscribeError> {
-        Ok(ReadView::at(&self.inner, subscription.go_to_newest_view()?))
+        Ok(ReadView::as_stored(&self.inner, subscription.go_to_newest_view()?))
     }
 }

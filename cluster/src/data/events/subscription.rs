@@ -26,8 +26,7 @@ pub(crate) const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 /// A subscription reads from a bounded history that the node keeps anyway. So it costs the writers nothing, may be
 /// left unread or dropped at any time, and there may be any number of them. One that falls behind the history (see
 /// [`NodeConfig::history_bytes`]) gets [`SubscribeError::Compacted`] and continues with [`Subscription::resync`].
-///
-/// It belongs to one incarnation of the node: when the node stops, or joins another cluster, it ends with
+/// So does each subscription when its node begins a new incarnation. When the node stops, it ends with
 /// [`ReadError::Stopped`].
 ///
 /// [`ReadError::Stopped`]: crate::ReadError::Stopped
@@ -113,6 +112,7 @@ impl<R> Subscription<R> {
 
     /// Moves to the newest view, and returns it.
     pub(super) fn go_to_newest_view(&mut self) -> Result<Arc<View>, SubscribeError> {
+        self.feed.follow_node();
         let view = self.feed.store()?.view();
         self.feed.reposition(view.applied())?;
         self.has_failed = false;

@@ -124,7 +124,7 @@ impl<R: Record> Table<R> {
     ) -> Result<(Records<R>, Subscription<R>), SubscribeError> {
         let running = || self.node().replica_to_read();
         let replica = running()?;
-        let records = records(self)?;
+        let records = records(self)?.with_due();
         // If the node has restarted meanwhile, the records could be those of the new replica.
         if !Arc::ptr_eq(&replica, &running()?) {
             return Err(ReadError::Stopped.into());
@@ -132,7 +132,8 @@ impl<R: Record> Table<R> {
         let (view, id, bounds) = records.selection();
         check_followed(view, id)?;
         let selector = Selector::Table { id, bounds: bounds.clone() };
-        let feed = Feed::begin(&replica, selector, view.applied())?;
+        let feed =
+            Feed::begin(&replica, selector, view.applied())?.outlasting(self.node(), Some(self.name()));
         let mut subscription = Subscription::new(feed, as_type::<R>);
         subscription.in_use = Some(Arc::clone(&self.own));
         subscription.table = Some(self.name().clone());
@@ -159,6 +160,7 @@ impl<R: Record> Subscription<R> {
     /// When the table or this node's copy of it no longer exists, or the node is restarting.
     pub fn resync(&mut self) -> Result<Records<R>, SubscribeError> {
         let name = R::table_def().name;
+        self.feed.follow_node();
         let Selector::Table { id, bounds } = self.feed.selector().clone() else {
             return Err(ReadError::NoSuchTable(name).into());
         };
@@ -169,6 +171,6 @@ impl<R: Record> Subscription<R> {
             None if view.schema().table_by_id(id).is_some() => return Err(ReadError::NoCopy(name).into()),
             None => return Err(ReadError::NoSuchTable(name).into()),
         };
-        Ok(Records::new(view, &copy, bounds))
+        Ok(Records::new(view, &copy, bounds, None))
     }
 }

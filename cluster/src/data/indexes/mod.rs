@@ -16,6 +16,7 @@ mod info;
 mod lead;
 pub(crate) mod report;
 mod scan;
+pub(crate) mod value_range;
 pub(crate) mod walk;
 
 pub(crate) use add::add;

@@ -76,8 +76,8 @@ impl<'t, R: Record> IndexScan<'t, R> {
         self
     }
 
-    /// Only records with values in the range. As in Rust, `None` comes before all values, so a range without a lower
-    /// bound includes the records that lack the value. [`without_none`](Self::without_none) leaves them out.
+    /// Only records with values in the range. As in a filter, `None` is neither less nor greater than a bound, so `..=now` finds
+    /// the records whose optional due time has come.
     pub fn range<V: Into<Value> + Clone>(mut self, range: impl RangeBounds<V>) -> Self {
         let value = |bound: Bound<&V>| bound.map(|value| value.clone().into());
         self.walk.wanted.push(Narrowing::Values(value(range.start_bound()), value(range.end_bound())));
@@ -90,8 +90,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
         self
     }
 
-    /// Only records that have a value in each field of the index. For example, `range(..=now).without_none()` finds the
-    /// records whose optional due time has come.
+    /// Only records that have a value in each field of the index.
     pub fn without_none(mut self) -> Self {
         self.walk.skips_none = true;
         self
@@ -201,7 +200,7 @@ impl<'t, R: Record> IndexScan<'t, R> {
 
     fn read<T>(&self, read: impl FnOnce(Reading<'_>) -> Result<T, ReadError>) -> Result<T, ReadError> {
         match &self.source {
-            Source::Table(table) => table.read(|copy| read(Reading::of(copy))),
+            Source::Table(table) => table.read(read),
             Source::Reading(reading) => read(*reading),
         }
     }

@@ -5,10 +5,11 @@ use std::ops::{Bound, ControlFlow};
 use tabularaft_engine::base::text::joined;
 use tabularaft_engine::error::ReadError;
 use tabularaft_schema::__private::Declaration;
-use tabularaft_schema::{IndexKeys, IndexValues, Value};
-use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, IndexView, TableView};
+use tabularaft_schema::{IndexKeys, Value};
+use tabularaft_store::{IndexBounds, IndexEntry, IndexReadError, TableView};
 
 use super::declared::entries;
+use super::value_range::{ValueRange, WantedEntries};
 use crate::data::paging::{PageLimits, Pager, Resume};
 use crate::data::table::{Cursor, Page, Placed};
 use crate::data::transaction::{Next, Passes, Reading, Span};
@@ -85,7 +86,7 @@ impl IndexWalk {
     ) -> Result<Page<Placed>, ReadError> {
         let copy = reading.copy;
         let entries = entries(copy, own, &self.index, self.only_value())?;
-        let bounds = self.bounds(copy, entries.keys())?;
+        let wanted = self.wanted_entries(copy, entries.keys())?;
         if cursor.is_some_and(|it| it.table != copy.id() || it.index.as_ref() != Some(&self.index)) {
             return Err(ReadError::Cursor);
         }
@@ -96,11 +97,9 @@ impl IndexWalk {
             cursor.map(|cursor| Resume::parse(copy, value_type, &cursor.key, reversed)).transpose()?;
         let mut pager = Pager::new(reading, limits, reversed, resume);
 
-        let span = Span { bounds: bounds.and(pager.seek_entries()), reverse: reversed };
+        let span = Span { bounds: wanted.bounds.clone().and(pager.seek_entries()), reverse: reversed };
         entries.read(copy, &span, limits.records, |index, part| {
-            let passes =
-                |key: &[u8], record: &[u8]| Ok(!self.skips(copy, index, record) && passes(key, record)?);
-            pager.read_index(index, part.bounds.clone(), &passes)?;
+            pager.read_index(index, part.bounds.clone(), &wanted, passes)?;
             Ok(if pager.is_run_over() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
         Ok(pager.finish().with_cursor(copy.id(), reversed, Some(self.index.clone())))
@@ -113,11 +112,13 @@ impl IndexWalk {
         visit: &mut dyn FnMut(IndexEntry<'_>, &[u8]) -> Next,
     ) -> Result<(), ReadError> {
         let entries = entries(reading.copy, own, &self.index, self.only_value())?;
-        let span = Span { bounds: self.bounds(reading.copy, entries.keys())?, reverse: self.reverse };
+        let mut wanted = self.wanted_entries(reading.copy, entries.keys())?;
+        let span =
+            Span { bounds: std::mem::replace(&mut wanted.bounds, IndexBounds::ALL), reverse: self.reverse };
         entries.read(reading.copy, &span, self.limit, |index, part| {
             let mut next = ControlFlow::Continue(());
             reading.scan_index(index, part, self.limit, &mut |entry, record| {
-                if !self.skips(reading.copy, index, record) {
+                if wanted.has(index.keys(), entry.value()) {
                     next = visit(entry, record)?;
                 }
                 Ok(next)
@@ -133,12 +134,16 @@ impl IndexWalk {
         }
     }
 
-    fn bounds(&self, copy: &TableView, keys: Option<&IndexKeys>) -> Result<IndexBounds, ReadError> {
-        let Some(keys) = keys else { return Ok(IndexBounds::ALL) };
-        if let Some(value) =
-            self.only_value().filter(|_| !self.skips_none).and_then(|value| keys.encode(value))
+    fn wanted_entries(&self, copy: &TableView, keys: Option<&IndexKeys>) -> Result<WantedEntries, ReadError> {
+        let Some(keys) = keys else { return Ok(WantedEntries::ALL) };
+        if let Some(value) = self
+            .only_value()
+            .filter(|_| !self.skips_none)
+            .and_then(|value| keys.operands(value))
+            .filter(|parts| !parts.iter().any(Value::is_float_zero))
+            .and_then(|parts| keys.encode(&parts))
         {
-            return Ok(IndexBounds::value(&value));
+            return Ok(WantedEntries::within(IndexBounds::value(&value)));
         }
 
         let mistyped = |found: &str| IndexReadError::Value {
@@ -147,31 +152,32 @@ impl IndexWalk {
             expected: joined(keys.parts(), ", "),
             found: found.to_owned(),
         };
-        let encode = |bound: &Bound<Value>| {
-            let encoded = |value: &Value| keys.encode(value).ok_or_else(|| mistyped(value.kind_name()));
+        let stored = |bound: &Bound<Value>| {
+            let parts = |value: &Value| keys.operands(value).ok_or_else(|| mistyped(value.kind_name()));
             Ok::<_, IndexReadError>(match bound {
-                Bound::Included(value) => Bound::Included(encoded(value)?),
-                Bound::Excluded(value) => Bound::Excluded(encoded(value)?),
+                Bound::Included(value) => Bound::Included(parts(value)?),
+                Bound::Excluded(value) => Bound::Excluded(parts(value)?),
                 Bound::Unbounded => Bound::Unbounded,
             })
         };
-        let narrowed = |bounds: IndexBounds, wanted: &Narrowing| match wanted {
-            Narrowing::Prefix(prefix) => {
-                let first = keys.parts().first().filter(|first| first.is_plain());
-                let prefix = first.and_then(|first| first.stored().key_prefix_of_text(prefix));
-                Ok(bounds.and(IndexBounds::prefix(
-                    &keys.bound(prefix.ok_or_else(|| mistyped("a prefix of text"))?),
-                )))
+
+        let mut all = WantedEntries::within(self.bounds_without_none(keys));
+        all.skips_none = self.skips_none && keys.parts().len() > 1;
+        for wanted in &self.wanted {
+            match wanted {
+                Narrowing::Prefix(prefix) => {
+                    let first = keys.parts().first().filter(|first| first.is_plain());
+                    let prefix = first.and_then(|first| first.stored().key_prefix_of_text(prefix));
+                    let prefix = keys.bound(prefix.ok_or_else(|| mistyped("a prefix of text"))?);
+                    all.bounds = all.bounds.and(IndexBounds::prefix(&prefix));
+                }
+                Narrowing::Values(low, high) => {
+                    let range = ValueRange { low: stored(low)?, high: stored(high)? };
+                    all = all.and(keys, range).ok_or_else(|| mistyped("a value of another type"))?;
+                }
             }
-            Narrowing::Values(low, high) => {
-                let (low, high) = (encode(low)?, encode(high)?);
-                Ok(bounds.and(IndexBounds::values(
-                    low.as_ref().map(Vec::as_slice),
-                    high.as_ref().map(Vec::as_slice),
-                )))
-            }
-        };
-        self.wanted.iter().try_fold(self.bounds_without_none(keys), narrowed)
+        }
+        Ok(all)
     }
 
     /// Begins behind the entries that lack the first value which varies within the walk.
@@ -188,21 +194,10 @@ impl IndexWalk {
             }
         };
         // A field that is not optional has no encoding of `None`.
-        let Some(first_none) = keys.encode(&first_none) else { return IndexBounds::ALL };
-        IndexBounds::values(Bound::Excluded(&first_none), Bound::Unbounded)
-    }
-
-    /// Whether a record has `None` in a field of a compound index, where the bounds cannot exclude all such records.
-    fn skips(&self, copy: &TableView, index: &IndexView, record: &[u8]) -> bool {
-        let Some(keys) = index.keys().filter(|keys| self.skips_none && keys.parts().len() > 1) else {
-            return false;
+        let Some(first_none) = keys.operands(&first_none).and_then(|parts| keys.encode(&parts)) else {
+            return IndexBounds::ALL;
         };
-
-        let mut values = IndexValues::default();
-        // A record that cannot be read stays, so that the reader gets its error.
-        let _ = keys.values(&copy.def().shape, record, &mut values);
-        let mut parts = values.iter().filter_map(|value| keys.readable(value));
-        parts.any(|parts| matches!(parts, Value::List(parts) if parts.iter().any(Value::is_null)))
+        IndexBounds::values(Bound::Excluded(&first_none), Bound::Unbounded)
     }
 }
 
@@ -217,7 +212,10 @@ impl Narrowing {
             return Vec::new();
         };
 
-        let common = as_list(low).iter().zip(as_list(high)).take_while(|(low, high)| low == high);
+        let common = as_list(low)
+            .iter()
+            .zip(as_list(high))
+            .take_while(|(low, high)| low == high && !low.is_float_zero());
         common.map(|(value, _)| value.clone()).collect()
     }
 }

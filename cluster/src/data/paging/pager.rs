@@ -10,7 +10,7 @@ use tabularaft_store::IndexBounds;
 use super::found_records::FoundRecords;
 use super::resume::{DIGEST_BYTES, Resume, is_bag_in_rewrite, place_after, present_key};
 use crate::data::table::{Cursor, Page, Placed};
-use crate::data::transaction::{Next, Passes, Reading};
+use crate::data::transaction::{Hidden, Next, Passes, Reading};
 
 /// The most records that a request examines, however few pass its filter: the page must arrive before its caller times out.
 pub(super) const EXAMINED_MAX: usize = 200_000;
@@ -68,7 +68,10 @@ type ValueOf<'t> = &'t dyn Fn(&[u8]) -> Result<Vec<u8>, ReadError>;
 ///
 /// Records arrive in one *run*, or in several that are each in order, such as the entries of several values of an index.
 pub(crate) struct Pager<'t> {
+    /// Offers every stored record, so that hidden records count as examined too.
     pub(super) reading: Reading<'t>,
+    showing: Reading<'t>,
+    hidden: Hidden,
     pub(super) limits: PageLimits,
     pub(super) reverse: bool,
     resume: Option<Resume>,
@@ -115,7 +118,7 @@ impl Paged {
     pub(crate) fn with_cursor(self, table: TableId, reversed: bool, index: Option<String>) -> Page<Placed> {
         Page {
             records: self.records.into_iter().map(|(place, found)| (place, found.record)).collect(),
-            next: self.next.map(|key| Cursor { table, reversed, index, key }),
+            next: self.next.map(|key| Cursor { table, reversed, index, key, given: 0 }),
         }
     }
 }
@@ -128,7 +131,9 @@ impl<'t> Pager<'t> {
         resume: Option<Resume>,
     ) -> Self {
         Self {
-            reading,
+            reading: reading.unfiltered(),
+            showing: reading,
+            hidden: Hidden::default(),
             limits,
             reverse,
             places: resume.as_ref().map_or(IndexBounds::ALL, Resume::places),
@@ -224,7 +229,7 @@ impl<'t> Pager<'t> {
             }
         } else {
             self.note_examined(&place, record);
-            if passes(storage_key, record)? {
+            if self.showing.shows(&mut self.hidden, storage_key, record)? && passes(storage_key, record)? {
                 self.keep(&place, storage_key, record);
             }
             // Stopping here spares a transaction the read of one more record.

@@ -13,7 +13,7 @@ use std::ops::Bound;
 use tabularaft_engine::base::simulation::{self, Mutation};
 use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{FieldType, TableDef, TableKind};
-use tabularaft_store::{IndexBounds, StoredRecord, TableView, bag_storage_key, key_of_storage_key};
+use tabularaft_store::{IndexBounds, TableView, bag_storage_key, key_of_storage_key};
 
 /// The end of a bag's storage key.
 pub(super) const DIGEST_BYTES: usize = size_of::<u128>();
@@ -184,10 +184,8 @@ impl Resume {
     }
 
     /// Whether a record within the bounds of [`seek`](Self::seek) was on an earlier page, in key order.
-    pub(crate) fn has_passed(&self, copy: &TableView, stored: &StoredRecord<'_>) -> bool {
-        // A record that cannot be read stays, so that the reader gets its error.
-        copy.record_bytes(stored)
-            .is_ok_and(|record| !self.places().contain(&present_key(copy, stored.key(), &record)))
+    pub(crate) fn has_passed(&self, copy: &TableView, storage_key: &[u8], record: &[u8]) -> bool {
+        !self.places().contain(&present_key(copy, storage_key, record))
     }
 
     /// Whether [`seek`](Self::seek) takes in records of earlier pages.

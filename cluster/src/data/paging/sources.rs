@@ -10,6 +10,7 @@ use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexBounds, IndexView, KeyOrder};
 
 use super::pager::{Arrival, Pager};
+use crate::data::indexes::value_range::WantedEntries;
 use crate::data::transaction::{Passes, Span, visit_records};
 
 /// Each batch of a set in memory costs a look at all keys, so batches begin large and grow quickly.
@@ -95,11 +96,12 @@ impl Pager<'_> {
         self.reading.check_size()
     }
 
-    /// The entries within the bounds, for a page in the order of the index.
+    /// The wanted entries within the bounds, for a page in the order of the index.
     pub(crate) fn read_index(
         &mut self,
         index: &IndexView,
         bounds: IndexBounds,
+        wanted: &WantedEntries,
         passes: Passes<'_>,
     ) -> Result<(), ReadError> {
         let reading = self.reading;
@@ -108,7 +110,10 @@ impl Pager<'_> {
             return Ok(());
         }
         reading.scan_index(index, &span, self.limits.records, &mut |entry, record| {
-            self.offer_under(Arrival::ByPlace, entry.value(), entry.storage_key(), record, passes)
+            let passes = |key: &[u8], record: &[u8]| {
+                Ok(wanted.has(index.keys(), entry.value()) && passes(key, record)?)
+            };
+            self.offer_under(Arrival::ByPlace, entry.value(), entry.storage_key(), record, &passes)
         })
     }
 

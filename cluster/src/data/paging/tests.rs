@@ -59,7 +59,7 @@ impl Tagged {
         let view = self.store.view();
         let copy = view.table(TABLE).unwrap();
         let resume = after.map(|after| Resume::parse(copy, None, after, reverse)).transpose()?;
-        let mut pager = Pager::new(Reading::of(copy), PageLimits::local(records), reverse, resume);
+        let mut pager = Pager::new(Reading::as_stored(copy), PageLimits::local(records), reverse, resume);
         pager.read_keys(IndexBounds::ALL, &|_, _| Ok(true))?;
         Ok(pager.finish())
     }
@@ -97,7 +97,7 @@ fn a_record_of_an_earlier_run_does_not_mark_the_key_of_a_later_run_as_complete()
     let mut bag = Tagged::bag();
     let view = bag.store.view();
     let copy = view.table(TABLE).unwrap();
-    let mut pager = Pager::new(Reading::of(copy), PageLimits::local(1), false, None);
+    let mut pager = Pager::new(Reading::as_stored(copy), PageLimits::local(1), false, None);
     for tag in [2, 1] {
         pager.begin_run();
         pager.read_keys(IndexBounds::prefix(&key_of(tag)), &|_, _| Ok(true)).unwrap();
@@ -175,7 +175,7 @@ proptest! {
         let mut after: Option<Vec<u8>> = None;
         loop {
             let resume = after.map(|after| Resume::parse(copy, None, &after, reverse).unwrap());
-            let mut pager = Pager::new(Reading::of(copy), limits, reverse, resume);
+            let mut pager = Pager::new(Reading::as_stored(copy), limits, reverse, resume);
             for run in &runs {
                 pager.begin_run();
                 let left = Vec::from_iter(run.iter().filter(|key| pager.seek(&[]).contain(&[**key])));

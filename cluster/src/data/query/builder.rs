@@ -89,12 +89,13 @@ impl<'t, R: Record> Query<'t, R> {
         &self,
         read: impl FnOnce(Reading<'_>) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
-        self.table.read(|copy| read(Reading::of(copy)))
+        self.table.read(read)
     }
 }
 
 impl<R> ReadQuery<'_, R> {
     pub(super) fn read<T>(&self, read: impl FnOnce(Reading<'_>) -> T) -> T {
+        self.reading.note_use();
         read(self.reading)
     }
 }

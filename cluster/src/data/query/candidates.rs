@@ -89,7 +89,8 @@ impl Leading {
         for (name, field_type) in fields {
             let tests = tests_of(conjuncts, &Subject::Field(name.clone()));
             let equal = tests.iter().find_map(|(position, condition)| match condition.as_ref() {
-                Condition::Eq(value) => Some((*position, value)),
+                // Both zeros make a range.
+                Condition::Eq(value) if !value.is_float_zero() => Some((*position, value)),
                 _ => None,
             });
             let Some((position, value)) = equal else {

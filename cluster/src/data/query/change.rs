@@ -76,7 +76,7 @@ impl<R: Record> Query<'_, R> {
     /// Changes the records, and returns how many they were. `change` may be called again for a record when its step is
     /// repeated, and must leave the key as it is. Otherwise as [`Query::delete`].
     ///
-    /// Each changed record is written by this node. So its time to live restarts, and in an owned table it becomes this node's.
+    /// The time to live of each changed record restarts. In an owned table, the record keeps its owner.
     ///
     /// In a bag, all records that the query finds under one key change in one step, even if they are more than 256.
     ///
@@ -190,7 +190,8 @@ impl<R: Record> Query<'_, R> {
         let order = self.wanted.deciding_order(&copy).map_err(TxError::from)?;
         let prepared = self.wanted.prepare(&copy).map_err(TxError::from)?;
         let passes = |record: &[u8]| self.passes_tests(&copy, record);
-        let found = self.wanted.visit(&prepared, Reading::of(&copy), &passes, &mut |record| {
+        let reading = Reading::at(&copy, || self.table.node().time()).with_twins();
+        let found = self.wanted.visit(&prepared, reading, &passes, &mut |record| {
             targets.add(&copy, order.as_ref(), storage_key_of(&copy, record)?, record)?;
             Ok(ControlFlow::Continue(()))
         });
@@ -259,10 +260,15 @@ impl<R: Record> ReadQuery<'_, R> {
 
         let mut found = Vec::new();
         let passes = |record: &[u8]| self.passes_tests(copy, record);
-        self.wanted.visit(&self.wanted.prepare(copy)?, self.reading, &passes, &mut |record| {
-            found.push((storage_key_of(copy, record)?, record.to_vec()));
-            Ok(ControlFlow::Continue(()))
-        })?;
+        self.wanted.visit(
+            &self.wanted.prepare(copy)?,
+            self.reading.with_twins(),
+            &passes,
+            &mut |record| {
+                found.push((storage_key_of(copy, record)?, record.to_vec()));
+                Ok(ControlFlow::Continue(()))
+            },
+        )?;
         change_found(&table, found, change)
     }
 }
@@ -288,7 +294,7 @@ fn change_found<R: Record>(
             change(&mut record);
 
             table.check_key(key_of_storage_key(def, storage_key), &record)?;
-            table.note_edit(storage_key);
+
             table.replace_stored(stored, &record)?;
         }
     }

@@ -151,7 +151,7 @@ fn holds(condition: &Condition, value: &FieldValue<'_>) -> bool {
         Condition::Between(low, high) => value.compare(low).is_ge() && value.compare(high).is_le(),
         Condition::Prefix(prefix) => value.text().is_some_and(|text| text.starts_with(prefix.as_str())),
         Condition::Contains(item) => match (value, item) {
-            (FieldValue::Owned(Value::List(items)), item) => items.contains(item),
+            (FieldValue::Owned(Value::List(items)), item) => items.iter().any(|it| it.compare(item).is_eq()),
             (_, Value::String(part)) => value.text().is_some_and(|text| text.contains(part.as_str())),
             _ => false,
         },

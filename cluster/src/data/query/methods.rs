@@ -12,7 +12,7 @@ use super::order::then_by;
 use super::plan::Plan;
 use super::wanted::Wanted;
 use crate::data::paging::PageLimits;
-use crate::data::table::{Cursor, Page, key_bounds};
+use crate::data::table::{Allowance, Cursor, Page, key_bounds};
 
 /// There are two types, because a `Query` can be sent to other threads and a transaction cannot.
 macro_rules! query_methods {
@@ -128,21 +128,23 @@ macro_rules! query_methods {
         }
 
         /// Up to `limit` records after `cursor`, and the cursor of the next page. They come in the order of
-        /// [`order_by`](Self::order_by), and then of their keys. The query's own limit is ignored. The
+        /// [`order_by`](Self::order_by), and then of their keys. The query's own limit is that of all pages together. The
         /// [`offset`](Self::offset) moves the beginning of the first page, which is the page without a cursor.
         ///
         /// # Errors
         ///
         /// As [`Query::records`]; [`ReadError::Cursor`] for a cursor of another table or another order.
         pub fn page(&self, cursor: Option<&Cursor>, limit: usize) -> Result<Page<R>, ReadError> {
+            let allowance = Allowance::after(cursor, self.wanted.limit);
+            let Some(limit) = allowance.records(limit) else { return Ok(Page { records: Vec::new(), next: None }) };
             self.read(|reading| {
                 let passes = |_: &[u8], record: &[u8]| self.passes_tests(reading.copy, record);
                 let skipped = self.wanted.offset.filter(|_| cursor.is_none()).unwrap_or(0);
-                let limits = PageLimits::local(limit.max(1).saturating_add(skipped));
+                let limits = PageLimits::local(limit.saturating_add(skipped));
 
                 let Page { records, next } = self.wanted.page(reading, cursor, limits, &passes)?;
                 let records = records.iter().skip(skipped).map(|(_, record)| decode(reading.copy, record));
-                Ok(Page { records: records.collect::<Result<_, _>>()?, next })
+                Ok(allowance.charged(Page { records: records.collect::<Result<_, _>>()?, next }))
             })
         }
 

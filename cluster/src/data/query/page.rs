@@ -50,7 +50,13 @@ impl Wanted<'_> {
 
     /// The cursor after a place that another table of the same shape has given.
     pub(crate) fn cursor_at(&self, copy: &TableView, key: Vec<u8>) -> Result<Cursor, ReadError> {
-        Ok(Cursor { table: copy.id(), reversed: self.reverse, index: self.order_of_pages(copy)?.tag(), key })
+        Ok(Cursor {
+            table: copy.id(),
+            reversed: self.reverse,
+            index: self.order_of_pages(copy)?.tag(),
+            key,
+            given: 0,
+        })
     }
 
     fn order_of_pages(&self, copy: &TableView) -> Result<Order, ReadError> {
@@ -63,7 +69,8 @@ impl Wanted<'_> {
             let of = ordering.of();
             let (value, later) = of.stored().split_key(values)?;
             values = later;
-            if self.fixes(name) {
+            // An equality with zero admits both zeros.
+            if self.fixes(name) && !of.stored().has_floats() {
                 continue;
             }
 

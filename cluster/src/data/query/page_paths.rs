@@ -60,7 +60,7 @@ impl Prepared {
         reverse: bool,
     ) -> Self {
         let filter = Compiled::of_stored(conjuncts, Vec::new());
-        let prepared = Self::in_key_order(Reading::of(copy), filter, keys, reverse);
+        let prepared = Self::in_key_order(Reading::as_stored(copy), filter, keys, reverse);
         Self { rest: Compiled::of_stored(Vec::new(), Vec::new()), ..prepared }
     }
 
@@ -229,7 +229,7 @@ impl Prepared {
         // The planner has let the range begin with the cursor's value.
         let copy = pager.reading().copy;
         let Some(first) = index.try_entries(range, self.reverse).next().transpose()? else { return Ok(None) };
-        let record = Reading::of(copy).record(&first.storage_key().to_vec().into(), <[u8]>::to_vec)?;
+        let record = Reading::as_stored(copy).record(&first.storage_key().to_vec().into(), <[u8]>::to_vec)?;
         let value = record.map(|record| order.key_in(copy, &record, usize::MAX)).transpose()?;
         Ok((value.as_deref() == Some(resume.value())).then(|| first.value().to_vec()))
     }

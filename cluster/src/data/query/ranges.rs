@@ -2,16 +2,17 @@
 
 use std::ops::Bound;
 
-use tabularaft_schema::{FieldType, Key, Value};
+use tabularaft_schema::{Condition, FieldType, Key, Value};
 use tabularaft_store::IndexBounds;
 
-use tabularaft_schema::Condition;
+use crate::data::indexes::value_range::{ZEROS, around_zeros};
 
 /// The ranges of encoded values that meet the condition, in ascending order and apart from each other; `None` if
 /// no range expresses it.
 pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<IndexBounds>> {
     let key = |value: &Value| value_type.key_of_bound(value).ok();
     let one = |low: Bound<&Value>, high: Bound<&Value>| {
+        let (low, high) = around_zeros(low, high);
         let encode = |bound: Bound<&Value>| match bound {
             Bound::Included(value) => key(value).map(Bound::Included),
             Bound::Excluded(value) => key(value).map(Bound::Excluded),
@@ -38,7 +39,8 @@ pub(super) fn of(value_type: &FieldType, condition: &Condition) -> Option<Vec<In
             value_type.key_prefix_of_text(prefix).map(|prefix| vec![IndexBounds::prefix(&prefix)])
         }
         Condition::In(values) => {
-            let mut keys = values.iter().map(key).collect::<Option<Vec<_>>>()?;
+            let zeros = values.iter().any(Value::is_float_zero).then_some(ZEROS).into_iter().flatten();
+            let mut keys = values.iter().chain(zeros).map(key).collect::<Option<Vec<_>>>()?;
             keys.sort_unstable();
             keys.dedup();
             Some(keys.iter().map(|key| IndexBounds::value(key)).collect())

@@ -67,12 +67,12 @@ fn count(view: &View, way: Way, condition: &Condition) -> Result<usize, ReadErro
     }
 
     match way {
-        Way::Records => count_visited(&prepared, Reading::of(copy)),
+        Way::Records => count_visited(&prepared, Reading::as_stored(copy)),
         Way::Transaction => {
             read_after(&NodeConfig::default(), view, copy, &[], |reading| count_visited(&prepared, reading)).0
         }
         Way::Page => {
-            let mut pager = Pager::new(Reading::of(copy), PageLimits::local(10), false, None);
+            let mut pager = Pager::new(Reading::as_stored(copy), PageLimits::local(10), false, None);
             prepared.fill(&mut pager, &|_, _| Ok(true))?;
             Ok(pager.finish().records.len())
         }

@@ -128,22 +128,24 @@ impl Prepared {
     pub(super) fn visit_path(&self, reading: Reading<'_>, visit: Visit<'_>) -> Result<(), ReadError> {
         match reading.is_in_transaction() {
             true => self.walk_in_transaction(reading, visit),
-            false => self.walk(reading.copy, &self.keys, self.reverse, visit),
+            false => {
+                reading.filtered(visit, |visit| self.walk(reading.copy, &self.keys, self.reverse, visit))
+            }
         }
     }
 
     /// As [`visit_unsorted`](Self::visit_unsorted), in no particular order, and only this thread's share of the records.
     pub(super) fn visit_share(
         &self,
-        copy: &TableView,
+        reading: Reading<'_>,
         share: Share,
         visit: &mut dyn FnMut(&[u8]) -> Result<(), ReadError>,
     ) -> Result<(), ReadError> {
         let mut number = 0;
-        self.walk(copy, &self.keys, false, &mut |_, record| {
+        self.visit_path(reading, &mut |_, record| {
             let is_mine = share.has(number);
             number += 1;
-            if is_mine && self.rest.passes(copy, record) {
+            if is_mine && self.rest.passes(reading.copy, record) {
                 visit(record)?;
             }
             Ok(ControlFlow::Continue(()))

@@ -20,7 +20,7 @@ impl<R: Record> Table<R> {
     ///
     /// When this node holds no loaded copy, or the stored record is not of this type.
     pub fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
-        self.get_versioned(key).map(|found| found.map(|versioned| versioned.record))
+        Ok(self.first_record(&key.to_key(), false)?.map(|found| found.record))
     }
 
     /// Inserts the record, replacing the one under its key; a bag keeps one copy of each distinct record per key.

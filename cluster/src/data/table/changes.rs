@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tabularaft_engine::base::payload;
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::write::functions::Function;
 use tabularaft_engine::write::{Changed, Combine, Delta, Rejection, Update, appendix, not_applicable};
@@ -115,9 +116,9 @@ pub(crate) fn call<R: Record, A: Serialize, V>(
     argument: &A,
 ) -> Result<Update, Rejection> {
     let function = function.name().to_owned();
-    match postcard::to_stdvec(argument) {
+    match payload::encode(argument) {
         Ok(argument) => Ok(Update::Call { function, argument: argument.into() }),
-        Err(error) => Err(Rejection::Function { function, why: error.to_string() }),
+        Err(why) => Err(Rejection::Function { function, why: format!("its argument cannot be sent: {why}") }),
     }
 }
 
@@ -128,8 +129,8 @@ pub(crate) fn returned<V: DeserializeOwned>(result: Option<OpResult>) -> Result<
         _ => Bytes::new(),
     };
     // The call has happened, but its result is lost: any other error would mean that it had not happened.
-    let lost = |_| WriteError::Unknown { why: "what the function returned cannot be read".to_owned() };
-    postcard::from_bytes(&value).map_err(lost)
+    let lost = |why| WriteError::Unknown { why: format!("what the function returned cannot be read: {why}") };
+    payload::decode(&value).map_err(lost)
 }
 
 /// A change that the caller computes, because only it can check the outcome. The records are in the table's shape.

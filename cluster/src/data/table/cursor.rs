@@ -12,6 +12,7 @@ use tabularaft_schema::TableId;
 const FORMAT_VERSION: u8 = 1;
 const FLAG_REVERSED: u8 = 1;
 const FLAG_INDEX: u8 = 2;
+const FLAG_GIVEN: u8 = 4;
 const CHECKSUM_BYTES: usize = 4;
 
 /// The position after a page of records, see [`Table::page`](super::Table::page).
@@ -34,6 +35,8 @@ pub struct Cursor {
     pub(crate) index: Option<String>,
     /// The place at which the page ended, as [`place_after`](crate::data::paging::place_after) gives it.
     pub(crate) key: Vec<u8>,
+    /// How many records the pages so far had, if the query has a limit.
+    pub(crate) given: u64,
 }
 
 /// The text is not a valid cursor.
@@ -43,13 +46,17 @@ pub struct Cursor {
 pub struct InvalidCursor;
 
 impl Cursor {
-    /// The format version, flags, the table's id, length and name of the index if there is one, the key, and a checksum
-    /// of all that.
+    /// The format version, flags, the table's id, the given records unless they are 0, length and name of the index if there is
+    /// one, the key, and a checksum of all that.
     fn to_bytes(&self) -> Vec<u8> {
         let reversed = if self.reversed { FLAG_REVERSED } else { 0 };
         let indexed = if self.index.is_some() { FLAG_INDEX } else { 0 };
-        let mut bytes = vec![FORMAT_VERSION, reversed | indexed];
+        let given = if self.given > 0 { FLAG_GIVEN } else { 0 };
+        let mut bytes = vec![FORMAT_VERSION, reversed | indexed | given];
         bytes.extend_from_slice(&self.table.0.to_be_bytes());
+        if self.given > 0 {
+            bytes.extend_from_slice(&self.given.to_be_bytes());
+        }
         if let Some(index) = &self.index {
             bytes.push(u8::try_from(index.len()).unwrap_or(u8::MAX));
             bytes.extend_from_slice(index.as_bytes());
@@ -67,9 +74,11 @@ impl Cursor {
         }
         let (&[version, flags], content) = content.split_first_chunk::<2>()?;
         let (table, content) = content.split_first_chunk::<8>()?;
-        if version != FORMAT_VERSION || flags > FLAG_REVERSED | FLAG_INDEX {
+        if version != FORMAT_VERSION || flags > FLAG_REVERSED | FLAG_INDEX | FLAG_GIVEN {
             return None;
         }
+        let (given, content) =
+            if flags & FLAG_GIVEN == 0 { (&[0; 8], content) } else { content.split_first_chunk()? };
         let (index, key) = match flags & FLAG_INDEX {
             0 => (None, content),
             _ => {
@@ -83,6 +92,7 @@ impl Cursor {
             reversed: flags & FLAG_REVERSED != 0,
             index,
             key: key.to_vec(),
+            given: u64::from_be_bytes(*given),
         })
     }
 }
@@ -130,6 +140,33 @@ pub struct Page<R> {
     pub next: Option<Cursor>,
 }
 
+/// What the limit of a query leaves for one of its pages.
+pub(crate) struct Allowance {
+    given: u64,
+    /// `None` without a limit.
+    left: Option<usize>,
+}
+
+impl Allowance {
+    pub(crate) fn after(cursor: Option<&Cursor>, limit: Option<usize>) -> Self {
+        let given = cursor.map_or(0, |cursor| cursor.given);
+        Self { given, left: limit.map(|limit| limit.saturating_sub(given.try_into().unwrap_or(usize::MAX))) }
+    }
+
+    /// How many records the page may have; `None` if the limit is used up.
+    pub(crate) fn records(&self, page_size: usize) -> Option<usize> {
+        Some(page_size.max(1).min(self.left.unwrap_or(usize::MAX))).filter(|records| *records > 0)
+    }
+
+    /// Ends the pages at the limit.
+    pub(crate) fn charged<R>(&self, page: Page<R>) -> Page<R> {
+        let Some(left) = self.left else { return page };
+        let given = self.given.saturating_add(page.records.len() as u64);
+        let next = page.next.filter(|_| page.records.len() < left).map(|next| Cursor { given, ..next });
+        Page { next, ..page }
+    }
+}
+
 /// An encoded record after its place in the order of a scan, which is what a cursor holds.
 pub(crate) type Placed = (Vec<u8>, Vec<u8>);
 
@@ -138,7 +175,7 @@ mod tests {
     use super::*;
 
     fn cursor(reversed: bool) -> Cursor {
-        Cursor { table: TableId(7), reversed, index: None, key: b"room\0\x01".to_vec() }
+        Cursor { table: TableId(7), reversed, index: None, key: b"room\0\x01".to_vec(), given: 0 }
     }
 
     #[test]

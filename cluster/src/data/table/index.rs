@@ -56,7 +56,7 @@ impl<R: Record> Table<R> {
     /// [`ReadError::Index`] if there is none, or it cannot be read on this node: while it is being built
     /// [`Node::wait_for_index`](crate::Node::wait_for_index) waits for it.
     pub fn index(&self, name: &str) -> Result<Index<'_, R>, ReadError> {
-        self.read(|copy| entries(copy, R::declaration(), name, None).map(drop))?;
+        self.read(|reading| entries(reading.copy, R::declaration(), name, None).map(drop))?;
         Ok(Index { table: self, name: name.to_owned() })
     }
 }
@@ -171,8 +171,7 @@ impl<'t, R: Record, V> TypedIndex<'t, R, V> {
         self.scan.value(value.into_value())
     }
 
-    /// Begins a scan of the records with values in the range. A range without a lower bound includes `None`, unless
-    /// [`IndexScan::without_none`] follows.
+    /// Begins a scan of the records with values in the range. As [`IndexScan::range`], it has no `None`.
     pub fn range<Q: ValueFor<V> + Clone>(self, range: impl RangeBounds<Q>) -> IndexScan<'t, R> {
         let (low, high) = (range.start_bound().cloned(), range.end_bound().cloned());
         self.scan.range((low.map(Q::into_value), high.map(Q::into_value)))

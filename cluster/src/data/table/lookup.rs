@@ -13,10 +13,10 @@ use crate::data::ddl::record_types::InUse;
 use crate::node::shared::NodeShared;
 
 /// The parts of a handle that identify its table.
-pub(super) struct TableLookup<'t> {
-    pub(super) node: &'t NodeShared,
+pub(crate) struct TableLookup<'t> {
+    pub(crate) node: &'t NodeShared,
     pub(super) name: &'t TableName,
-    pub(super) own: &'t Declaration,
+    pub(crate) own: &'t Declaration,
     pub(super) known: &'t TableIdCache,
 }
 
@@ -38,7 +38,7 @@ impl TableLookup<'_> {
         self.copy_in(&*self.node.newest_view()?).map(Arc::clone)
     }
 
-    pub(super) fn copy_in<'v>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
+    pub(crate) fn copy_in<'v>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
         let copy = match self.known_copy(view) {
             None => view.table(self.find(view)?.id),
             known => known,

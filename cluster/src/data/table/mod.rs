@@ -18,7 +18,7 @@ pub(crate) mod bulk;
 pub(crate) mod changes;
 mod cursor;
 mod handle;
-mod lookup;
+pub(crate) mod lookup;
 mod no_wait;
 mod open;
 pub(crate) mod record_iter;
@@ -30,7 +30,7 @@ mod table_id_cache;
 
 pub(crate) use bounds::key_bounds;
 pub use bulk::BulkError;
-pub(crate) use cursor::Placed;
+pub(crate) use cursor::{Allowance, Placed};
 pub use cursor::{Cursor, InvalidCursor, Page};
 pub use handle::{Table, Versioned};
 pub use index::{Index, TypedIndex};

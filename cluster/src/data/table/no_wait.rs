@@ -14,6 +14,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 
 use super::Table;
 use super::write::{bytes, parts};
+use crate::data::transaction::open;
 use crate::node::call_span::yield_if_retryable;
 
 /// Writes of one handle that may be queued or in flight.
@@ -28,6 +29,8 @@ const FAILURES_MAX: usize = 1_000;
 ///
 /// The writes of one handle happen in the order of the calls. They are sent in groups: while one is in flight, the
 /// next is collected. If the handle is dropped, its writes continue, but their failures are not reported.
+///
+/// [`Node::shutdown`](crate::Node::shutdown) completes the accepted writes within the write timeout, and refuses further ones.
 pub struct NoWait<R> {
     table: Table<R>,
     room: Arc<Semaphore>,
@@ -167,10 +170,15 @@ impl<R: Record> NoWait<R> {
     }
 
     fn push(&self, (op, key): (Op, Bytes), room: OwnedSemaphorePermit) -> Result<(), WriteError> {
+        open::check_outside_write(&self.table.own.def)?;
+        let all = &self.table.node.queued_writes;
+        if !all.accept() {
+            return Err(WriteError::Stopped);
+        }
         let item = Item { op, key, _room: room };
         // Counted first, so that a flush also counts each write that is ahead of its own in the queue.
         self.queued.fetch_add(1, Ordering::AcqRel);
-        self.queue.try_send(item).map_err(|_| WriteError::Stopped)
+        self.queue.try_send(item).inspect_err(|_| all.conclude(1)).map_err(|_| WriteError::Stopped)
     }
 }
 
@@ -207,6 +215,7 @@ impl<R: Record> Writer<R> {
                 let count = left.len() as u64;
                 self.write(left).await;
                 self.concluded.send_modify(|concluded| *concluded += count);
+                self.table.node.queued_writes.conclude(count);
                 left = rest;
             }
         }
@@ -217,7 +226,7 @@ impl<R: Record> Writer<R> {
             tracing::warn!(
                 table = %self.table.name(),
                 writes = self.failed_at_stop,
-                "queued writes have failed because the node has stopped; call `flush` before `shutdown`"
+                "queued writes have failed while the node was stopping"
             );
         }
     }

@@ -4,15 +4,18 @@ use std::ops::{Bound, RangeBounds};
 use std::pin::pin;
 use std::sync::Arc;
 
+use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::ReadError;
-use tabularaft_engine::replica::readable::{all_decoded, decode, lend};
+use tabularaft_engine::replica::readable::lend;
+use tabularaft_engine::write::due::Due;
 use tabularaft_schema::{Key, KeyFor, KeyPrefix, Record, RecordRef, TableKind};
-use tabularaft_store::{IndexBounds, LogIndex, RowRef, TableView, View};
+use tabularaft_store::{IndexBounds, LogIndex, TableView, View};
 
 use super::bounds::key_bounds;
 use super::{Table, Versioned};
-use crate::data::plain_reads::PlainReads;
+
 use crate::data::table::record_iter::Records;
+use crate::data::transaction::{Reading, Tx, open};
 use crate::node::call_span::CallSpan;
 use crate::node::example::example;
 
@@ -24,12 +27,15 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`].
     pub fn get_versioned(&self, key: impl KeyFor<R::Key>) -> Result<Option<Versioned<R>>, ReadError> {
-        let key = key.to_key();
-        self.read(|copy| {
-            first_row(copy, &key, |row| {
-                Ok(Versioned { record: decode(copy, &copy.record_of(row)?)?, version: row.version() })
-            })
-        })
+        self.first_record(&key.to_key(), true)
+    }
+
+    pub(super) fn first_record(
+        &self,
+        key: &[u8],
+        with_version: bool,
+    ) -> Result<Option<Versioned<R>>, ReadError> {
+        self.read(|reading| reading.first_record(key, with_version))
     }
 
     /// As [`Table::get`] for each key, in their order and from one view. For a large set in memory this takes about half as
@@ -48,10 +54,10 @@ impl<R: Record> Table<R> {
         keys: impl IntoIterator<Item = K>,
     ) -> Result<Vec<Option<R>>, ReadError> {
         let keys: Vec<Key> = keys.into_iter().map(|key| key.to_key()).collect();
-        self.read(|copy| {
+        self.read(|reading| {
             let mut found = Vec::with_capacity(keys.len());
-            for key in copy.staged(&keys) {
-                found.push(first_row(copy, key, |row| decode(copy, &copy.record_of(row)?))?);
+            for key in reading.copy.staged(&keys) {
+                found.push(reading.first_record(key, false)?.map(|found| found.record));
             }
             Ok(found)
         })
@@ -75,7 +81,7 @@ impl<R: Record> Table<R> {
         read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
     ) -> Result<Option<T>, ReadError> {
         let key = key.to_key();
-        self.read(|copy| first_row(copy, &key, |row| lend(copy, row, read)))
+        self.read(|reading| reading.first_row(&key, false, |row| lend(reading.copy, row, read)))
     }
 
     /// As [`Table::get_all`], but lends each record as [`Table::get_with`] does. For a range, see [`Records::collect_with`].
@@ -89,7 +95,13 @@ impl<R: Record> Table<R> {
         mut read: impl FnMut(RecordRef<'_, R>) -> Result<T, ReadError>,
     ) -> Result<Vec<T>, ReadError> {
         let key = key.to_key();
-        self.read(|copy| copy.get_all_with(&key, |row| lend(copy, row, &mut read)))
+        self.read(|reading| {
+            reading.all_rows(
+                &key,
+                #[inline(always)]
+                |row| lend(reading.copy, row, &mut read),
+            )
+        })
     }
 
     /// All records under the key: of a bag any number, otherwise one or none.
@@ -100,8 +112,7 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`].
     pub fn get_all(&self, key: impl KeyFor<R::Key>) -> Result<Vec<R>, ReadError> {
-        let key = key.to_key();
-        self.read(|copy| all_decoded(copy, &key))
+        self.get_all_with(key, |record| Ok(record.to_record()?))
     }
 
     /// Whether there is a record under the key.
@@ -111,12 +122,7 @@ impl<R: Record> Table<R> {
     /// As [`Table::get`].
     pub fn contains(&self, key: impl KeyFor<R::Key>) -> Result<bool, ReadError> {
         let key = key.to_key();
-        self.read(|copy| match copy.def().kind {
-            TableKind::Bag => {
-                copy.prefix(key.as_bytes()).next().transpose().map(|f| f.is_some()).map_err(ReadError::from)
-            }
-            _ => copy.get_with(key.as_bytes(), |_| ()).map(|row| row.is_some()).map_err(ReadError::from),
-        })
+        self.read(|reading| reading.contains(&key))
     }
 
     /// How many records this node's copy holds.
@@ -125,16 +131,19 @@ impl<R: Record> Table<R> {
     ///
     /// As [`Table::get`].
     pub fn count(&self) -> Result<u64, ReadError> {
-        self.read(|copy| Ok(copy.len()))
+        self.read(|reading| reading.count())
     }
 
-    /// How many bytes of keys and records this node's copy holds, as the option `bytes_max` counts them. It reads no record.
+    /// How many bytes of keys and records this node's copy holds, as the option `bytes_max` counts them: with the expired
+    /// records that are not deleted yet. It reads no record, except in a transaction.
     ///
     /// # Errors
     ///
     /// As [`Table::get`].
     pub fn bytes(&self) -> Result<u64, ReadError> {
-        self.read(|copy| Ok(copy.payload_bytes()))
+        self.read(|reading| {
+            Ok(if reading.is_in_transaction() { reading.size()?.1 } else { reading.copy.payload_bytes() })
+        })
     }
 
     /// Every record of one view: in key order, except for sets held in memory.
@@ -225,28 +234,34 @@ impl<R: Record> Table<R> {
     }
 
     fn records(&self, bounds: IndexBounds) -> Result<Records<R>, ReadError> {
+        if let Some(tx) = open::joined_by::<Tx>(&self.own.def)? {
+            let copy = tx.reading_of(self.lookup(), &self.guards)?.copy;
+            return Ok(Records::in_transaction(&tx, copy, bounds));
+        }
         let view = self.node.newest_view()?;
         let copy = Arc::clone(self.copy_in(&view)?);
-        PlainReads::note(copy.id());
-        Ok(Records::new(view, &copy, bounds))
+        Ok(Records::new(view, &copy, bounds, Due::of(&copy, || self.node.time())))
     }
 
+    /// Each read of a handle comes here or to [`records`](Self::records).
     pub(crate) fn read<T>(
         &self,
-        read: impl FnOnce(&TableView) -> Result<T, ReadError>,
+        read: impl FnOnce(Reading<'_>) -> Result<T, ReadError>,
     ) -> Result<T, ReadError> {
         let replica = self.node.replica_guard();
+        let tx = open::joined_by::<Tx>(&self.own.def)?;
         let current;
         let former;
-        let copy = if let Some(replica) = replica.as_ref() {
+        let reading = if let Some(tx) = &tx {
+            tx.reading_of(self.lookup(), &self.guards)?
+        } else if let Some(replica) = replica.as_ref() {
             current = replica.store.read();
-            self.copy_in(&current)?
+            Reading::at(self.copy_in(&current)?, || replica.clocks.corrected())
         } else {
             former = self.newest_copy()?;
-            &former
+            Reading::at(&former, runtime::unix_time)
         };
-        PlainReads::note(copy.id());
-        read(copy)
+        read(reading.read_by(&self.own.layout))
     }
 
     /// The newest state of the copy, to be kept as long as needed.
@@ -257,18 +272,5 @@ impl<R: Record> Table<R> {
     /// This node's copy of the table in this view, to be read.
     pub(crate) fn copy_in<'v>(&self, view: &'v View) -> Result<&'v Arc<TableView>, ReadError> {
         self.lookup().copy_in(view)
-    }
-}
-
-/// What `read` makes of the row under the key; of a bag, the first one.
-#[inline]
-pub(crate) fn first_row<T>(
-    copy: &TableView,
-    key: &[u8],
-    read: impl FnOnce(RowRef<'_>) -> Result<T, ReadError>,
-) -> Result<Option<T>, ReadError> {
-    match copy.def().kind {
-        TableKind::Bag => copy.prefix(key).next().map(|stored| read(stored?.row())).transpose(),
-        _ => copy.get_with(key, read)?.transpose(),
     }
 }

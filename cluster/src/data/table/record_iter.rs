@@ -1,18 +1,19 @@
 //! Iterates over the records of one view.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_engine::error::ReadError;
 use tabularaft_engine::replica::readable::{decode, lend};
-use tabularaft_schema::{Record, RecordRef, TableId};
+use tabularaft_engine::write::due::Due;
+use tabularaft_schema::{Layout, Record, RecordRef, TableId};
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{IndexBounds, StoreError, StoredRecord, TableView, View};
 
 use crate::data::paging::{PageLimits, Pager, Resume};
 use crate::data::table::{Cursor, Page};
-use crate::data::transaction::Reading;
+use crate::data::transaction::{Hidden, Reading, Resumable, Span, Tx};
 use crate::node::example::example;
 
 /// How many records are decoded at first, before it is known how many are wanted.
@@ -56,6 +57,10 @@ const SORTED_BATCH_GROWTH: usize = 16;
 pub struct Records<R> {
     view: Arc<View>,
     table: TableId,
+    due: Option<Due>,
+    hidden: Hidden,
+    /// Set if a transaction's closure has made the iterator.
+    transaction: Option<Box<Resumable>>,
     /// The bounds of what has been decoded from neither end.
     bounds: IndexBounds,
     /// The cursor, if the bounds also take in records before it: see [`Resume::seek`].
@@ -77,10 +82,13 @@ pub struct Records<R> {
 impl_debug!(Records<R>);
 
 impl<R: Record> Records<R> {
-    pub(crate) fn new(view: Arc<View>, copy: &TableView, bounds: IndexBounds) -> Self {
+    pub(crate) fn new(view: Arc<View>, copy: &TableView, bounds: IndexBounds, due: Option<Due>) -> Self {
         Self {
             view,
             table: copy.id(),
+            due,
+            hidden: Hidden::default(),
+            transaction: None,
             any_order: bounds == IndexBounds::ALL && !copy.is_ordered(),
             bounds,
             resume: None,
@@ -91,6 +99,22 @@ impl<R: Record> Records<R> {
             done: false,
             has_begun: false,
         }
+    }
+
+    /// The first batch is one record, because the transaction depends on all that it reads.
+    pub(super) fn in_transaction(tx: &Tx, copy: &TableView, bounds: IndexBounds) -> Self {
+        let (view, resumable) = tx.resumable(copy.id());
+        Self {
+            transaction: Some(Box::new(resumable)),
+            any_order: false,
+            batch: 1,
+            ..Self::new(view, copy, bounds, None)
+        }
+    }
+
+    /// With the due records, whose deletions a subscriber will get.
+    pub(crate) fn with_due(self) -> Self {
+        Self { due: None, ..self }
     }
 
     /// The same records from the last key to the first, as [`rev`](Iterator::rev) gives them; these can also be
@@ -133,15 +157,25 @@ impl<R: Record> Records<R> {
     /// # Errors
     ///
     /// The first record that cannot be read; [`ReadError::Query`] if a record has been taken already.
-    pub fn page(self, limit: usize) -> Result<Page<R>, ReadError> {
+    pub fn page(mut self, limit: usize) -> Result<Page<R>, ReadError> {
         self.check_untouched()?;
         let Some(copy) = self.view.table(self.table).filter(|_| !self.done) else {
             return Ok(Page { records: Vec::new(), next: None });
         };
-        let mut pager = Pager::new(Reading::of(copy), PageLimits::local(limit), self.reversed, self.resume);
-        pager.read_keys(self.bounds, &|_, _| Ok(true))?;
-
-        let Page { records, next } = pager.finish().with_cursor(self.table, self.reversed, None);
+        let read = |reading: Reading<'_>| {
+            let mut pager = Pager::new(
+                reading.read_by(Layout::of::<R>()),
+                PageLimits::local(limit),
+                self.reversed,
+                self.resume,
+            );
+            pager.read_keys(self.bounds, &|_, _| Ok(true))?;
+            Ok(pager.finish().with_cursor(self.table, self.reversed, None))
+        };
+        let Page { records, next } = match &mut self.transaction {
+            Some(transaction) => transaction.read(copy, read),
+            None => read(Self::reading(copy, self.due)),
+        }?;
         let records = records.iter().map(|(_, record)| decode(copy, record));
         Ok(Page { records: records.collect::<Result<_, _>>()?, next })
     }
@@ -167,14 +201,22 @@ impl<R: Record> Records<R> {
             .view
             .table(self.table)
             .filter(|_| !self.done && self.front.is_empty() && self.back.is_empty())
+            .filter(|copy| self.transaction.is_none() && Self::reading(copy, self.due).is_plain())
         {
             Some(copy) => self
                 .left(copy, self.reversed, limit)
                 .map(|stored| lend(copy, stored?.row(), &mut read))
                 .collect(),
-            // Some records were decoded already.
+            // Some records were decoded already, or some may be hidden.
             None => self.take(limit).map(|record| read(RecordRef::of_encoded(&record?.encode()?))).collect(),
         }
+    }
+
+    /// Outside of a transaction.
+    fn reading(copy: &TableView, due: Option<Due>) -> Reading<'_> {
+        let reading = Reading::without(copy, due).read_by(Layout::of::<R>());
+        reading.note_use();
+        reading
     }
 
     fn check_untouched(&self) -> Result<(), ReadError> {
@@ -208,7 +250,10 @@ impl<R: Record> Records<R> {
         };
         stored
             .filter(move |stored| match (&resume, stored) {
-                (Some(resume), Ok(stored)) => !resume.has_passed(copy, stored),
+                // A record that cannot be read stays, so that the reader gets its error.
+                (Some(resume), Ok(stored)) => !copy
+                    .record_bytes(stored)
+                    .is_ok_and(|record| resume.has_passed(copy, stored.key(), &record)),
                 _ => true,
             })
             .take(limit)
@@ -216,22 +261,21 @@ impl<R: Record> Records<R> {
 
     /// Decodes a batch from one end of what is left.
     fn fill(&mut self, from_back: bool) {
-        let Some(copy) = self.view.table(self.table) else {
+        let Some(copy) = self.view.table(self.table).cloned() else {
             self.done = true;
             return;
         };
         let limit = self.batch;
-        let (mut batch, mut last) = (Vec::with_capacity(limit.min(BATCH_RECORDS_MAX)), None);
-        for stored in self.left(copy, from_back, limit) {
-            let stored = stored.map_err(ReadError::from).map(|stored| last.insert(stored));
-            batch.push(stored.and_then(|stored| decode(copy, &copy.record_bytes(stored)?)));
-        }
-        let last = last.map(|stored| stored.key().to_vec());
-        self.batch = match copy.is_ordered() || self.any_order {
+        let mut batch = Vec::with_capacity(limit.min(BATCH_RECORDS_MAX));
+        let last = match self.transaction {
+            Some(_) => self.read_in_transaction(&copy, from_back, &mut batch),
+            None => self.read_in_view(&copy, from_back, &mut batch),
+        };
+        self.batch = match self.transaction.is_none() && (copy.is_ordered() || self.any_order) {
             true => limit.saturating_mul(2).min(BATCH_RECORDS_MAX),
             false => limit.saturating_mul(SORTED_BATCH_GROWTH),
         };
-        self.done = batch.len() < limit || last.is_none();
+        self.done = last.is_none();
         batch.reverse();
         if let Some(last) = last {
             let end = if from_back { &mut self.bounds.high } else { &mut self.bounds.low };
@@ -240,13 +284,59 @@ impl<R: Record> Records<R> {
         *(if from_back { &mut self.back } else { &mut self.front }) = batch;
     }
 
+    /// Returns the last storage key of a full batch, after which there may be more records.
+    fn read_in_view(
+        &mut self,
+        copy: &TableView,
+        from_back: bool,
+        batch: &mut Vec<Result<R, ReadError>>,
+    ) -> Option<Vec<u8>> {
+        let reading = Self::reading(copy, self.due);
+        let (mut count, mut last) = (0, None);
+        for stored in self.left(copy, from_back, self.batch) {
+            count += 1;
+            let shown = stored.map_err(ReadError::from).and_then(|stored| {
+                let stored = &*last.insert(stored);
+                let record = copy.record_bytes(stored)?;
+                reading
+                    .shows(&mut self.hidden, stored.key(), &record)?
+                    .then(|| decode(copy, &record))
+                    .transpose()
+            });
+            batch.extend(shown.transpose());
+        }
+        last.filter(|_| count == self.batch).map(|stored| stored.key().to_vec())
+    }
+
+    /// As [`read_in_view`](Self::read_in_view).
+    fn read_in_transaction(
+        &mut self,
+        copy: &TableView,
+        from_back: bool,
+        batch: &mut Vec<Result<R, ReadError>>,
+    ) -> Option<Vec<u8>> {
+        let span = Span { bounds: self.bounds.clone(), reverse: from_back };
+        let mut last = None;
+        let read = self.transaction.as_mut()?.read(copy, |reading| {
+            reading.read_by(Layout::of::<R>()).scan(&span, &mut |key, record| {
+                if !self.resume.as_ref().is_some_and(|resume| resume.has_passed(copy, key, record)) {
+                    batch.push(decode(copy, record));
+                }
+                last = (batch.len() == self.batch).then(|| key.to_vec());
+                Ok(if last.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+            })
+        });
+        batch.extend(read.err().map(Err));
+        last
+    }
+
     fn give(&mut self, from_back: bool) -> Option<Result<R, ReadError>> {
         self.has_begun = true;
 
         // Without an order one end is as good as the other.
         let from_back = from_back && !self.any_order;
-        let near = if from_back { &mut self.back } else { &mut self.front };
-        if near.is_empty() && !self.done {
+        // All records of a batch may be hidden.
+        while if from_back { &self.back } else { &self.front }.is_empty() && !self.done {
             self.fill(from_back);
         }
         let (near, far) = match from_back {

@@ -80,6 +80,10 @@ impl<'t> TableSender<'t> {
                 Err(WriteError::Rejected(Rejection::RecordVersion { .. })) if !is_named => {
                     target.names_layout = true;
                 }
+                Err(WriteError::Rejected(rejection @ Rejection::UniqueViolation { .. })) => {
+                    let Ok(view) = self.node.newest_view() else { return Err(rejection.into()) };
+                    return Err(rejection.in_view_of(self.own, &view, target.id).into());
+                }
                 outcome => return outcome,
             }
         }

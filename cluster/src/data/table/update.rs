@@ -201,11 +201,6 @@ impl<R: Record> Table<R> {
             Ok(addressed) => addressed,
             Err(error) => return self.sender().settle().await.and(Err(error)),
         };
-        if self.own.def.options.owned
-            && let Some(replica) = self.node.replica()
-        {
-            self.node.record_types.cautions.note_edit(&replica, target.id, &key);
-        }
 
         match self.lookup().with_table(|_, _, layout| checker(&self.own, layout, &change))? {
             Checker::Table => {}

@@ -1,15 +1,16 @@
 //! Reads a typed table in key order: its ends, neighbours, and pages.
 
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use tabularaft_engine::error::ReadError;
-use tabularaft_engine::replica::readable::decoded;
+use tabularaft_engine::replica::readable::{decode, decoded};
 use tabularaft_schema::{KeyFor, Record};
-use tabularaft_store::{ALL_KEYS, KeyBounds};
+use tabularaft_store::{ALL_KEYS, IndexBounds, KeyBounds};
 
 use super::Table;
 use super::bounds::end_of;
 use super::cursor::{Cursor, Page};
+use crate::data::transaction::Span;
 
 /// # Stepping and paging
 ///
@@ -109,9 +110,23 @@ impl<R: Record> Table<R> {
 
     /// The first record within the bounds on storage keys.
     fn nearest(&self, bounds: KeyBounds<'_>, reverse: bool) -> Result<Option<R>, ReadError> {
-        self.read(|copy| {
-            let stored = copy.in_key_order(bounds, reverse, Some(1)).next();
-            stored.map(|stored| decoded(copy, stored)).transpose()
+        self.read(|reading| {
+            let copy = reading.copy;
+            if reading.is_plain() {
+                return copy
+                    .in_key_order(bounds, reverse, Some(1))
+                    .next()
+                    .map(|stored| decoded(copy, stored))
+                    .transpose();
+            }
+            let bounds =
+                IndexBounds { low: bounds.0.map(<[u8]>::to_vec), high: bounds.1.map(<[u8]>::to_vec) };
+            let mut first = None;
+            reading.with_twins().scan(&Span { bounds, reverse }, &mut |_, record| {
+                first = Some(decode(copy, record)?);
+                Ok(ControlFlow::Break(()))
+            })?;
+            Ok(first)
         })
     }
 }

@@ -35,8 +35,7 @@ impl<R: Record> TxTable<'_, R> {
         change(&mut record);
 
         self.check_key(&key, &record)?;
-        self.note_edit(&key);
-        self.insert(&record)?;
+        self.writing().insert(record.key(), record.encode()?, true)?;
         Ok(Some(record))
     }
 

@@ -19,9 +19,11 @@ impl Node {
     /// everything that it has read is still valid, or none of them happens.
     ///
     /// The closure runs in the calling thread, reads this node's newest view, and sees its own writes. It may run
-    /// several times, and only the last run counts, so it must not do anything but read and write through its
-    /// `tx`. If another writer changed something that it has read before the leader accepted its writes, it runs
-    /// again on a view that contains the change, after a random pause, up to `transaction_attempts_max` times.
+    /// several times, and only the last run counts, so it must not do anything but read, and write through its `tx`.
+    /// A read through a [`Table`](crate::Table) that the closure has captured is a read through `tx`; a read through a
+    /// [`ReadView`] fails the transaction. If another writer changed something that it has read before the leader
+    /// accepted its writes, it runs again on a view that contains the change, after a random pause,
+    /// up to `transaction_attempts_max` times.
     ///
     /// A transaction that only reads also asks the leader whether what it read is still valid; [`Node::view`]
     /// needs no network, and may be a moment behind.

@@ -6,16 +6,13 @@ use std::ops::{Bound, ControlFlow, RangeBounds};
 use bytes::Bytes;
 use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_engine::error::ReadError;
-use tabularaft_engine::replica::readable::{all_decoded, decode, lend};
-use tabularaft_schema::{IndexHandle, Key, KeyFor, KeyPrefix, Record, RecordRef, TableId, TableKind};
-use tabularaft_store::TableView;
+use tabularaft_engine::replica::readable::{decode, lend};
+use tabularaft_schema::{IndexHandle, Key, KeyFor, KeyPrefix, Layout, Record, RecordRef, TableId, TableKind};
 
 use super::reading::Reading;
 use super::scan::Scan;
 use crate::data::indexes::IndexScan;
-use crate::data::plain_reads::PlainReads;
-use crate::data::table::read::first_row;
-use crate::data::table::requests::unversioned;
+
 use crate::data::table::{Cursor, Page, TypedIndex, Versioned};
 
 /// The records of one table, as a transaction or a view sees them: all at one moment, in a transaction with its own
@@ -29,12 +26,13 @@ impl_debug!(ReadTable<'t, R>);
 
 impl<'t, R: Record> ReadTable<'t, R> {
     pub(super) fn new(reading: Reading<'t>) -> Self {
-        Self { reading, record: PhantomData }
+        Self { reading: reading.read_by(Layout::of::<R>()), record: PhantomData }
     }
 
-    pub(super) fn of_view(copy: &'t TableView) -> Self {
-        PlainReads::note(copy.id());
-        Self::new(Reading::of(copy))
+    /// For each read of the caller.
+    pub(crate) fn to_read(&self) -> Reading<'t> {
+        self.reading.note_use();
+        self.reading
     }
 
     /// The table's id. A table that has taken over the name, as in a restore, has another id.
@@ -53,7 +51,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     /// When the stored record is not of this type, or the transaction has read too much.
     pub fn get(&self, key: impl KeyFor<R::Key>) -> Result<Option<R>, ReadError> {
         let mut first = None;
-        self.reading.records_of_key(&key.to_key().into_bytes().into(), &mut |record| {
+        self.to_read().with_twins().records_of_key(&key.to_key().into_bytes().into(), &mut |record| {
             first = Some(decode(self.reading.copy, record)?);
             Ok(ControlFlow::Break(()))
         })?;
@@ -68,18 +66,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     ///
     /// As [`ReadTable::get`]; also for a record that the transaction has written, which gets its version at the commit.
     pub fn get_versioned(&self, key: impl KeyFor<R::Key>) -> Result<Option<Versioned<R>>, ReadError> {
-        let key = key.to_key();
-        let storage_key =
-            if self.is_bag() { self.first_storage_key(key)? } else { Some(key.into_bytes().into()) };
-        let Some(storage_key) = storage_key else { return Ok(None) };
-
-        let copy = self.reading.copy;
-        if self.reading.has_written(&storage_key) {
-            return Err(ReadError::Refused(unversioned(copy.def())));
-        }
-        let found = self.reading.stored(&storage_key, |record, version| (decode(copy, record), version))?;
-        self.reading.note_version(&storage_key, found.as_ref().map_or(0, |(_, version)| *version))?;
-        found.map(|(record, version)| Ok(Versioned { record: record?, version })).transpose()
+        self.to_read().first_record(&key.to_key(), true)
     }
 
     /// As [`get`](Self::get) for each key, in their order.
@@ -104,10 +91,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
         key: impl KeyFor<R::Key>,
         read: impl FnOnce(RecordRef<'_, R>) -> Result<T, ReadError>,
     ) -> Result<Option<T>, ReadError> {
-        match self.reading {
-            Reading { copy, state: None } => first_row(copy, &key.to_key(), |row| lend(copy, row, read)),
-            _ => self.get(key)?.map(|record| read(RecordRef::of_encoded(&record.encode()?))).transpose(),
-        }
+        self.to_read().first_row(&key.to_key(), false, |row| lend(self.reading.copy, row, read))
     }
 
     /// As [`Table::get_all_with`](crate::Table::get_all_with). A transaction copies the records first.
@@ -120,31 +104,12 @@ impl<'t, R: Record> ReadTable<'t, R> {
         key: impl KeyFor<R::Key>,
         mut read: impl FnMut(RecordRef<'_, R>) -> Result<T, ReadError>,
     ) -> Result<Vec<T>, ReadError> {
-        match self.reading {
-            Reading { copy, state: None } => {
-                copy.get_all_with(&key.to_key(), |row| lend(copy, row, &mut read))
-            }
-            _ => self
-                .get_all(key)?
-                .iter()
-                .map(|record| read(RecordRef::of_encoded(&record.encode()?)))
-                .collect(),
-        }
+        self.to_read().all_rows(&key.to_key(), |row| lend(self.reading.copy, row, &mut read))
     }
 
     /// The storage key of the first record under a key. The lookup counts as a read.
     pub(super) fn first_storage_key(&self, key: Key) -> Result<Option<Bytes>, ReadError> {
-        if !self.is_bag() {
-            let key = Bytes::from(key.into_bytes());
-            return self.reading.record(&key, |_| key.clone());
-        }
-
-        let mut first = None;
-        self.scan().of_key(key).limit(1).visit(&mut |storage_key, _| {
-            first = Some(Bytes::copy_from_slice(storage_key));
-            Ok(())
-        })?;
-        Ok(first)
+        self.reading.first_storage_key(key.into_bytes().into())
     }
 
     /// The record under a storage key.
@@ -160,11 +125,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     ///
     /// As [`ReadTable::get`].
     pub fn get_all(&self, key: impl KeyFor<R::Key>) -> Result<Vec<R>, ReadError> {
-        match self.reading {
-            Reading { copy, state: None } => all_decoded(copy, &key.to_key()),
-            _ if self.is_bag() => self.scan().of_key(key.to_key()).records(),
-            _ => Ok(self.get(key)?.into_iter().collect()),
-        }
+        self.get_all_with(key, |record| Ok(record.to_record()?))
     }
 
     /// Whether there is a record under the key.
@@ -173,19 +134,12 @@ impl<'t, R: Record> ReadTable<'t, R> {
     ///
     /// As [`ReadTable::get`].
     pub fn contains(&self, key: impl KeyFor<R::Key>) -> Result<bool, ReadError> {
-        let key = key.to_key();
-        if self.is_bag() {
-            return Ok(self.scan().of_key(key).limit(1).count()? > 0);
-        }
-        let key: Bytes = key.into_bytes().into();
-        let found = self.reading.record(&key, |_| ())?.is_some();
-        self.reading.check_size()?;
-        Ok(found)
+        self.to_read().contains(&key.to_key())
     }
 
     /// Begins a scan of the table.
     pub fn scan(&self) -> Scan<'t, R> {
-        Scan::new(self.reading)
+        Scan::new(self.to_read())
     }
 
     /// Begins a scan through a secondary index. A transaction is checked for what the scan has read: for changes
@@ -216,7 +170,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     /// # node.shutdown().await; Ok::<(), tabularaft::Error>(()) }).unwrap();
     /// ```
     pub fn index(&self, index: &str) -> IndexScan<'t, R> {
-        IndexScan::in_reading(self.reading, index)
+        IndexScan::in_reading(self.to_read(), index)
     }
 
     /// A secondary index that the record type declares, read as by [`ReadTable::index`].
@@ -286,10 +240,7 @@ impl<'t, R: Record> ReadTable<'t, R> {
     ///
     /// As [`Scan::records`].
     pub fn count(&self) -> Result<u64, ReadError> {
-        match self.reading.state {
-            None => Ok(self.reading.copy.len()),
-            Some(_) => self.scan().count(),
-        }
+        self.to_read().count()
     }
 
     /// The record with the lowest key.

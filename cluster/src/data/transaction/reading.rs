@@ -9,13 +9,15 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 use tabularaft_engine::error::ReadError;
 use tabularaft_engine::write::Space;
-use tabularaft_schema::TableKind;
+use tabularaft_engine::write::due::Due;
+use tabularaft_schema::{Layout, TableKind};
 use tabularaft_store::maps::excludes_all;
 use tabularaft_store::{
     IndexBounds, RowRef, StoredRecord, TableRange, TableView, bag_storage_key, key_of_storage_key,
 };
 
 use super::lent_records::{Next, visit_records};
+use super::open;
 use super::reads::Range;
 use super::state::TxState;
 use super::writes::Own;
@@ -23,12 +25,21 @@ use super::writes::Own;
 /// If a scan stops within a key of a bag, it guards up to this many records of the key one by one, or else the whole key.
 const GUARDED_RECORDS_MAX: usize = 16;
 
-/// One table as a closure sees it.
+/// One table as a caller sees it. `sight.rs` has the constructors, of which each says what the reading hides.
 #[derive(Clone, Copy)]
 pub(crate) struct Reading<'t> {
     pub(crate) copy: &'t TableView,
     /// Present in a transaction, which records its reads and sees its own writes.
     pub(super) state: Option<&'t RefCell<TxState>>,
+    pub(crate) sight: Sight<'t>,
+}
+
+/// What a reading hides.
+#[derive(Clone, Copy)]
+pub(crate) struct Sight<'t> {
+    pub(crate) due: Option<Due>,
+    /// The reader's layout, if the table may have twins for that reader.
+    pub(super) twins_of: Option<&'t Layout>,
 }
 
 /// Storage keys or entries of an index between two bounds, and the order in which they are wanted.
@@ -40,6 +51,10 @@ pub(crate) struct Span {
 
 impl Span {
     pub(super) const ALL: Self = Self { bounds: IndexBounds::ALL, reverse: false };
+
+    pub(crate) fn under(prefix: &[u8]) -> Self {
+        Self { bounds: IndexBounds::prefix(prefix), reverse: false }
+    }
 }
 
 /// The storage key or the entry at which the visitor stopped a scan; `None` if the scan came to its end.
@@ -49,13 +64,21 @@ pub(super) type Reached = Result<Option<Vec<u8>>, ReadError>;
 pub(crate) type Passes<'p> = &'p dyn Fn(&[u8], &[u8]) -> Result<bool, ReadError>;
 
 impl<'t> Reading<'t> {
-    /// A reading outside of transactions.
-    pub(crate) fn of(copy: &'t TableView) -> Self {
-        Self { copy, state: None }
+    /// A transaction reads due records too, since the leader deletes them before it checks the reads.
+    pub(super) fn in_transaction(copy: &'t TableView, state: &'t RefCell<TxState>) -> Self {
+        Self { state: Some(state), ..Self::as_stored(copy) }
     }
 
     pub(crate) fn is_in_transaction(&self) -> bool {
         self.state.is_some()
+    }
+
+    /// The caller reads a table that it has opened earlier. If that was in a view, no transaction may be open.
+    #[inline]
+    pub(crate) fn note_use(&self) {
+        if !self.is_in_transaction() {
+            open::note_read_of_view(self.copy.def());
+        }
     }
 
     /// The record under the key of a table that is no bag.
@@ -64,7 +87,11 @@ impl<'t> Reading<'t> {
         key: &Bytes,
         read: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<T>, ReadError> {
-        let Some(state) = self.state else { return self.stored(key, |record, _| read(record)) };
+        let Some(state) = self.state else {
+            return self
+                .stored(key, |record, _| (!self.is_due(record)).then(|| read(record)))
+                .map(Option::flatten);
+        };
         let state = &mut *state.borrow_mut();
         match state.writes.own(self.copy.id(), key).cloned() {
             Some(Own::Record(record)) => Ok(Some(read(&record))),
@@ -83,9 +110,8 @@ impl<'t> Reading<'t> {
         if self.copy.def().kind != TableKind::Bag {
             return self.record(key, visit)?.transpose().map(drop);
         }
-        if self.is_in_transaction() {
-            let span = Span { bounds: IndexBounds::prefix(key), reverse: false };
-            return self.scan(&span, &mut |_, record| visit(record));
+        if !self.is_plain() {
+            return self.scan(&Span::under(key), &mut |_, record| visit(record));
         }
 
         let mut outcome = Ok(());
@@ -166,10 +192,10 @@ impl<'t> Reading<'t> {
         if excludes_all(span.bounds.as_bytes()) {
             return Ok(());
         }
-        if self.state.is_none() {
-            return self.visit_committed(span, visit);
-        }
-        self.end_scan(Space::Primary, span, self.visit_all(span, visit))
+        self.filtered(visit, |visit| match self.state {
+            None => self.visit_committed(span, visit),
+            Some(_) => self.end_scan(Space::Primary, span, self.visit_all(span, visit)),
+        })
     }
 
     /// A view has no writes to merge and no reads to record, which are most of the work of a short scan.
@@ -193,7 +219,7 @@ impl<'t> Reading<'t> {
         Ok(())
     }
 
-    fn visit_all(&self, span: &Span, visit: &mut dyn FnMut(&[u8], &[u8]) -> Next) -> Reached {
+    pub(super) fn visit_all(&self, span: &Span, visit: &mut dyn FnMut(&[u8], &[u8]) -> Next) -> Reached {
         let mut merged = self.merge(span);
         while let Some(found) = merged.take()? {
             let (key, record) = match &found {

@@ -11,6 +11,7 @@ use tabularaft_store::{IndexEntry, IndexView, TableView, key_of_storage_key};
 
 use super::lent_records::Next;
 use super::reading::{Reached, Reading, Span, written_key};
+use super::sight::Hidden;
 
 /// A record that a transaction has written, and its entry in the index.
 struct OwnEntry {
@@ -38,6 +39,18 @@ impl Reading<'_> {
         expected: usize,
         visit: Visit<'_>,
     ) -> Result<(), ReadError> {
+        if !self.hides_nothing() {
+            let mut hidden = Hidden::default();
+            return self.unfiltered().scan_index(
+                index,
+                span,
+                expected,
+                &mut |entry, record| match self.shows(&mut hidden, entry.storage_key(), record)? {
+                    true => visit(entry, record),
+                    false => Ok(ControlFlow::Continue(())),
+                },
+            );
+        }
         if self.state.is_none() && !self.copy.is_ordered() && !index.is_stored() {
             return self.visit_in_stages(index, span, expected, visit);
         }

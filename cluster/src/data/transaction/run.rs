@@ -1,6 +1,7 @@
 //! Attempts of a transaction, until one is accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -18,7 +19,8 @@ use super::options::{Transacted, TransactionOptions};
 use super::reads::Range;
 use super::state::TxState;
 use super::tx::Tx;
-use crate::data::plain_reads::PlainReads;
+
+use super::open;
 use crate::node::call_span::CallSpan;
 use crate::node::handle::LAST_ATTEMPT;
 use crate::node::shared::NodeShared;
@@ -143,12 +145,14 @@ impl<'n> Run<'n> {
 
         let view = replica.store.view();
         let contents = lease.as_ref().map(|lease| lease.contents.clone()).unwrap_or_default();
-        let tx = Tx::new(Arc::clone(self.node), Arc::clone(&view), contents);
-
-        let plain_reads = PlainReads::watch();
-        let outcome = body(&tx);
-        let mut state = tx.into_state();
-        state.warn_of_slips(&self.node.record_types.cautions, &replica, &plain_reads.into_tables());
+        let tx = Rc::new(Tx::new(Arc::clone(self.node), Arc::clone(&view), contents));
+        let mut outcome = Ok(());
+        let mut captures = None;
+        open::within(Rc::<Tx>::clone(&tx), &mut captures, &mut || outcome = body(&tx));
+        if let Some(refusal) = captures.and_then(|captures| captures.refusal) {
+            return Box::pin(async { Err(WriteError::Rejected(refusal).into()) });
+        }
+        let mut state = Rc::into_inner(tx).expect("only a read in the closure has another").into_state();
 
         self.span.note_tables(&|| state.table_names(&view));
         state.note_record_versions(&view);
@@ -263,7 +267,7 @@ impl<'n> Run<'n> {
         state: TxState,
     ) -> Result<Verdict, TransactionError> {
         let room = state.room();
-        let TxState { reads, writes, record_versions, last_version, index, durability, .. } = state;
+        let TxState { reads, writes, writers, record_versions, last_version, index, durability, .. } = state;
         // Scans read only the view, so the next holder on this node has to find these writes there.
         let keeps_lease = self.has_marks() && !reads.ranges.is_empty();
         let (guards, ops) = (reads.into_guards(last_version, room), writes.into_ops());
@@ -288,14 +292,20 @@ impl<'n> Run<'n> {
                 Ok(Verdict::Accepted(committed.index.max(index)))
             }
             Err(WriteError::Rejected(
-                why @ (Rejection::TableLoading { .. } | Rejection::RecordVersion { .. }),
+                why @ (Rejection::TableLoading { .. }
+                | Rejection::RecordVersion { .. }
+                | Rejection::ExpiryPending { .. }),
             )) => Ok(Verdict::TooEarly(why)),
             Err(WriteError::Rejected(rejection)) => match Conflict::of(rejection) {
                 Ok(conflict) => Ok(Verdict::Conflict(conflict)),
                 Err(rejection) => {
                     drop(lease);
                     replica.catch_up_with(&rejection, self.deadline).await;
-                    Err(WriteError::Rejected(rejection).into())
+                    let view = replica.store.view();
+                    let named = writers
+                        .iter()
+                        .fold(rejection, |rejection, (table, own)| rejection.in_view_of(own, &view, *table));
+                    Err(WriteError::Rejected(named).into())
                 }
             },
             // A transaction that only reads cannot have written anything.

@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use tabularaft_engine::config::node::NodeConfig;
 use tabularaft_engine::error::{ReadError, TooLarge};
-use tabularaft_engine::replica::Replica;
 use tabularaft_engine::write::{Durability, Guard, Op, RecordKey};
+use tabularaft_schema::__private::Declaration;
 use tabularaft_schema::{TableId, TableName};
 use tabularaft_store::{LogIndex, TableView, View};
 
 use super::Reading;
-use crate::data::cautions::Cautions;
+
 use crate::data::transaction::reads::{Reads, Room};
 use crate::data::transaction::writes::Writes;
 
@@ -25,8 +25,8 @@ pub(super) struct TxState {
     pub(super) leased: BTreeMap<RecordKey, Option<Bytes>>,
     /// The records that were read for update without a lease.
     pub(super) wanted: BTreeSet<RecordKey>,
-    /// The records of owned tables that are changed, and not replaced as a whole.
-    pub(super) edited: Vec<RecordKey>,
+    /// The record types that write to tables with indexes, by which a unique violation is named.
+    pub(super) writers: Vec<(TableId, &'static Declaration)>,
     /// The record versions of the tables that are written or leased, where they are not 1. Filled after the closure.
     pub(super) record_versions: BTreeMap<TableId, u32>,
     /// The last version and the log index of the view.
@@ -42,13 +42,14 @@ pub(super) struct TxState {
 }
 
 impl TxState {
+    #[inline(always)]
     pub(super) fn new(config: &NodeConfig, view: &View, leased: BTreeMap<RecordKey, Option<Bytes>>) -> Self {
         Self {
             reads: Reads::default(),
             writes: Writes::default(),
             leased,
             wanted: BTreeSet::new(),
-            edited: Vec::new(),
+            writers: Vec::new(),
             record_versions: BTreeMap::new(),
             last_version: view.last_version(),
             index: view.applied_index(),
@@ -63,23 +64,6 @@ impl TxState {
     pub(super) fn want(&mut self, key: RecordKey) {
         if !self.leased.contains_key(&key) {
             self.wanted.insert(key);
-        }
-    }
-
-    /// `plain_reads` are the tables that the closure has read past the transaction.
-    pub(super) fn warn_of_slips(
-        &self,
-        cautions: &Cautions,
-        replica: &Replica,
-        plain_reads: &BTreeSet<TableId>,
-    ) {
-        for (table, storage_key) in &self.edited {
-            cautions.note_edit(replica, *table, storage_key);
-        }
-
-        let written = plain_reads.iter().filter(|read| self.writes.tables().any(|written| written == **read));
-        for table in written {
-            replica.store.view().table(*table).inspect(|copy| cautions.note_plain_read(copy));
         }
     }
 
@@ -134,7 +118,7 @@ pub(crate) fn read_after<T>(
     for op in written {
         state.borrow_mut().writes.push(op.clone(), copy.def().kind);
     }
-    let found = read(Reading { copy, state: Some(&state) });
+    let found = read(Reading::in_transaction(copy, &state));
 
     let room = state.borrow().room();
     (found, state.into_inner().reads.into_guards(view.last_version(), room))

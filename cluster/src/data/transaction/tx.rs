@@ -1,21 +1,27 @@
 //! The handle that a transaction's closure receives.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::error::ReadError;
 use tabularaft_engine::system::lock_token::FencingToken;
 use tabularaft_engine::write::{Durability, Guard, RecordKey, Rejection};
-use tabularaft_schema::Record;
+use tabularaft_schema::{Record, TableId};
 use tabularaft_store::{LogIndex, TableView, View};
 
 use super::error::TxError;
+use super::open;
+use super::reading::Reading;
 use super::state::TxState;
 use super::view::logical_time;
 use super::write_table::TxTable;
+use super::writes::Writes;
 use crate::data::table::Table;
+use crate::data::table::lookup::TableLookup;
 use crate::node::example::example;
 use crate::node::shared::NodeShared;
 
@@ -25,6 +31,8 @@ pub struct Tx {
     node: Arc<NodeShared>,
     view: Arc<View>,
     state: RefCell<TxState>,
+    /// Tells this attempt from all others; made for the first [`Resumable`].
+    identity: OnceCell<Arc<()>>,
 }
 
 impl_debug!(Tx);
@@ -36,7 +44,7 @@ impl Tx {
         leased: BTreeMap<RecordKey, Option<Bytes>>,
     ) -> Self {
         let state = RefCell::new(TxState::new(&node.config, &view, leased));
-        Self { node, view, state }
+        Self { node, view, state, identity: OnceCell::new() }
     }
 
     /// The table of a record type.
@@ -70,8 +78,34 @@ impl Tx {
     ///
     /// As [`Tx::table`].
     pub fn open<R: Record>(&self, table: &Table<R>) -> Result<TxTable<'_, R>, TxError> {
-        table.guards.iter().for_each(|guard| self.state.borrow_mut().reads.token(guard));
+        self.require_all(&table.guards);
         self.part(table.copy_in(&self.view)?)
+    }
+
+    /// For a read through a handle that the closure has captured.
+    #[cold]
+    pub(crate) fn reading_of(
+        &self,
+        table: TableLookup<'_>,
+        tokens: &[Guard],
+    ) -> Result<Reading<'_>, ReadError> {
+        let is_own = std::ptr::eq(table.node, &*self.node)
+            || table.node.newest_view()?.system().is_same_cluster(self.view.system());
+        if !is_own {
+            return Err(open::refuse(&table.own.def, "the handle of another cluster"));
+        }
+        self.require_all(tokens);
+        Ok(Reading::in_transaction(table.copy_in(&self.view)?, &self.state))
+    }
+
+    fn require_all(&self, tokens: &[Guard]) {
+        tokens.iter().for_each(|guard| self.state.borrow_mut().reads.token(guard));
+    }
+
+    /// The view, and what lets an iterator read on in the table as the transaction has left it so far.
+    pub(crate) fn resumable(&self, table: TableId) -> (Arc<View>, Resumable) {
+        let attempt = Arc::clone(self.identity.get_or_init(Arc::default));
+        (Arc::clone(&self.view), Resumable { attempt, writes: self.state.borrow().writes.of_table(table) })
     }
 
     fn part<'t, R: Record>(&'t self, copy: &'t TableView) -> Result<TxTable<'t, R>, TxError> {
@@ -197,7 +231,37 @@ impl Tx {
     }
 
     /// What the closure has collected.
+    #[inline(always)]
     pub(super) fn into_state(self) -> TxState {
         self.state.into_inner()
+    }
+}
+
+/// A reading in a transaction that an iterator can hold, although the iterator cannot borrow from the transaction.
+pub(crate) struct Resumable {
+    attempt: Arc<()>,
+    /// Later writes are not seen, so a loop may write to the table that it iterates.
+    writes: Writes,
+}
+
+impl Resumable {
+    /// `read` must not write.
+    pub(crate) fn read<T>(
+        &mut self,
+        copy: &TableView,
+        read: impl FnOnce(Reading<'_>) -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
+        let is_own =
+            |tx: &Rc<Tx>| tx.identity.get().is_some_and(|identity| Arc::ptr_eq(identity, &self.attempt));
+        let Some(tx) = open::current::<Tx>().filter(is_own) else {
+            let why =
+                "the iterator has left the closure of its transaction; collect the records in the closure";
+            return Err(ReadError::Query(why.to_owned()));
+        };
+
+        std::mem::swap(&mut tx.state.borrow_mut().writes, &mut self.writes);
+        let found = read(Reading::in_transaction(copy, &tx.state));
+        std::mem::swap(&mut tx.state.borrow_mut().writes, &mut self.writes);
+        found
     }
 }

@@ -135,7 +135,7 @@ impl<R: Record> TxTable<'_, R> {
 
     fn change(&self, key: impl KeyFor<R::Key>, change: Update) -> Result<(), TxError> {
         let key = key.to_key().into_bytes().into();
-        self.note_edit(&key);
+
         match checker(R::declaration(), self.copy().layout(), &change) {
             Checker::Table => self.push(Op::Update { table: self.id(), key, change }),
             Checker::Layout | Checker::Type => self.change_here(&key, &change).map(drop),
@@ -152,7 +152,7 @@ impl<R: Record> TxTable<'_, R> {
         let before = self.stored_bytes(key)?.map(Bytes::from);
         let (after, result) = computed::<R>(def, layout, key, change, before.as_ref())?;
         if let Some(value) = after {
-            self.push(Op::Put { table: self.id(), key: key.clone(), value })?;
+            self.push(Op::edit(self.id(), def, key.clone(), value, &[]))?;
         }
         Ok(result)
     }

@@ -1,6 +1,7 @@
 //! Reads several tables at one moment, without any network.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use tabularaft_engine::base::debug::impl_debug;
 use tabularaft_engine::error::ReadError;
@@ -8,11 +9,14 @@ use tabularaft_schema::{NodeId, NodeName, Record};
 use tabularaft_store::{LogIndex, View};
 
 use super::read_table::ReadTable;
+use super::reading::Reading;
 use crate::data::table::Table;
 use crate::node::shared::NodeShared;
 
 /// All tables of this node at one moment. Taking one costs next to nothing; while it is held, records that are
 /// overwritten or deleted are kept.
+///
+/// A record that [expires](crate::Record) while the view is held stays in the view.
 ///
 /// It shows what this node has applied: its own writes, and those of others up to a moment ago. For a read of what the
 /// whole cluster has acknowledged, wait with [`Node::linearize`](crate::Node::linearize) before taking the view.
@@ -21,13 +25,20 @@ use crate::node::shared::NodeShared;
 pub struct ReadView {
     node: Arc<NodeShared>,
     view: Arc<View>,
+    /// Since 1970.
+    time: Duration,
 }
 
 impl_debug!(ReadView);
 
 impl ReadView {
     pub(crate) fn at(node: &Arc<NodeShared>, view: Arc<View>) -> Self {
-        Self { node: Arc::clone(node), view }
+        Self { node: Arc::clone(node), view, time: node.time() }
+    }
+
+    /// With the expired records, whose deletions a subscriber will get.
+    pub(crate) fn as_stored(node: &Arc<NodeShared>, view: Arc<View>) -> Self {
+        Self { time: Duration::ZERO, ..Self::at(node, view) }
     }
 
     /// The table of a record type.
@@ -37,7 +48,7 @@ impl ReadView {
     /// When there is no such table, or this node has no loaded copy of it.
     pub fn table<R: Record>(&self) -> Result<ReadTable<'_, R>, ReadError> {
         let copy = self.node.record_types.copy_of::<R>(&self.view)?;
-        Ok(ReadTable::of_view(copy))
+        Ok(ReadTable::new(Reading::at(copy, || self.time)))
     }
 
     /// The table of a handle, which avoids the lookup by name.
@@ -47,7 +58,7 @@ impl ReadView {
     /// As [`ReadView::table`].
     pub fn open<R: Record>(&self, table: &Table<R>) -> Result<ReadTable<'_, R>, ReadError> {
         let copy = table.copy_in(&self.view)?;
-        Ok(ReadTable::of_view(copy))
+        Ok(ReadTable::new(Reading::at(copy, || self.time)))
     }
 
     /// The name of the member with this id; `None` once it is removed. An id takes a byte or two in a record, so

@@ -30,7 +30,7 @@ impl_debug!(TxTable<'t, R>);
 /// # Writing
 impl<'t, R: Record> TxTable<'t, R> {
     pub(super) fn new(copy: &'t TableView, state: &'t RefCell<TxState>) -> Self {
-        Self { read: ReadTable::new(Reading { copy, state: Some(state) }), state }
+        Self { read: ReadTable::new(Reading::in_transaction(copy, state)), state }
     }
 
     /// The table of a reading; `None` in a view.
@@ -100,7 +100,7 @@ impl<'t, R: Record> TxTable<'t, R> {
     /// When the record cannot be encoded, or the transaction has become too large.
     #[doc(alias = "put")]
     pub fn insert(&self, record: &R) -> Result<(), TxError> {
-        self.writing().insert(record.key(), record.encode()?)
+        self.writing().insert(record.key(), record.encode()?, false)
     }
 
     /// Inserts the record, and fails if its key is taken, as [`Table::insert_new`](crate::Table::insert_new) does
@@ -224,24 +224,17 @@ impl<'t, R: Record> TxTable<'t, R> {
         self.read.reading.record(key, <[u8]>::to_vec)
     }
 
-    /// Writes a record with the fields that the type does not have taken from `stored`, which is in the table's shape.
+    /// Writes an edited record, with the fields that the type does not have taken from `stored`, which is in the table's shape.
     pub(crate) fn replace_stored(&self, stored: &[u8], record: &R) -> Result<(), TxError> {
         let mut value = record.encode()?;
         if self.converts()? {
             value = self.copy().layout().written(&value, Layout::of::<R>(), Some(stored))?;
         }
-        self.push(Op::Put { table: self.id(), key: bytes_of(record), value: value.into() })
+        self.push(Op::edit(self.id(), self.copy().def(), bytes_of(record), value.into(), stored))
     }
 
     pub(crate) fn copy(&self) -> &'t TableView {
         self.read.reading.copy
-    }
-
-    /// The record under this storage key is about to be changed, and not replaced as a whole.
-    pub(crate) fn note_edit(&self, storage_key: &Bytes) {
-        if self.copy().def().options.owned {
-            self.state.borrow_mut().edited.push((self.id(), storage_key.clone()));
-        }
     }
 
     pub(super) fn want(&self, key: &Bytes) {
@@ -256,7 +249,7 @@ impl<'t, R: Record> TxTable<'t, R> {
         self.writing().push(op)
     }
 
-    fn writing(&self) -> TableWriting<'t> {
+    pub(super) fn writing(&self) -> TableWriting<'t> {
         TableWriting { reading: self.read.reading, state: self.state, own: R::declaration() }
     }
 }

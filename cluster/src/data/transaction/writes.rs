@@ -139,6 +139,16 @@ impl Writes {
         kept.into_iter().for_each(|(op, kind)| self.push(op, kind));
     }
 
+    /// The writes so far to one table.
+    pub(super) fn of_table(&self, table: TableId) -> Self {
+        let mut writes = Self::default();
+        self.ops
+            .iter()
+            .filter(|(op, _)| op.table() == Some(table))
+            .for_each(|(op, kind)| writes.push(op.clone(), *kind));
+        writes
+    }
+
     pub(super) fn into_ops(self) -> Vec<Op> {
         self.ops.into_iter().map(|(op, _)| op).collect()
     }
@@ -148,10 +158,12 @@ impl Writes {
         let shadow = shadows.entry(table).or_default();
         let is_bag = kind == TableKind::Bag;
         match op {
-            Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } if is_bag => {
+            Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } | Op::Edit { key, value, .. }
+                if is_bag =>
+            {
                 shadow.records.insert(bag_storage_key(key, value), Own::Record(value.clone()));
             }
-            Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } => {
+            Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } | Op::Edit { key, value, .. } => {
                 shadow.records.insert(key.clone(), Own::Record(value.clone()));
             }
             Op::Delete { key, .. } if is_bag => shadow.wipe(key),

@@ -21,7 +21,8 @@ pub(super) struct TableWriting<'t> {
 }
 
 impl TableWriting<'_> {
-    pub(super) fn insert(&self, key: Key, mut value: Vec<u8>) -> Result<(), TxError> {
+    /// An edit keeps the owner of a record, and is never of a bag.
+    pub(super) fn insert(&self, key: Key, mut value: Vec<u8>, is_edit: bool) -> Result<(), TxError> {
         let table = self.reading.copy.id();
         let key = Bytes::from(key.into_bytes());
 
@@ -37,7 +38,12 @@ impl TableWriting<'_> {
             let replaced = if self.is_bag() { None } else { self.reading.record(&key, <[u8]>::to_vec)? };
             value = self.reading.copy.layout().written(&value, &self.own.layout, replaced.as_deref())?;
         }
-        self.push(Op::Put { table, key, value: value.into() })
+        let value = value.into();
+        self.push(if is_edit {
+            Op::edit(table, self.reading.copy.def(), key, value, &[])
+        } else {
+            Op::Put { table, key, value }
+        })
     }
 
     pub(super) fn converts(&self) -> Result<bool, TxError> {
@@ -54,7 +60,7 @@ impl TableWriting<'_> {
 
     pub(super) fn stored_as(&self, key: &Bytes, encoded: &[u8]) -> Result<Vec<Vec<u8>>, ReadError> {
         let mut found = Vec::new();
-        self.reading.records_of_key(key, &mut |stored| {
+        self.reading.with_twins().records_of_key(key, &mut |stored| {
             let read = self.own.layout.convert(stored, self.reading.copy.layout());
             found.extend(read.is_ok_and(|read| read == encoded).then(|| stored.to_vec()));
             Ok(ControlFlow::Continue(()))
@@ -64,6 +70,10 @@ impl TableWriting<'_> {
 
     pub(super) fn push(&self, op: Op) -> Result<(), TxError> {
         let mut state = self.state.borrow_mut();
+        let copy = self.reading.copy;
+        if !copy.indexes().is_empty() && state.writers.iter().all(|(table, _)| *table != copy.id()) {
+            state.writers.push((copy.id(), self.own));
+        }
         state.writes.push(op, self.reading.copy.def().kind);
         Ok(state.check_size()?)
     }

@@ -1,13 +1,14 @@
-//! Notifies the application of its owned records that were deleted although this incarnation is still running.
+//! Notifies the application of its owned records that were deleted although its process is still running.
 //!
 //! The leader deletes what a member owns when it has not heard from the member for `owner_grace_ms`. A member that
-//! was cut off or paused for that long finds the deletions in its history, in an entry that names it.
+//! was cut off or paused for that long finds the deletions in its history, in an entry that names it. The leader also
+//! deletes all records of an ended incarnation.
 
 use std::sync::{Arc, Weak};
 
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
-use tabularaft_store::{Change, MemberChange};
+use tabularaft_store::{Change, LogIndex, MemberChange};
 
 use crate::data::events::{Feed, Selector, SubscribeError};
 use crate::node::any_record::as_any;
@@ -18,11 +19,13 @@ pub(crate) struct DeletedRecords {
     node: Weak<NodeShared>,
     /// `None`: nothing has been read yet, or there is no history.
     feed: Option<Feed>,
+    /// Without a history: the last purge of which the application was told.
+    told_purge: Option<LogIndex>,
 }
 
 impl DeletedRecords {
     pub(crate) fn new(node: Weak<NodeShared>) -> Self {
-        Self { node, feed: None }
+        Self { node, feed: None, told_purge: None }
     }
 }
 
@@ -31,11 +34,24 @@ impl Reconcile for DeletedRecords {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let Some(node) = self.node.upgrade() else { return Next::OnChange };
-        let Some(mut feed) = self.feed.take().or_else(|| begin(replica)) else { return Next::OnChange };
+        let is_serving = node.serving_replica().is_some_and(|serving| Arc::ptr_eq(&serving, replica));
+        if is_serving && node.owned_loss.take() {
+            node.lifecycle.emit(unnamed());
+        }
+        let next = if node.owned_loss.is_untold() { Next::Soon } else { Next::OnChange };
+
+        // The feed begins before the view is taken, so that no purge lies between the two.
+        let feed = self.feed.take().or_else(|| begin(replica));
         let view = replica.store.view();
         let own = view.system().members.get(&replica.incarnation.node);
         let purged_at =
             own.filter(|own| own.start == replica.incarnation.start).and_then(|own| own.purged_at);
+        let Some(mut feed) = feed else {
+            if std::mem::replace(&mut self.told_purge, purged_at) < purged_at {
+                node.lifecycle.emit(unnamed());
+            }
+            return next;
+        };
         if purged_at.is_none_or(|purged_at| purged_at <= feed.position().index()) {
             // Nothing was deleted, so it does not matter how far the history reaches back.
             let _ = feed.reposition(view.applied());
@@ -43,16 +59,19 @@ impl Reconcile for DeletedRecords {
             match look(&mut feed) {
                 Ok(deletions) => deletions.into_iter().for_each(|event| node.lifecycle.emit(event)),
                 Err(SubscribeError::Compacted { .. }) => {
-                    node.lifecycle
-                        .emit(Lifecycle::OwnedRecordsDeleted { records: Vec::new(), all_named: false });
+                    node.lifecycle.emit(unnamed());
                     let _ = feed.reposition(view.applied());
                 }
-                Err(_) => return Next::OnChange,
+                Err(_) => return next,
             }
         }
         self.feed = Some(feed);
-        Next::OnChange
+        next
     }
+}
+
+fn unnamed() -> Lifecycle {
+    Lifecycle::OwnedRecordsDeleted { records: Vec::new(), all_named: false }
 }
 
 fn begin(replica: &Replica) -> Option<Feed> {

@@ -123,7 +123,8 @@ impl Node {
                     "{name} is not up; wait for it, or stop it first"
                 )));
             }
-            if *status == MemberStatus::Up && !replica.is_disposable_and_away(node) {
+            // A disposable member has no disk to sync, and may keep running while the others restart.
+            if *status == MemberStatus::Up && !system.is_disposable(node) {
                 let of = Incarnation { node, start: *start };
                 changes.push(MemberChange::Status { of, status: MemberStatus::PreparingForShutdown });
             }

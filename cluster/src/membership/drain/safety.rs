@@ -51,9 +51,10 @@ pub(super) fn needs_no_quorum(replica: &Replica) -> bool {
 
 /// The active members that are not ready for the shutdown of the cluster.
 pub(super) fn unprepared(replica: &Replica) -> Vec<NodeName> {
-    let active = active_members(replica).into_iter();
-    active
-        .filter(|(_, member)| member.status != MemberStatus::ReadyForShutdown)
+    let system = Arc::clone(replica.store.view().system());
+    active_members(replica)
+        .into_iter()
+        .filter(|(id, member)| member.status != MemberStatus::ReadyForShutdown && !system.is_disposable(*id))
         .map(|(_, it)| it.name)
         .collect()
 }

@@ -53,8 +53,10 @@ impl Node {
     pub fn subscribe_members(&self) -> Result<(Membership, MemberSubscription), SubscribeError> {
         let replica = self.inner.replica_to_read()?;
         let view = replica.store.view();
-        let (feed, snapshot) =
-            (Feed::begin(&replica, Selector::Members, view.applied())?, Membership::of(&view));
+        let (feed, snapshot) = (
+            Feed::begin(&replica, Selector::Members, view.applied())?.outlasting(&self.inner, None),
+            Membership::of(&view),
+        );
         Ok((snapshot.clone(), MemberSubscription::new(feed, snapshot)))
     }
 
@@ -166,7 +168,7 @@ impl Node {
 
     /// Advertises another address, `host:port`, until the process ends. A member checks first that it leads to this
     /// node. The node keeps its id and its data, and begins a new incarnation: the prepare and reboot hooks run,
-    /// subscriptions end, and its owned records are deleted.
+    /// subscriptions have to resync, and its owned records are deleted.
     ///
     /// # Errors
     ///

@@ -2,19 +2,17 @@
 
 use std::time::Duration;
 
+use tabularaft_engine::base::clocks::{CLOCK_TOLERANCE_MS, MajorityTime};
 use tabularaft_engine::base::text::duration_text;
 use tabularaft_engine::error::ReadError;
 use tabularaft_engine::raft::voters_of;
-use tabularaft_engine::replica::majority_time::{self, MajorityTime};
+use tabularaft_engine::replica::majority_time;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_store::View;
 
 use super::details::Reported;
 use crate::node::call_span::yield_if_retryable;
 use crate::node::handle::Node;
-
-/// Clocks that differ by less agree.
-const TOLERANCE_MS: u64 = 5_000;
 
 /// # The time of day
 impl Node {
@@ -67,7 +65,7 @@ pub(crate) fn warnings(view: &View, members: &[Reported]) -> Vec<String> {
 fn warning(member: &Reported, middle: &Reported) -> Option<String> {
     let ahead_ms = member.clock_ahead_ms?.saturating_sub(middle.clock_ahead_ms?);
     let direction = if ahead_ms > 0 { "ahead of" } else { "behind" };
-    (ahead_ms.unsigned_abs() >= TOLERANCE_MS).then(|| {
+    (ahead_ms.unsigned_abs() >= CLOCK_TOLERANCE_MS).then(|| {
         format!(
             "the clock of {} is {} {direction} the clock of {}; check the NTP clients of both machines",
             member.details.name,

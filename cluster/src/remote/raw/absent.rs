@@ -17,7 +17,7 @@ impl RawTable {
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn put_absent(&self, shape: Shape, records: Vec<Bytes>) -> Result<Insertions, WriteError> {
         if shape.def.kind == TableKind::Bag {
-            return Insertions::of(records, |batch| self.put(shape.clone(), batch).map_ok(drop)).await;
+            return Insertions::of(records, |batch| self.put(shape.clone(), batch, true).map_ok(drop)).await;
         }
 
         let absent = self.absent_of(&shape, records).await?;
@@ -28,7 +28,7 @@ impl RawTable {
         self.0
             .write(Some(&shape.declaration()), &|table| {
                 let ops = batch.iter().cloned().map(|(key, value)| Op::InsertNew { table, key, value });
-                Request::transaction(Vec::new(), ops.collect(), None)
+                Request { is_copy: true, ..Request::transaction(Vec::new(), ops.collect(), None) }
             })
             .await?;
         Ok(())

@@ -59,7 +59,10 @@ fn read_in(node: &NodeShared, view: &View, read: &Read, origin: Origin) -> Resul
     let copy = ready(view.table(table.id), &table.def.name)?;
     let (found, guards) = match &read.written {
         Some(written) => read_after(&node.config, view, copy, written, |reading| find(reading, &read.what)),
-        None => (find(Reading::of(copy), &read.what), Vec::new()),
+        None if read.what.selection().is_some_and(|selection| selection.as_stored) => {
+            (find(Reading::as_stored(copy), &read.what), Vec::new())
+        }
+        None => (find(Reading::at(copy, || node.time()), &read.what), Vec::new()),
     };
     match found.map_err(Failure::from) {
         Err(failure) if failure.is_of_node() => Err(failure),
@@ -70,7 +73,7 @@ fn read_in(node: &NodeShared, view: &View, read: &Read, origin: Origin) -> Resul
 
 fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
     let selection = match what {
-        What::Keys(keys) => return by_keys(reading, keys),
+        What::Keys(keys) => return by_keys(reading.with_twins(), keys),
         What::Page(selection, _)
         | What::PageAfter(selection, _)
         | What::Count(selection)
@@ -78,6 +81,7 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
         | What::Digest(selection) => selection,
     };
     let Selection { keys, slots, conditions: (equalities, comparisons), .. } = selection;
+    let reading = reading.read_by(&selection.own.layout);
     let copy = reading.copy;
     let conditions = (equalities.len() + comparisons.len() > 0)
         .then(|| RecordFilter::new(copy.def(), copy.layout(), equalities, comparisons));
@@ -99,6 +103,7 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
             reversed: walk.reverse,
             index: Some(walk.index.clone()),
             key: place.clone(),
+            given: 0,
         }),
         (What::Tally(_, cursor), _) => {
             return plan.unordered().tally(&own, reading, cursor.as_ref(), selection.limit, &passes);
@@ -108,7 +113,7 @@ fn find(reading: Reading<'_>, what: &What) -> Result<Found, ReadError> {
             return Err(ReadError::Query("the scan of an index has no digest".to_owned()));
         }
         (_, Plan::Query(query)) if is_whole && query.filter.conjuncts().is_empty() => {
-            return Ok(Found::Count(copy.len().min(selection.count_limit())));
+            return Ok(Found::Count(reading.count()?.min(selection.count_limit())));
         }
         (_, Plan::Query(query)) => return query.count(reading, &passes).map(Found::Count),
         (_, Plan::Index(walk)) => return walk.count(&own, reading, &passes).map(Found::Count),

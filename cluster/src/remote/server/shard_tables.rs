@@ -24,7 +24,9 @@ pub(super) fn audit_text(view: &View, op: &Op) -> Option<String> {
         return None;
     }
     let (key, record) = match op {
-        Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } => (key, value),
+        Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } | Op::Edit { key, value, .. } => {
+            (key, value)
+        }
         Op::Delete { .. } | Op::DeleteObject { .. } => return Some(format!("shards delete {name}")),
         _ => return Some(format!("shards change {name}")),
     };

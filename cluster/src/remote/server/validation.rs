@@ -147,7 +147,7 @@ impl<'s> WrittenTable<'s> {
 
     fn check_op(&self, op: &Op) -> Result<(), Failure> {
         match op {
-            Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } => {
+            Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } | Op::Edit { key, value, .. } => {
                 self.check_new_record(key, value)
             }
             // A stored record may be from before the ranges of its table were known, and can be deleted all the same.

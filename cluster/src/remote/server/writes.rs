@@ -34,7 +34,6 @@ pub(super) async fn write(
     check(&replica.store.read(), tables, request, origin)?;
     // A stopping node waits for the writes of its own program too, and refuses none: shutdown hooks may still write.
     let _accepted = if origin == Origin::ThisNode { node.admin.accept_write() } else { None };
-    node.record_types.cautions.note_updates(replica, request);
 
     let mut request = request.clone();
     if let Some((after, stamp)) = head.after.zip(head.stamp)

@@ -68,7 +68,7 @@ pub(crate) fn fuzz(bytes: &[u8]) {
 /// Does with an operation what the leader does.
 fn decide(def: &TableDef, layout: &Layout, program: Option<&Arc<Layout>>, op: &Op) {
     match op {
-        Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } => {
+        Op::Put { key, value, .. } | Op::InsertNew { key, value, .. } | Op::Edit { key, value, .. } => {
             let stored = match program.filter(|program| !program.encodes_as(layout)) {
                 Some(program) => {
                     let new = layout.written(value, program, None).expect("the validation has converted it");

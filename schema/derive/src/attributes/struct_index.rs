@@ -16,6 +16,7 @@ pub(crate) struct StructIndex {
     pub(crate) function: Option<String>,
     pub(crate) fields: Vec<IndexedField>,
     pub(crate) unique: bool,
+    pub(crate) nulls_distinct: bool,
 }
 
 /// `room`, or `home.city: String`. The macro cannot see the fields of another struct, so it is given the type.
@@ -44,7 +45,13 @@ impl Parse for IndexedField {
 
 impl StructIndex {
     pub(crate) fn of(meta: &ParseNestedMeta<'_>) -> Result<Self> {
-        let mut index = Self { name: String::new(), function: None, fields: Vec::new(), unique: false };
+        let mut index = Self {
+            name: String::new(),
+            function: None,
+            fields: Vec::new(),
+            unique: false,
+            nulls_distinct: false,
+        };
         meta.parse_nested_meta(|meta| {
             if meta.path.is_ident("name") {
                 index.name = name::index(&meta)?;
@@ -56,8 +63,11 @@ impl StructIndex {
                 index.fields.extend(Punctuated::<IndexedField, Token![,]>::parse_terminated(&content)?);
             } else if meta.path.is_ident("unique") {
                 index.unique = true;
+            } else if meta.path.is_ident("nulls_distinct") {
+                index.nulls_distinct = true;
             } else {
-                return Err(meta.error("expected name = \"…\", function = \"…\", fields(…) or unique"));
+                return Err(meta
+                    .error("expected name = \"…\", function = \"…\", fields(…), unique or nulls_distinct"));
             }
             Ok(())
         })?;
@@ -69,6 +79,9 @@ impl StructIndex {
                 "an index of the struct is over a function or over up to four fields: index(name = \"…\", function = \"…\") \
                  or index(name = \"…\", fields(a, b)); write #[index] above a field for one over its value",
             ));
+        }
+        if index.nulls_distinct && !(index.unique && index.fields.len() > 1) {
+            return Err(meta.error("nulls_distinct is for a unique index over several fields; one over a single field always admits any number of `None`"));
         }
         Ok(index)
     }

@@ -28,10 +28,12 @@ pub(crate) struct Table {
     bytes_max: Option<u64>,
     /// Secondary indexes over functions and over several fields; the others are declared at their fields.
     pub(crate) indexes: Vec<StructIndex>,
+    /// The paths of the former fields that this version drops on purpose.
+    pub(crate) drops: Vec<String>,
 }
 
 /// What `#[record(…)]` accepts above the struct.
-pub(crate) const PROPERTIES: [&str; 16] = [
+pub(crate) const PROPERTIES: [&str; 17] = [
     "table",
     "kind",
     "copy",
@@ -47,6 +49,7 @@ pub(crate) const PROPERTIES: [&str; 16] = [
     "records_max",
     "bytes_max",
     "index",
+    "drops",
     "crate",
 ];
 
@@ -71,6 +74,7 @@ impl Table {
             records_max: None,
             bytes_max: None,
             indexes: Vec::new(),
+            drops: Vec::new(),
         };
         for attribute in input.attrs.iter().filter(|attribute| attribute.path().is_ident("record")) {
             table.read(attribute)?;
@@ -115,6 +119,7 @@ impl Table {
                 "records_max" => self.records_max = Some(positive(&meta)?),
                 "bytes_max" => self.bytes_max = Some(positive(&meta)?),
                 "index" => self.indexes.push(StructIndex::of(&meta)?),
+                "drops" => self.drops.push(meta.value()?.parse::<LitStr>()?.value()),
                 "crate" => {
                     let path: LitStr = meta.value()?.parse()?;
                     self.crate_path = path.parse_with(Path::parse_mod_style)?;

@@ -88,7 +88,7 @@ fn the_wait_for_a_safe_stop_ends_in_small_clusters_and_for_the_last_node_of_a_sh
         safe_to_stop(fleet, host)
     };
     pre_stop(&mut Fleet::formed(1, |_| {}).0, 0).unwrap();
-    pre_stop(&mut Fleet::formed_with(2, |_| {}, |builder| builder.diskless()).0, 1).unwrap();
+    pre_stop(&mut Fleet::formed_with(2, |_| {}, |builder| builder.without_disk()).0, 1).unwrap();
     assert!(pre_stop(&mut Fleet::formed(2, |_| {}).0, 1).unwrap_err().contains("cluster demote"));
     let (mut fleet, _) = Fleet::formed(3, |_| {});
     fleet.run(0, async |node| node.prepare_shutdown().await).unwrap();
@@ -203,7 +203,7 @@ fn a_call_that_is_dropped_after_any_poll_leaves_a_node_that_serves() {
 #[test]
 fn prepare_shutdown_is_refused_for_a_silent_member_or_a_vote_that_would_not_return() {
     let (mut fleet, _) = Fleet::formed(2, |_| {});
-    fleet.start_with(2, |builder| builder.diskless());
+    fleet.start_with(2, |builder| builder.without_disk());
     fleet.until("it votes", |fleet| fleet.node(0).voters().len() == 3);
     for expected in ["n3@localhost has no disk", "n3@localhost does not answer"] {
         let why = fleet.run(0, async |node| node.prepare_shutdown().await).unwrap_err().to_string();
@@ -214,13 +214,13 @@ fn prepare_shutdown_is_refused_for_a_silent_member_or_a_vote_that_would_not_retu
 
 #[test]
 fn a_diskless_cluster_keeps_its_data_when_a_prepared_shutdown_is_called_off() {
-    let (mut fleet, _) = Fleet::formed_with(3, |_| {}, |builder| builder.diskless());
+    let (mut fleet, _) = Fleet::formed_with(3, |_| {}, |builder| builder.without_disk());
     fleet.write(0, "before");
     fleet.run(0, async |node| node.prepare_shutdown().await).unwrap();
     for host in [2, 1, 0] {
         fleet.run(host, async |node| node.shutdown().await);
         fleet.world.machine(host).kill();
-        fleet.start_with(host, |builder| builder.diskless());
+        fleet.start_with(host, |builder| builder.without_disk());
         fleet.run(host, async |node| node.when_up().await).unwrap();
     }
     fleet.until_up(3);

@@ -173,7 +173,7 @@ fn dead_members_do_not_pile_up() {
     fleet.config.voter = false;
     for _ in 0..28 {
         fleet.world.machine(1).kill();
-        fleet.start_with(1, |builder| builder.diskless());
+        fleet.start_with(1, |builder| builder.without_disk());
         fleet.until_up(2);
     }
     fleet.pass(2_000);

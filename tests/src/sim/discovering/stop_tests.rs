@@ -23,7 +23,7 @@ fn any_number_of_voters_that_give_up_their_votes_may_stop_together() {
             let (mut fleet, _) = Fleet::formed_with(
                 nodes,
                 |config| config.membership.leave_on_shutdown = !is_diskless,
-                |builder| if is_diskless { builder.diskless() } else { builder },
+                |builder| if is_diskless { builder.without_disk() } else { builder },
             );
             stop_together(&mut fleet, stopping);
             let left = (0..nodes).find(|host| !stopping.contains(host)).unwrap();
@@ -43,7 +43,7 @@ fn the_cluster_writes_through_joint_stops_hung_disks_failed_lookups_and_drifted_
 
 #[test]
 fn a_diskless_member_that_stops_cleanly_is_removed() {
-    let (mut fleet, _) = Fleet::formed_with(3, |_| {}, |builder| builder.diskless());
+    let (mut fleet, _) = Fleet::formed_with(3, |_| {}, |builder| builder.without_disk());
     stop_together(&mut fleet, &[0]);
     fleet.pass(1_000);
     assert_eq!(fleet.node(1).members().len(), 2);

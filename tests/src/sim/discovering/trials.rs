@@ -18,13 +18,14 @@ use crate::sim::random::Random;
 pub(in crate::sim) type Trial = fn(u64) -> Result<Figures, String>;
 pub(in crate::sim) type Figures = BTreeMap<&'static str, u64>;
 
-pub(in crate::sim) const TRIALS: [(&str, Trial); 17] = [
+pub(in crate::sim) const TRIALS: [(&str, Trial); 18] = [
     ("on-call", |seed| crate::sim::on_call::run_with(seed, None)),
     ("old-files", |seed| crate::sim::old_files::run_with(seed, None)),
     ("rollbacks", |seed| crate::sim::old_files::rollbacks::run_with(seed, None)),
     ("shards", crate::sim::shards::run),
     ("shard-losses", crate::sim::shard_losses::run),
     ("durability", crate::sim::durability::run),
+    ("expiry", crate::sim::expiry::run),
     ("restores", crate::sim::restores::run),
     ("formation", formation),
     ("membership", membership),

@@ -184,7 +184,7 @@ fn a_vote_is_not_moved_to_a_diskless_node_in_another_zone_if_two_nodes_vote() {
     });
     let voters = fleet.node(0).voters();
     fleet.config.zone = Some("b".to_owned());
-    fleet.start_with(2, |builder| builder.diskless());
+    fleet.start_with(2, |builder| builder.without_disk());
     fleet.until_up(3);
     assert!(!fleet.world.wait(6_000, |world| world.nodes().any(|(_, node)| node.voters() != voters)));
     fleet.world.verdict().unwrap();

@@ -117,7 +117,7 @@ impl Run {
 
     fn start(&mut self, host: Host) {
         let is_diskless = self.is_diskless;
-        self.fleet.start_with(host, |builder| if is_diskless { builder.diskless() } else { builder });
+        self.fleet.start_with(host, |builder| if is_diskless { builder.without_disk() } else { builder });
     }
 
     fn restart(&mut self, host: Host) -> Result<(), String> {

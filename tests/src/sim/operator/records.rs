@@ -131,7 +131,8 @@ impl Session {
         let records = vec![found.layout.from_json(&json!({ "id": key, "value": value_of(key) }))?.into()];
         let table = table.clone();
         let stored_version = is_versioned.then_some(found.stored_version);
-        let request = AdminRequest::Layouts(LayoutRequest::Put { table, stored_version, records });
+        let request =
+            AdminRequest::Layouts(LayoutRequest::Put { table, stored_version, records, is_copy: false });
         let sent_ms = self.clock.now_ms();
         match self.send(&request).await {
             Ok(AdminReply::Written { log_index, .. }) => self.promise(family, key, sent_ms, log_index),

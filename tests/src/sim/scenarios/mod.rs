@@ -8,6 +8,7 @@ mod crashed_voters;
 pub(crate) mod cut_changes;
 pub(crate) mod deaths_in_changes;
 pub(crate) mod dropped_calls;
+mod due_records;
 pub(crate) mod elections;
 pub(crate) mod fairness;
 pub(crate) mod founding;

@@ -132,6 +132,7 @@ async fn an_operators_scan_reads_through_an_index_in_key_order_and_page_by_page(
     let table = client.table(&name("user")).await.unwrap();
     let filter = FieldFilter { on: IndexOn::Field("city".into()), equals: "city 3".into() };
     let mut scan = ScanRequest {
+        as_stored: false,
         table: TableRef { name: name("user"), id: table.id },
         from: Some(10u64.to_be_bytes().to_vec().into()),
         to: None,

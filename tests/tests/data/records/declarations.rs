@@ -9,7 +9,7 @@ use crate::records::support::{Admin, def_of, node, record, says, warnings};
 
 record!(First(table = "cart", copy = "ram", ttl = "1h", records_max = 10) { #[key] id: u64, fax: Option<u64> });
 record!(Unraised(table = "cart", copy = "disc", ttl = "1h", records_max = 10) { #[key] id: u64, fax: Option<u64> });
-record!(Second(table = "cart", version = 2, copy = "disc", ttl = "30m", records_max = 10) { #[key] id: u64, #[index] note: Option<u64> });
+record!(Second(table = "cart", version = 2, drops = "fax", copy = "disc", ttl = "30m", records_max = 10) { #[key] id: u64, #[index] note: Option<u64> });
 
 fn settings(node: &Node) -> (CopyMode, Option<u64>, Option<u64>) {
     let def = def_of(node, "cart");
@@ -28,8 +28,7 @@ async fn a_safe_change_comes_with_the_expansion_and_another_with_the_contraction
     Admin::of(&node).line("table set cart --records-max 5");
     assert_eq!(warnings(&node, "cart").await, "");
 
-    node.create_table::<Unraised>().await.unwrap();
-    says(warnings(&node, "cart").await, &["`store-admin table set cart --copy disc`"]);
+    says(node.create_table::<Unraised>().await.unwrap_err(), &["version = 2"]);
     node.create_table::<Second>().await.unwrap();
     node.create_table::<First>().await.unwrap();
     assert_eq!(settings(&node), (CopyMode::Disc, Some(60), Some(5)));

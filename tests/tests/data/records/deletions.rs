@@ -24,6 +24,7 @@ async fn the_slices_of_a_deletion_do_not_follow_a_writer_that_appends() {
 
         let info = client.table(&name.parse().unwrap()).await.unwrap();
         let mut scan = ScanRequest {
+            as_stored: false,
             table: TableRef { name: info.def.name.clone(), id: info.id },
             from: None,
             to: None,

@@ -235,12 +235,12 @@ async fn going_back_names_what_it_changes_and_ends_no_record_that_had_no_end() {
     node.create_table::<Old>().await.unwrap();
     node.create_table::<New>().await.unwrap();
     node.table().unwrap().insert(&New { id: 1, kind: More::A, uses: 1 }).await.unwrap();
-    node.table().unwrap().insert(&New { id: 2, kind: More::B, uses: 300 }).await.unwrap();
+    node.table().unwrap().insert(&New { id: 2, kind: More::B, uses: 200 }).await.unwrap();
 
     node.create_table::<Old>().await.unwrap();
     let old = node.table::<Old>().unwrap();
     assert!(old.get(1).unwrap().unwrap().ends > SystemTime::now());
-    says(old.by(Old::indexes().kind).get(Few::Unknown).unwrap_err(), &["uses", "300"]);
+    assert_eq!(old.by(Old::indexes().kind).get(Few::Unknown).unwrap()[0].id, 2);
     says(warnings(&node, "pass").await, &["declares ttl 1h", "by the field ends", "--to-version 1"]);
     says(
         Admin::of(&node).line("table contract pass --to-version 1 --dry-run"),

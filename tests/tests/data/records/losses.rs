@@ -28,14 +28,14 @@ async fn deploy_and_correct(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_kind_of_contraction_applies_a_withdrawn_setting() {
-    for way in ["contract", "transform", "command"] {
+    for way in ["contract", "command"] {
         let node = node().await;
         deploy_and_correct(&node).await;
         let plan = Admin::of(&node).line("table contract order --dry-run");
         assert_eq!(plan, "Contracting order to record version 2 drops the field fax.\n");
         match way {
             "contract" => node.contract::<Corrected>().await.unwrap(),
-            "transform" => node.transform::<Corrected>().await.unwrap(),
+
             _ => drop(Admin::of(&node).line("table contract order --yes")),
         }
         assert!(has_first_settings(&node) && !is_expanded(&node), "{way}");
@@ -127,7 +127,7 @@ async fn a_transformation_leaves_a_table_expanded_while_a_member_runs_the_former
 
     drop(old);
     node.create_table::<Corrected>().await.unwrap();
-    node.transform::<Corrected>().await.unwrap();
+    node.contract::<Corrected>().await.unwrap();
     assert!(!is_expanded(&node));
     peer.table::<Corrected>().unwrap().linearize().await.unwrap();
     assert!(!all_warnings().await.contains("expanded"));

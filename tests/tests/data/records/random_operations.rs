@@ -50,7 +50,7 @@ fn operation() -> impl Strategy<Value = Operation> {
         2 => (-200..200_i16, any::<Option<char>>()).prop_map(|(count, note)| Operation::InsertNew(count, note)),
         1 => prop_oneof![-200..200, -40_000..40_000].prop_map(Operation::Json),
         2 => (-200..200_i16).prop_map(Operation::AddOld),
-        1 => any::<i16>().prop_map(Operation::AddNew),
+        1 => prop_oneof![-200..200_i16, any::<i16>()].prop_map(Operation::AddNew),
         2 => prop_oneof![-1..3, 65_534..65_538].prop_map(Operation::Append),
         1 => Just(Operation::Call),
         1 => any::<i8>().prop_map(Operation::Transaction),
@@ -89,7 +89,7 @@ async fn insert_if_absent(node: &Node, record: New, before: Option<New>) -> Perf
 async fn perform(node: &Node, id: u8, operation: Operation, before: Option<New>) -> Performed {
     let (olds, news) = (node.table::<Old>().unwrap(), node.table::<New>().ok());
     let blank = New { id, note: None, state: State::Idle, count: 0, open: BTreeSet::new() };
-    let readable = before.clone().filter(|before| as_old(before).is_some());
+
     let counted = |from: &Option<New>, count: &dyn Fn(i16) -> Option<i16>| {
         from.clone().and_then(|from| Some(Some(New { count: count(from.count)?, ..from })))
     };
@@ -106,27 +106,25 @@ async fn perform(node: &Node, id: u8, operation: Operation, before: Option<New>)
         }
         (Operation::InsertNew(count, note), Some(news)) => {
             let after = New { count, note, ..blank };
-            (news.insert(&after).await.is_ok(), Some(Some(after)))
+            (news.insert(&after).await.is_ok(), narrow(count).map(|_| Some(after)))
         }
-        (Operation::Json(count), news) => {
+        (Operation::Json(count), _) => {
             let json = json!({"id": id, "count": count, "ports": [], "state": "Idle"}).to_string();
-            let count = i16::try_from(count)
-                .ok()
-                .and_then(|count| if news.is_some() { Some(count) } else { narrow(count) });
+            let count = i16::try_from(count).ok().and_then(narrow);
             (
                 Admin::of(node).run(&["put", "worker", &json]).status.success(),
                 count.map(|count| Some(New { count, ..blank })),
             )
         }
-        (Operation::AddOld(step), _) if readable == before => {
+        (Operation::AddOld(step), _) => {
             let added = olds.update(id, Old::fields().count.plus(step.into()), None).await;
             (added.is_ok(), counted(&before, &|count| narrow(count + step)))
         }
         (Operation::AddNew(step), Some(news)) => (
             news.add(id, "count", i64::from(step), None).await.is_ok(),
-            counted(&before, &|count| count.checked_add(step)),
+            counted(&before, &|count| count.checked_add(step).and_then(narrow)),
         ),
-        (Operation::Append(port), _) if readable == before => {
+        (Operation::Append(port), _) => {
             let after = before.zip(u16::try_from(port).ok()).map(|(mut after, port)| {
                 after.open.insert(port);
                 Some(after)
@@ -134,14 +132,14 @@ async fn perform(node: &Node, id: u8, operation: Operation, before: Option<New>)
             (olds.append(id, "ports", &port, None).await.is_ok(), after)
         }
         (Operation::Call, _) => {
-            (olds.call(&NEGATE, id, &()).await.is_ok(), counted(&readable, &|count| narrow(-count)))
+            (olds.call(&NEGATE, id, &()).await.is_ok(), counted(&before, &|count| narrow(-count)))
         }
         (Operation::Transaction(count), _) if before.is_some() => {
             let changed = node.transaction(|tx| {
                 let olds = tx.open(&olds)?;
                 olds.insert(&Old { count, ..olds.get(id)?.unwrap() })
             });
-            (changed.await.is_ok(), counted(&readable, &|_| Some(count.into())))
+            (changed.await.is_ok(), counted(&before, &|_| Some(count.into())))
         }
         (Operation::InsertOrFail, _) => insert_or_fail(node, blank, before).await,
         (Operation::InsertIfAbsent, _) => insert_if_absent(node, blank, before).await,

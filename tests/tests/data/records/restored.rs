@@ -5,7 +5,7 @@ use tabularaft::Record;
 use crate::records::support::{Admin, def_of, node, record, says};
 
 record!(Old(table = "note") { #[key] id: u8, text: u8, fax: u8 });
-record!(New(table = "note", version = 2) { #[key] id: u8, #[index(unique)] text: u8, #[index] colour: Option<u8> });
+record!(New(table = "note", version = 2, drops = "fax") { #[key] id: u8, #[index(unique)] text: u8, #[index] colour: Option<u8> });
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_running_program_keeps_writing_with_its_indexes_after_the_restore_of_an_older_backup() {

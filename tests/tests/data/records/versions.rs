@@ -17,7 +17,7 @@ record!(Old(table = "user", kind = "ordered-set") {
     #[key] id: u64, #[index] nick: String, fax: String, score: u8, #[index] plan: OldPlan, homes: Vec<OldHome>,
 });
 
-record!(New(table = "user", kind = "ordered-set", version = 2) {
+record!(New(table = "user", kind = "ordered-set", version = 2, drops = "fax") {
     #[key] id: u64, #[index] avatar: Option<String>, #[serde(alias = "nick")] #[index] name: String, score: u32, #[index] plan: Plan, homes: Vec<Home>,
 });
 
@@ -74,31 +74,18 @@ async fn each_kind_of_write_keeps_the_fields_that_its_type_does_not_have() {
 }
 
 #[tokio::test]
-async fn a_value_that_the_old_type_cannot_hold_is_an_error_for_that_record_alone() {
+async fn a_value_that_the_old_type_cannot_hold_is_refused() {
     let node = node().await;
     node.create_table::<Old>().await.unwrap();
     let olds = node.table::<Old>().unwrap();
-    let (_, mut feed) = olds.subscribe().unwrap();
+
     node.create_table::<New>().await.unwrap();
     let news = node.table::<New>().unwrap();
-    news.insert_many([
-        New { score: 256, ..new(1) },
-        New { plan: Plan::Trial, ..new(2) },
-        New { score: 255, ..new(3) },
-    ])
-    .await
-    .unwrap();
-    says(olds.get(1).unwrap_err(), &["user", "1", "score"]);
-    says(olds.get(2).unwrap_err(), &["user", "2", "plan"]);
+    says(news.insert(&New { score: 256, ..new(1) }).await.unwrap_err(), &["user", "score", "contract"]);
+    says(news.insert(&New { plan: Plan::Trial, ..new(2) }).await.unwrap_err(), &["user", "plan", "contract"]);
+    news.insert(&New { score: 255, ..new(3) }).await.unwrap();
     says(olds.add(3, "score", 1, None).await.unwrap_err(), &["score"]);
-    let mut errors = 0;
-    let read = loop {
-        match feed.next().await {
-            Ok(change) if change.as_ref().unwrap().new.is_some() => break change.unwrap().new.unwrap(),
-            outcome => errors += usize::from(outcome.is_err()),
-        }
-    };
-    assert_eq!((errors, read.id, read.score), (2, 3, 255));
+    assert_eq!(olds.query().records().unwrap(), [Old { score: 255, fax: String::new(), ..old(3) }]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -114,8 +101,8 @@ async fn a_node_that_was_down_during_expansion_and_contraction_catches_up() {
         }
     }
     cluster.create::<New>().await;
-    cluster[0].node().table::<New>().unwrap().insert(&New { plan: Plan::Trial, ..new(51) }).await.unwrap();
     cluster[0].node().contract::<New>().await.unwrap();
+    cluster[0].node().table::<New>().unwrap().insert(&New { plan: Plan::Trial, ..new(51) }).await.unwrap();
     cluster.restart(2).await;
     cluster.wait_ready().await;
     let node = cluster[2].node();
@@ -228,7 +215,7 @@ async fn an_old_writer_finds_its_records_in_a_large_bag_that_both_versions_chang
             .unwrap();
         new_fans.insert(&NewFan { of: 1, user: 3, muted: None }).await.unwrap();
         fans.insert(&fan(70)).await.unwrap();
-        assert_eq!(fans.count().unwrap(), 62);
+        assert_eq!((fans.count().unwrap(), new_fans.count().unwrap()), (61, 62));
         for user in [70, 45] {
             assert!(fans.delete_object(&fan(user)).await.unwrap());
             assert!(!fans.delete_object(&fan(user)).await.unwrap());

@@ -63,16 +63,22 @@ async fn a_table_without_a_layout_gets_its_ranges_from_its_program_and_an_error_
 #[tokio::test]
 async fn a_transformation_keeps_a_renamed_field_and_an_old_subscription_reads_no_other_field() {
     record!(Old(table = "user", copy = "ram") { #[key] id: u64, nick: Option<String>, mail: Option<String> });
-    record!(New(table = "user", copy = "ram", version = 2) { #[key] id: u64, phone: Option<String>, #[serde(alias = "mail")] email: Option<String> });
+    record!(New(table = "user", copy = "ram", version = 2) {
+        #[key] id: u64, phone: Option<String>, nick: Option<String>, #[serde(alias = "mail")] email: Option<String>
+    });
     let node = node().await;
     node.create_table::<Old>().await.unwrap();
     let old = node.table::<Old>().unwrap();
     old.insert(&Old { id: 1, nick: Some("ann".into()), mail: Some("a@x".into()) }).await.unwrap();
     let (_, mut feed) = old.subscribe().unwrap();
     node.transform::<New>().await.unwrap();
+
     let new = node.table::<New>().unwrap();
-    assert_eq!(new.get(1).unwrap(), Some(New { id: 1, phone: None, email: Some("a@x".into()) }));
-    new.insert(&New { id: 2, phone: Some("555".into()), email: None }).await.unwrap();
+    assert_eq!(
+        new.get(1).unwrap(),
+        Some(New { id: 1, phone: None, nick: Some("ann".into()), email: Some("a@x".into()) })
+    );
+    new.insert(&New { id: 2, phone: Some("555".into()), nick: None, email: None }).await.unwrap();
     loop {
         match feed.next().await {
             Ok(change) => assert_eq!(change.unwrap().new, None),

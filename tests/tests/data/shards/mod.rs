@@ -3,6 +3,7 @@
 mod alarms;
 mod backups;
 mod basics;
+mod captured_handles;
 mod concurrent_changes;
 mod fleet;
 mod lost_home;

@@ -70,9 +70,10 @@ async fn a_record_that_comes_into_a_range_that_was_read_is_a_conflict_and_one_ou
             counts.insert(&count("z", read as u64))?;
             Ok(read)
         };
-        let interfere = async |_| match other.contains(writer).unwrap() {
-            true => drop(other.delete(writer).await.unwrap()),
-            false => drop(other.insert(&count(writer, 1)).await.unwrap()),
+        let interfere = async |_| {
+            if other.insert_new(&count(writer, 1)).await.is_err() {
+                other.delete(writer).await.unwrap();
+            }
         };
         let (outcome, runs) =
             with_interference(node, TransactionOptions::default(), 1, body, interfere).await;

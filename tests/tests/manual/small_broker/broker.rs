@@ -221,10 +221,7 @@ impl Broker {
     async fn close_lost_connections(self: Arc<Self>, mut events: broadcast::Receiver<Lifecycle>) {
         loop {
             let event = tokio::time::timeout(PAUSE, events.recv()).await;
-            let is_purged = matches!(
-                event,
-                Ok(Ok(Lifecycle::OwnedRecordsDeleted { .. } | Lifecycle::Running { .. }) | Err(_))
-            );
+            let is_purged = matches!(event, Ok(Ok(Lifecycle::OwnedRecordsDeleted { .. }) | Err(_)));
             let keeps_clients = !is_purged && self.catch_up().await.is_ok();
             self.local
                 .lock()

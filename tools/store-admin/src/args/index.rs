@@ -69,6 +69,9 @@ pub(crate) struct AddIndexArgs {
     /// If the table already has duplicates, the command fails and names them, and no index is added.
     #[arg(long)]
     pub(crate) unique: bool,
+    /// Never count a record that lacks a field as a duplicate, as in SQL
+    #[arg(long, requires = "unique")]
+    pub(crate) nulls_distinct: bool,
 }
 
 impl AddIndexArgs {
@@ -80,7 +83,11 @@ impl AddIndexArgs {
             (_, _, Some(function)) => IndexOn::Function(function.clone()),
             _ => IndexOn::Field(self.name.clone()),
         };
-        IndexDef { unique: self.unique, ..IndexDef::new(self.name.clone(), on) }
+        IndexDef {
+            unique: self.unique,
+            nulls_distinct: self.nulls_distinct && self.on.len() > 1,
+            ..IndexDef::new(self.name.clone(), on)
+        }
     }
 }
 

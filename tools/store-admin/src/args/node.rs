@@ -64,7 +64,7 @@ pub(crate) enum NodeCommand {
     /// ends, so also give the address to --advertise for the next start.
     ///
     /// The node keeps its id and its data, but begins a new incarnation, as after a restart: its
-    /// subscriptions end, and its records in owned tables are deleted.
+    /// subscriptions resync, and its records in owned tables are deleted.
     SetAddress {
         /// The address at which the other members reach the node
         #[arg(value_name = "HOST:PORT", value_parser = address)]
@@ -76,7 +76,7 @@ pub(crate) enum NodeCommand {
     /// something else. Compaction works inside the file, and needs no room for a second copy.
     ///
     /// The node restarts its store, and accepts no writes meanwhile. It keeps its data, but begins a new
-    /// incarnation: its subscriptions end, and its records in owned tables are deleted. In a cluster of three
+    /// incarnation: its subscriptions resync, and its records in owned tables are deleted. In a cluster of three
     /// or more voters, the command is refused unless the other voters form a quorum.
     Compact,
     /// Moves work away from a node before you stop it.

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tabularaft::BackupOptions;
-use tabularaft::internal::store::IndexBounds;
+use tabularaft::internal::raw::Selection;
 use tabularaft::schema::TableName;
 use tabularaft::table::Progress;
 use tokio::sync::oneshot;
@@ -75,7 +75,7 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
         .map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
-    let pages = Pages::between(&table, args.read.mode.into(), IndexBounds::ALL);
+    let pages = Pages::new(&table, args.read.mode.into(), Selection::of_stored(table.shape()));
     let dumping = pages.for_each(async |records| {
         for record in &records {
             let text = target.text(record).map_err(|error| table.unreadable(record, error))?;

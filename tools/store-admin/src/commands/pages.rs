@@ -6,7 +6,6 @@ use bytes::Bytes;
 use tabularaft::admin::AdminError;
 use tabularaft::admin::protocol::ReadMode;
 use tabularaft::internal::raw::Selection;
-use tabularaft::internal::store::IndexBounds;
 use tokio::sync::mpsc;
 
 use crate::failure::{Failure, Outcome};
@@ -22,11 +21,6 @@ pub(super) struct Pages {
 impl Pages {
     pub(super) fn new(table: &Arc<OpenTable>, read: ReadMode, selection: Selection) -> Self {
         Self { table: Arc::clone(table), read, selection }
-    }
-
-    /// All records between the bounds.
-    pub(super) fn between(table: &Arc<OpenTable>, read: ReadMode, keys: IndexBounds) -> Self {
-        Self::new(table, read, Selection::of_keys(table.shape(), keys))
     }
 
     /// Hands on the records of each page. Releases the node's cursor also if `take` fails, as it does at a closed pipe.

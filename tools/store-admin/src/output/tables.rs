@@ -114,7 +114,11 @@ fn definition_text(document: &TableDocument<'_>) -> String {
     }
     let is_listed = |name: &str| document.layout.fields().iter().any(|field| field.name == name);
     for index in def.indexes.iter().filter(|index| !index.on.field().is_some_and(is_listed)) {
-        let kind = if index.unique { "unique index" } else { "index" };
+        let kind = match (index.unique, index.nulls_distinct) {
+            (true, true) => "unique index (nulls distinct)",
+            (true, false) => "unique index",
+            (false, _) => "index",
+        };
         head.row([kind.into(), format!("{}, over {}", index.name, index.on)]);
     }
     format!("{}\n{}", head.text(), fields(info, document.layout).text())

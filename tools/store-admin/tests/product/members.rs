@@ -137,12 +137,12 @@ fn after_prepare_shutdown_all_may_be_killed_and_a_majority_starts_with_the_data(
 }
 
 #[test]
-fn a_node_with_only_owned_records_joins_a_named_peer_and_gets_a_copy_in_the_mode_of_the_table() {
+fn a_node_with_only_an_owned_table_joins_a_named_peer_and_gets_a_copy_in_the_mode_of_the_table() {
     let first = NodeProcess::launch("n1@fleet", &[]);
     let second = NodeProcess::launch("n2@fleet", &[]);
     first.done("table create word --kind set --copy disc-only --field k:u64 --key k");
     second.done("table create client --kind set --copy ram --field k:u64 --key k --owned");
-    second.done(r#"put client {"k":1}"#);
+    assert_says(&second.refused(r#"put client {"k":1}"#), &["owned by nodes"]);
 
     let refused = second.refused(&format!("cluster join n3@{}", first.address));
     assert_says(&refused, &["is n1@fleet, and not n3"]);

@@ -126,7 +126,7 @@ impl Machine {
             .threads(Arc::new(threads.clone()))
             .network(self.network())
             .boot_id(self.boot_id());
-        let builder = if self.is_diskless { builder.diskless() } else { builder };
+        let builder = if self.is_diskless { builder.without_disk() } else { builder };
         match self.misadvertised {
             Some(wrong) => builder.advertise(wrong.to_string()),
             None => builder,

@@ -6,7 +6,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use tabularaft::remote::{Client, RemoteTable};
-use tabularaft::schema::{IndexDef, IndexOn, TableOption};
+use tabularaft::schema::{IndexDef, TableOption};
 use tabularaft::{CopyMode, Error, Function, Node, Record, Table, TableName, Update};
 use tabularaft_shards::{ShardedTable, Version};
 
@@ -129,7 +129,7 @@ pub(super) fn that_change_no_table() -> Vec<Call<Node>> {
 }
 
 fn index() -> IndexDef {
-    IndexDef { name: "visits".to_owned(), on: IndexOn::Field("visits".into()), unique: false }
+    IndexDef::on_field("visits")
 }
 
 pub(super) fn of_remote_table() -> Vec<Call<RemoteTable<Login>>> {

@@ -132,12 +132,12 @@ fn data_without_an_identity_is_named_and_an_empty_directory_is_not() {
 fn an_identity_of_a_newer_format_is_named() {
     let temp = tempfile::tempdir().unwrap();
     let body = "{\"another\": \"shape\"}";
-    let crc = crc32c::crc32c(format!("identity 7\n{body}").as_bytes());
-    let text = format!("tabularaft identity, format 7, crc32c {crc:08x}\n{body}");
+    let crc = crc32c::crc32c(format!("identity 8\n{body}").as_bytes());
+    let text = format!("tabularaft identity, format 8, crc32c {crc:08x}\n{body}");
     fs::write(temp.path().join("identity"), text).unwrap();
     assert!(matches!(
         Identity::load(temp.path()),
-        Err(IdentityError::File(SmallFileError::NewerFormat { found: 7, newest: 6, .. }))
+        Err(IdentityError::File(SmallFileError::NewerFormat { found: 8, newest: 7, .. }))
     ));
 }
 

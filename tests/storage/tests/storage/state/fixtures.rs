@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use tabularaft_schema::{CopyMode, TableId, TableKind};
+use tabularaft_schema::{CopyMode, FieldType, IndexDef, IndexOn, TableDef, TableId, TableKind};
 use tabularaft_store::{
     Batch, Decided, Effect, Incarnation, LabelOverride, Link, LogIndex, MemberChange, MemberStatus, OpResult,
     RequestId, Seen, feature_level,
@@ -248,6 +248,28 @@ fn the_disposable_members_of_level_6_are_read() {
     let view = on_disk(data.path()).view();
     let state = |node| (view.system().is_disposable(node), view.system().was_disposed_of(node));
     assert_eq!([2, 3, 4].map(state), [(false, false), (false, true), (true, false)]);
+}
+
+#[test]
+fn the_option_nulls_distinct_of_level_7_is_read() {
+    let mut log = log_with_epochs();
+    let understood_by = vec![Incarnation { node: 2, start: 0 }];
+    log.append(vec![Effect::Member(MemberChange::RaiseLevel { level: 7, understood_by })]);
+    let builder = TableDef::builder("login").unwrap().field("id", FieldType::U64).key("id");
+    let mut def = builder.field("realm", FieldType::optional(FieldType::U64)).build().unwrap();
+    let index = IndexDef::new("pair", IndexOn::Fields(vec!["id".into(), "realm".into()]));
+    def.indexes.push(IndexDef { unique: true, nulls_distinct: true, ..index });
+    log.append(vec![Effect::Schema(def.clone().into())]);
+    check_level(7, "batch.bin", &log.entries.last().unwrap().1);
+
+    let data = tempfile::tempdir().unwrap();
+    let store = on_disk(data.path());
+    log.feed(&store);
+    check_level(7, "snapshot_meta.bin", &store.view().snapshot_meta());
+    store.close().unwrap();
+    drop(store);
+
+    assert_eq!(on_disk(data.path()).view().schema().table("login").unwrap().def.indexes, def.indexes);
 }
 
 pub(super) fn check_level_4(file: &str, bytes: &[u8]) {

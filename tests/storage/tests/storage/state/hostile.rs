@@ -90,9 +90,9 @@ proptest! {
 #[test]
 fn a_batch_of_a_newer_format_says_so() {
     let mut bytes = batch();
-    bytes[0] = 7;
-    assert_eq!(Batch::decode(&bytes.into()), Err(BatchError::NewerFormat { found: 7 }));
-    assert!(batch_needs_sync(&[7, 0]), "what is not understood is synced");
+    bytes[0] = 8;
+    assert_eq!(Batch::decode(&bytes.into()), Err(BatchError::NewerFormat { found: 8 }));
+    assert!(batch_needs_sync(&[8, 0]), "what is not understood is synced");
     assert!(!batch_needs_sync(&[1, 0]) && batch_needs_sync(&[1, 1]) && batch_needs_sync(&[]));
 }
 

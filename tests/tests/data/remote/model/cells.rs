@@ -237,8 +237,7 @@ impl Cells {
             Answer::Rows(rows, _) if expected != Outcome::Unsupported => rows,
             _ => return None,
         };
-        let mut expected: Vec<_> =
-            self.model.matching(&request.query, request.version).into_values().collect();
+        let mut expected: Vec<_> = self.model.shown(request).into_values().collect();
         rows.sort();
         expected.sort();
         (rows != expected).then(|| format!("the next read finds {rows:?}, not {expected:?}"))

@@ -209,7 +209,7 @@ async fn exchange_indexes(node: &Node, table: &TableName, old: &[IndexDef], new:
 }
 
 fn check(request: &Request, answer: &Answer, model: &Model) {
-    let matching = model.matching(&request.query, request.version);
+    let matching = model.shown(request);
     let (rows, limit) = match (answer, &request.read) {
         (Answer::Rows(rows, _), Read::Records { limit }) => (rows, *limit),
         (Answer::Rows(rows, _), Read::First) => (rows, 1),

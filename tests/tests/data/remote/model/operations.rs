@@ -100,6 +100,7 @@ impl Outcome {
             ("NotApplicable", Self::Unsupported),
             ("Invalid", Self::Unsupported),
             ("local content", Self::Unsupported),
+            ("owned by nodes", Self::Unsupported),
         ];
         let refusal = refusals.into_iter().find(|(name, _)| text.contains(name));
         refusal.map_or(Self::Failed(text), |(_, refusal)| refusal)

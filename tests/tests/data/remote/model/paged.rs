@@ -68,7 +68,12 @@ impl PagedRead {
         assert!(self.found.is_sorted_by_key(|row| place(&self.query, row)), "out of order: {self:?}");
         assert!(is_within(&self.found, self.possible.values()), "a record is repeated: {self:?}");
         if self.after.is_none() {
-            assert!(is_within(self.unchanged.values(), &self.found), "a record is omitted: {self:?}");
+            // Of the records that this version sees as equal, any one may stand for the others.
+            let is_single = |row: &&Row| self.possible.values().filter(|other| other == row).count() == 1;
+            assert!(
+                is_within(self.unchanged.values().filter(is_single), &self.found),
+                "a record is omitted: {self:?}"
+            );
         }
         self.after.is_some()
     }

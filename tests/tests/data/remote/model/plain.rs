@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::exchange::Request;
 use super::operations::{Field, Query, Row};
 
 /// Records by a number that each write draws anew, so a record with the same number is unchanged. The number stands for
@@ -40,6 +41,17 @@ impl Model {
         self.rows.values_mut().for_each(|row| row.score *= 2);
     }
 
+    /// The records of a bag that are equal for a record type count once. JSON has all fields.
+    pub(super) fn shown(&self, Request { query, version, way, .. }: &Request) -> Stamped {
+        let mut shown = Stamped::new();
+        for (stamp, row) in self.matching(query, *version) {
+            if way.writes_json() || !shown.values().any(|other| *other == row) {
+                shown.insert(stamp, row);
+            }
+        }
+        shown
+    }
+
     pub(super) fn matching(&self, query: &Query, version: u8) -> Stamped {
         let matches = |row: &Row| {
             query.ids.as_ref().is_none_or(|ids| ids.contains(&row.id))
@@ -52,12 +64,12 @@ impl Model {
     }
 }
 
-/// `None` meets no comparison, but comes first in an index.
+/// `None` meets no bound, but an index without bounds has it.
 fn has_wanted_due(query: &Query, row: &Row) -> bool {
     let Some(dues) = query.dues else { return true };
     match row.due {
         Some(due) => dues.from.is_none_or(|from| from <= due) && dues.to.is_none_or(|to| due < to),
-        None => query.scans_index && dues.from.is_none() && !query.without_none,
+        None => query.scans_index && dues.from.is_none() && dues.to.is_none() && !query.without_none,
     }
 }
 
@@ -71,7 +83,7 @@ pub(super) fn place(query: &Query, row: &Row) -> Vec<i64> {
     values.chain([row.id as i64]).map(|value| if query.reverse { -value } else { value }).collect()
 }
 
-/// Whether `whole` has each record of `part`, and at least as often. An old version sees some records of a bag as equal.
+/// Whether `whole` has each record of `part`, and at least as often.
 pub(super) fn is_within<'r>(
     part: impl IntoIterator<Item = &'r Row>,
     whole: impl IntoIterator<Item = &'r Row>,

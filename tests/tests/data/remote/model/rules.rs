@@ -26,6 +26,14 @@ impl Model {
         if self.options == Options::Owned && writer.way.is_client() && !only_reads {
             return Outcome::Unsupported;
         }
+        let stores_record = match write {
+            Write::Delete(_) | Write::DeleteObject(_) | Write::DeleteSeen(..) => false,
+            Write::Swap(seen, _) => seen.stamp == 0 || unmet.is_none(),
+            _ => !finds_nothing,
+        };
+        if self.options == Options::Owned && writer.way.writes_json() && stores_record {
+            return Outcome::Unsupported;
+        }
         if let Some(refusal) = unmet {
             return refusal;
         }
@@ -54,9 +62,15 @@ impl Model {
                 Outcome::Taken(taken.map(|row| row.in_version(writer.version)))
             }
             Write::Patch(id, change) | Write::UpdateWhere(id, change) => {
+                let owners: Vec<_> = self
+                    .rows
+                    .iter()
+                    .filter(|(_, row)| row.id == *id)
+                    .map(|(stamp, _)| self.as_owner(*stamp, writer))
+                    .collect();
                 let found = self.take(|stored| stored.id == *id);
                 let count = found.len() as u64;
-                found.into_iter().for_each(|row| self.add(change.made_to(row), writer));
+                found.into_iter().zip(owners).for_each(|(row, owner)| self.add(change.made_to(row), owner));
                 Outcome::Number(count)
             }
             Write::AtLeast(id, score) => self.raise(*id, *score, writer),
@@ -120,14 +134,19 @@ impl Model {
     }
 
     fn raise(&mut self, id: u64, score: u32, writer: Writer) -> Outcome {
-        let (_, old) = self.stored(id).unwrap();
+        let (stamp, old) = self.stored(id).unwrap();
         let new = Row { score: old.score.max(score), ..old.clone() };
         let outcome = Outcome::Number(new.score.into());
 
-        if new != *old || self.has_age_or_owner() {
-            self.add(new, writer);
+        if new != *old || self.options == Options::Ttl {
+            self.add(new, self.as_owner(stamp, writer));
         }
         outcome
+    }
+
+    /// An edit leaves a record with its owner.
+    fn as_owner(&self, stamp: u64, writer: Writer) -> Writer {
+        Writer { life: self.owners.get(&stamp).copied().unwrap_or(writer.life), ..writer }
     }
 
     fn has_age_or_owner(&self) -> bool {

@@ -151,6 +151,7 @@ pub(super) async fn command_line(admin: &AdminClient, table: &str, request: &Req
     };
     let (filters, comparisons) = conditions(&request.query);
     let scan = ScanRequest {
+        as_stored: false,
         table,
         from: request.query.ids.as_ref().map(|ids| key(ids.start)),
         to: request.query.ids.as_ref().map(|ids| key(ids.end)),

@@ -1,11 +1,11 @@
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use tabularaft::{Error, Node, Record, Table};
 
 #[derive(Record, Serialize, Deserialize)]
-#[record(table = "session", copy = "disc", ttl = "8h")]
-struct Session { #[key] token: String, #[index] user: String }
+#[record(table = "session", copy = "disc")]
+struct Session { #[key] token: String, #[index] user: String, #[expires] ends: SystemTime }
 
 #[derive(Clone)]
 struct Sessions(Table<Session>);
@@ -19,7 +19,8 @@ impl Sessions {
 
     /// The caller has checked the password, and has drawn a random token.
     async fn log_in(&self, user: &str, token: &str) -> Result<(), Error> {
-        self.0.insert(&Session { token: token.into(), user: user.into() }).await?;
+        let ends = SystemTime::now() + Duration::from_secs(8 * 3_600);
+        self.0.insert(&Session { token: token.into(), user: user.into(), ends }).await?;
         Ok(())
     }
 
