@@ -54,6 +54,7 @@ impl Served for CountedNode {
                 return Err("this node has become the leader; count again on a quiet machine".into());
             }
             "fill-groups" => readers::fill(&self.node).await?,
+            "fill-tokens" => readers::fill_tokens(&self.node).await?,
             "read" => readers::run(&self.node, command)?,
             "grow" => callers::grow(&self.node, command.number("records")?).await?,
             "copy" => {

@@ -62,7 +62,7 @@ macro_rules! token {
 token!(LastingToken, "lasting_token",);
 token!(ExpiringToken, "expiring_token", #[expires]);
 
-async fn fill_tokens(node: &Node) -> Result<(), Failure> {
+pub(crate) async fn fill_tokens(node: &Node) -> Result<(), Failure> {
     node.create_table::<LastingToken>().await?;
     node.create_table::<ExpiringToken>().await?;
     let ends = SystemTime::now() + Duration::from_secs(86_400);
@@ -82,7 +82,6 @@ fn get_tokens<R: Record<Key = String>>(node: &Node, calls: usize) -> Result<(), 
 }
 
 pub(crate) async fn fill(node: &Node) -> Result<(), Failure> {
-    fill_tokens(node).await?;
     node.create_table::<BagItem>().await?;
     node.create_table::<IndexedItem>().await?;
     node.create_table::<Route>().await?;

@@ -167,7 +167,12 @@ impl NodeShared {
 
     /// The time since 1970 by which reads hide expired records.
     pub(crate) fn time(&self) -> Duration {
-        self.replica_guard().as_ref().map_or_else(runtime::unix_time, |replica| replica.clocks.corrected())
+        self.corrected(runtime::unix_time())
+    }
+
+    /// As [`time`](Self::time), for an earlier time of this node's clock.
+    pub(crate) fn corrected(&self, own: Duration) -> Duration {
+        self.replica_guard().as_ref().map_or(own, |replica| replica.clocks.correct(own))
     }
 
     /// The current replica, or the former replica while the node waits for its disk to open the data again.

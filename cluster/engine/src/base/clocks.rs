@@ -55,7 +55,12 @@ struct Comparison {
 impl Clocks {
     /// The time since 1970 for reads: this node's clock with its correction.
     pub fn corrected(&self) -> Duration {
-        let (own, correction_ms) = (runtime::unix_time(), self.correction_ms.load(Ordering::Relaxed));
+        self.correct(runtime::unix_time())
+    }
+
+    /// As [`corrected`](Self::corrected), for an earlier time of this node's clock.
+    pub fn correct(&self, own: Duration) -> Duration {
+        let correction_ms = self.correction_ms.load(Ordering::Relaxed);
         let correction = runtime::ms(correction_ms.unsigned_abs());
         if correction_ms < 0 { own.saturating_sub(correction) } else { own.saturating_add(correction) }
     }

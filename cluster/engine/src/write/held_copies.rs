@@ -72,6 +72,7 @@ fn may_be_last_on_disk(node: Learner<'_>, table: &Table) -> bool {
 }
 
 /// Whether [`follow_lists`] may add effects to this request.
+#[inline]
 pub(super) fn concerns(system: &SystemState, request: &Request) -> bool {
     let has_lists = || system.members.keys().any(|node| system.hold_only(*node).is_some());
     request.ops.iter().any(|op| match op {

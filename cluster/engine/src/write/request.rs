@@ -104,12 +104,12 @@ impl Request {
         32 + guards + 12 * self.record_versions.len() + self.ops.iter().map(Op::bytes).sum::<usize>()
     }
 
-    /// How many bytes it takes of the room for requests without an outcome. Results of functions are kept until
+    /// What it takes beyond its own bytes of the room for requests without an outcome. Results of functions are kept until
     /// they have arrived, so calls count for more: the exactly-once window has room for all calls in flight.
-    pub(crate) fn room_bytes(&self) -> usize {
+    pub(crate) fn reply_room_bytes(&self) -> usize {
         let is_call = |op: &&Op| matches!(op, Op::Update { change: Update::Call { .. }, .. });
         let calls = if self.silent { 0 } else { self.ops.iter().filter(is_call).count() };
-        self.bytes() + calls * CALL_ROOM_BYTES
+        calls * CALL_ROOM_BYTES
     }
 }
 

@@ -112,7 +112,8 @@ impl Proposer {
             return Err(count(counters, Rejection::RequestTooLarge { bytes, limit }.into()));
         }
 
-        let room_bytes = request.room_bytes().clamp(REQUEST_BYTES_MIN, WAITING_BYTES_MAX) as u32;
+        let room_bytes =
+            (bytes as usize + request.reply_room_bytes()).clamp(REQUEST_BYTES_MIN, WAITING_BYTES_MAX) as u32;
         match self.room.try_acquire_many(room_bytes).map(SemaphorePermit::forget) {
             Ok(()) => {}
             // Boxed, so that the future of each write does not carry this rare one.

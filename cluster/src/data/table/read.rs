@@ -95,13 +95,7 @@ impl<R: Record> Table<R> {
         mut read: impl FnMut(RecordRef<'_, R>) -> Result<T, ReadError>,
     ) -> Result<Vec<T>, ReadError> {
         let key = key.to_key();
-        self.read(|reading| {
-            reading.all_rows(
-                &key,
-                #[inline(always)]
-                |row| lend(reading.copy, row, &mut read),
-            )
-        })
+        self.read(|reading| reading.all_rows(&key, |row| lend(reading.copy, row, &mut read)))
     }
 
     /// All records under the key: of a bag any number, otherwise one or none.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::ReadError;
 use tabularaft_schema::{NodeId, NodeName, Record};
 use tabularaft_store::{LogIndex, View};
@@ -25,20 +26,24 @@ use crate::node::shared::NodeShared;
 pub struct ReadView {
     node: Arc<NodeShared>,
     view: Arc<View>,
-    /// Since 1970.
-    time: Duration,
+    /// What the node's clock showed when the view was taken. `None`: the view hides nothing.
+    taken_at: Option<Duration>,
 }
 
 impl_debug!(ReadView);
 
 impl ReadView {
     pub(crate) fn at(node: &Arc<NodeShared>, view: Arc<View>) -> Self {
-        Self { node: Arc::clone(node), view, time: node.time() }
+        Self { node: Arc::clone(node), view, taken_at: Some(runtime::unix_time()) }
     }
 
     /// With the expired records, whose deletions a subscriber will get.
     pub(crate) fn as_stored(node: &Arc<NodeShared>, view: Arc<View>) -> Self {
-        Self { time: Duration::ZERO, ..Self::at(node, view) }
+        Self { taken_at: None, ..Self::at(node, view) }
+    }
+
+    fn time(&self) -> Duration {
+        self.taken_at.map_or(Duration::ZERO, |own| self.node.corrected(own))
     }
 
     /// The table of a record type.
@@ -48,7 +53,7 @@ impl ReadView {
     /// When there is no such table, or this node has no loaded copy of it.
     pub fn table<R: Record>(&self) -> Result<ReadTable<'_, R>, ReadError> {
         let copy = self.node.record_types.copy_of::<R>(&self.view)?;
-        Ok(ReadTable::new(Reading::at(copy, || self.time)))
+        Ok(ReadTable::new(Reading::at(copy, || self.time())))
     }
 
     /// The table of a handle, which avoids the lookup by name.
@@ -58,7 +63,7 @@ impl ReadView {
     /// As [`ReadView::table`].
     pub fn open<R: Record>(&self, table: &Table<R>) -> Result<ReadTable<'_, R>, ReadError> {
         let copy = table.copy_in(&self.view)?;
-        Ok(ReadTable::new(Reading::at(copy, || self.time)))
+        Ok(ReadTable::new(Reading::at(copy, || self.time())))
     }
 
     /// The name of the member with this id; `None` once it is removed. An id takes a byte or two in a record, so

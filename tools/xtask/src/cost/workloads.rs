@@ -71,13 +71,16 @@ impl Workloads<'_> {
 
         node.ask("fill-groups")?;
         for (call, form) in [
-            ("get", "lasting"),
-            ("get with expires", "expiring"),
             ("bag read", "owned"),
             ("borrowed bag read", "borrowed"),
             ("route lookup", "view"),
             ("index read", "index"),
         ] {
+            self.count(call, &format!("read form={form}"), READS, &mut node, None)?;
+        }
+        // Last, because the counts of the other reads depend on the state of the allocator.
+        node.ask("fill-tokens")?;
+        for (call, form) in [("get", "lasting"), ("get with expires", "expiring")] {
             self.count(call, &format!("read form={form}"), READS, &mut node, None)?;
         }
         self.copies_from(&mut node)
