@@ -140,6 +140,7 @@ impl Layout {
         }
         self
     }
+
     /// Whether a former version that may still use the table cannot read every value.
     #[must_use]
     #[inline]

@@ -53,7 +53,7 @@ pub(crate) async fn answer(node: &Arc<NodeShared>, request: LayoutRequest, share
 fn layout(node: &NodeShared, table: &TableName) -> AdminResult {
     let view = replica(node)?.store.view();
     let found = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
-    let layout = Arc::new(view.schema().layout(found).for_json(&found.def));
+    let layout = view.schema().layout(found);
     Ok(AdminReply::Layout(TableLayout { id: found.id, stored_version: found.def.shape.version, layout }))
 }
 
