@@ -21,7 +21,7 @@ impl Replica {
         self.clocks.agreed_within(Duration::MAX)
     }
 
-    /// As [`Clocks::corrected`], after a comparison if the last one no longer holds.
+    /// As [`corrected`](crate::base::clocks::Clocks::corrected), after a comparison if the last one no longer holds.
     pub async fn checked_time(&self) -> Duration {
         self.agreed_time(COMPARE_EVERY).await;
         self.clocks.corrected()

@@ -32,7 +32,7 @@ struct OldPass {
 }
 
 #[derive(Record, Serialize, Deserialize)]
-#[record(table = "disc_pass", version = 2, copy = "disc-only")]
+#[record(table = "disc_pass", version = 2, drops = "old_mark", copy = "disc-only")]
 struct NewPass {
     #[key]
     id: u64,
