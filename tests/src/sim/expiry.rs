@@ -24,6 +24,8 @@ const NODES: usize = 3;
 const ROUNDS: usize = 3;
 /// What the leader's time may lack or exceed, because the answers of the clocks were on their way.
 const SLACK_MS: i64 = 50;
+/// How far a skewed clock is from the true time, at most.
+const SPREAD_MS_MAX: u64 = 1_500;
 const DAY_MS: i64 = 86_400_000;
 
 #[derive(Record, Serialize, Deserialize)]
@@ -70,7 +72,7 @@ pub(super) fn run_with(seed: u64, bug: Option<Mutation>) -> Result<Figures, Stri
     bug.into_iter().for_each(simulation::mutate);
 
     // In every other seed the clocks agree closely, except perhaps for one that is a day ahead.
-    let spread_ms = if seed.is_multiple_of(2) { 10 } else { 1_500 };
+    let spread_ms = if seed.is_multiple_of(2) { 10 } else { SPREAD_MS_MAX };
     let skews_ms: Vec<i64> =
         (0..NODES).map(|_| random.below(2 * spread_ms) as i64 - spread_ms as i64).collect();
     world.skews_ms.extend(skews_ms.iter().copied().enumerate());
@@ -190,7 +192,8 @@ impl Caller {
 
     async fn try_code(&mut self, node: &Node) -> Result<(), tabularaft::Error> {
         let began_ms = self.now_ms();
-        let near_ms = began_ms + self.random.between(0, 600) as i64 - 300;
+        let reach_ms = if self.random.once_in(3) { SPREAD_MS_MAX + 300 } else { 300 };
+        let near_ms = began_ms + self.random.between(0, 2 * reach_ms) as i64 - reach_ms as i64;
         let nearest = self
             .seen
             .lock()

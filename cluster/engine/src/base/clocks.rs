@@ -50,6 +50,8 @@ struct Comparison {
     /// What this node's clock showed then, and what a majority of the voters' clocks had passed.
     own: Duration,
     agreed: Duration,
+    /// The clocks that answered disagreed, and no majority of them decided the time.
+    is_undecided: bool,
 }
 
 impl Clocks {
@@ -81,9 +83,24 @@ impl Clocks {
         (age < age_max && !has_jumped).then_some(last.agreed + age)
     }
 
+    pub(crate) fn is_undecided(&self) -> bool {
+        self.last.lock().is_some_and(|last| last.is_undecided)
+    }
+
     pub(crate) fn note(&self, voters: MajorityTime) {
         let own = runtime::unix_time();
-        *self.last.lock() = Some(Comparison { at: runtime::now(), own, agreed: agreed(own, voters) });
+        let is_undecided =
+            voters.latest_unix_ms.saturating_sub(voters.earliest_unix_ms) >= CLOCK_TOLERANCE_MS;
+        // A clock that was found wrong stays wrong while a voter is down, unless it was set.
+        let corrected_ms = self.correct(own).as_millis() as u64;
+        let keeps_correction = is_undecided
+            && self.agreed_within(Duration::MAX).is_some()
+            && correction_ms(corrected_ms, voters) == 0;
+        *self.last.lock() =
+            Some(Comparison { at: runtime::now(), own, agreed: agreed(own, voters), is_undecided });
+        if keeps_correction {
+            return;
+        }
 
         let correction_ms = correction_ms(own.as_millis() as u64, voters);
         if self.correction_ms.swap(correction_ms, Ordering::Relaxed) == 0 && correction_ms != 0 {
@@ -135,6 +152,17 @@ mod tests {
             (between(NOW + 90_000, NOW + 90_020), 90_000),
         ] {
             assert_eq!(correction_ms(NOW, voters), correction, "{voters:?}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_clock_stays_corrected_while_the_other_clocks_cannot_outvote_it() {
+        let (clocks, own_ms) = (Clocks::default(), runtime::unix_ms());
+        let true_ms = own_ms - 3_600_000;
+        for (voters, is_undecided) in [(between(true_ms, true_ms), false), (between(true_ms, own_ms), true)] {
+            clocks.note(voters);
+            assert!(clocks.corrected() < runtime::ms(true_ms + 600_000), "{voters:?}");
+            assert_eq!(clocks.is_undecided(), is_undecided);
         }
     }
 

@@ -38,7 +38,8 @@ impl Reconcile for ClockComparisons {
         if !replica.store.view().tables().any(|copy| expires(copy)) {
             return Next::OnChange;
         }
-        replica.agreed_time(if replica.is_leading() { LEADER_COMPARES_EVERY } else { COMPARE_EVERY }).await;
+        let is_urgent = replica.is_leading() || replica.clocks.is_undecided();
+        replica.agreed_time(if is_urgent { LEADER_COMPARES_EVERY } else { COMPARE_EVERY }).await;
         Next::Soon
     }
 

@@ -199,7 +199,9 @@ impl Session {
         let acknowledged = self.notes.lock().passes.written.clone();
         let passes = self.node.table::<P>()?;
         passes.linearize().await?;
-        let found: Vec<_> = passes.query().records()?.iter().map(P::parts).collect();
+        // The stored records. A plain read would hide records by this node's clock, which may be wrong.
+        let stored = passes.subscribe()?.0.map(|pass| pass.map(|pass| pass.parts()));
+        let found = stored.collect::<Result<Vec<_>, _>>()?;
         self.require_cluster()?;
         tokio::time::sleep(Duration::from_millis(BLIND_MS)).await;
         for written in &acknowledged {
