@@ -63,7 +63,8 @@ pub enum Lifecycle {
     },
     /// Records that this node owns were deleted although it runs: the leader had no contact with it for
     /// `owner_grace_ms`, or the node has begun a new incarnation, as after a rejoin or a compaction. The application must
-    /// rewrite those that are still valid, and the node can write when the event comes.
+    /// rewrite those that are still valid, and the node can write when the event comes. A new incarnation that reaches its
+    /// leader sends the event before its reboot hooks run.
     OwnedRecordsDeleted {
         /// The deleted records, at most some hundred in one event.
         records: Vec<AnyRecord>,
@@ -104,6 +105,10 @@ pub enum Lifecycle {
 }
 
 impl Lifecycle {
+    pub(crate) fn unnamed_loss() -> Self {
+        Self::OwnedRecordsDeleted { records: Vec::new(), all_named: false }
+    }
+
     fn for_operator(&self) -> Option<String> {
         Some(match self {
             Self::Running { incarnation } => format!("this node runs as incarnation {incarnation}"),
@@ -280,10 +285,9 @@ impl LifecycleHub {
         self.stop_services(Reason::Down).await;
     }
 
-    pub(crate) async fn resume(&self) {
+    pub(crate) fn resume(&self) {
         self.services.lock().down = None;
         self.emit(Lifecycle::Resumed);
-        self.rebooted(Reason::Down).await;
     }
 
     pub(crate) fn set_removed(&self, is_removed: bool) {
@@ -294,9 +298,8 @@ impl LifecycleHub {
         self.services.lock().is_removed
     }
 
-    /// Runs the reboot hooks. They start the application's services, so they wait while the node drains, is down, or
-    /// is removed.
-    pub(crate) fn rebooted(&self, reason: Reason) -> Boxed<'_, ()> {
+    /// The reboot hooks start the application's services, so they wait while the node drains, is down, or is removed.
+    pub(super) fn run_reboot_hooks(&self, reason: Reason) -> Boxed<'_, ()> {
         runtime::boxed(async move {
             if self.is_draining() || self.is_down() || self.is_removed() {
                 return;

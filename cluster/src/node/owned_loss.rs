@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use parking_lot::Mutex;
 use tabularaft_schema::Schema;
 
 #[derive(Default)]
@@ -10,7 +11,8 @@ pub(crate) struct OwnedLoss {
     is_started: AtomicBool,
     /// It stays set, because a node that leaves has no table until it joins again.
     has_owned_tables: AtomicBool,
-    is_untold: AtomicBool,
+    /// Locked while the event is sent, so that the event is out when anybody finds this false.
+    is_untold: Mutex<bool>,
 }
 
 impl OwnedLoss {
@@ -24,15 +26,18 @@ impl OwnedLoss {
         }
         let has_now = schema.tables().any(|table| table.def.options.owned && !table.def.is_system());
         let had_before = self.has_owned_tables.fetch_or(has_now, Ordering::AcqRel);
-        self.is_untold.store(has_now || had_before, Ordering::Release);
+        *self.is_untold.lock() = has_now || had_before;
     }
 
     pub(crate) fn is_untold(&self) -> bool {
-        self.is_untold.load(Ordering::Acquire)
+        *self.is_untold.lock()
     }
 
-    /// Whether the caller has to tell the application.
-    pub(crate) fn take(&self) -> bool {
-        self.is_untold.swap(false, Ordering::AcqRel)
+    /// Calls `tell` once for each loss.
+    pub(super) fn tell_once(&self, tell: impl FnOnce()) {
+        let mut is_untold = self.is_untold.lock();
+        if std::mem::take(&mut *is_untold) {
+            tell();
+        }
     }
 }

@@ -22,7 +22,7 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 
 use super::owned_loss::OwnedLoss;
 use super::queued_writes::QueuedWrites;
-use super::reason::StopCause;
+use super::reason::{Reason, StopCause};
 use crate::coordination::state::Coordination;
 use crate::data::ddl::record_types::RecordTypes;
 use crate::membership::state::MembershipState;
@@ -155,6 +155,27 @@ impl NodeShared {
         let replica = self.replica.swap(None)?;
         self.owned_loss.note_ended(replica.store.read().schema());
         Some(replica)
+    }
+
+    /// Sends the event of an ended incarnation, if the next incarnation can write.
+    pub(crate) fn tell_owned_loss(&self) {
+        if self.serving_replica().is_some() {
+            self.owned_loss.tell_once(|| self.lifecycle.emit(Lifecycle::unnamed_loss()));
+        }
+    }
+
+    /// Lets the application start its services again, when this incarnation can write or the write timeout is over.
+    pub(crate) fn rebooted(&self, reason: Reason) -> Boxed<'_, ()> {
+        runtime::boxed(async move {
+            let is_member = |replica: &Arc<Replica>| !self.is_unformed() && replica.removal().is_none();
+            if let Some(replica) = self.replica().filter(is_member) {
+                replica.announced(self.config.write_timeout()).await;
+            }
+            // The loss comes first. After the hooks, the application would take it for a loss of what it has begun
+            // since: a broker would disconnect the clients that have just connected.
+            self.tell_owned_loss();
+            self.lifecycle.run_reboot_hooks(reason).await;
+        })
     }
 
     /// The current replica, once its incarnation is a member that can write.

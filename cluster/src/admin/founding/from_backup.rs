@@ -269,7 +269,7 @@ impl Founding {
         }
 
         node.membership.formation.wake.notify_one();
-        node.lifecycle.rebooted(Reason::Join).await;
+        node.rebooted(Reason::Join).await;
         Ok(())
     }
 

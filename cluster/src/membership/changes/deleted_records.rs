@@ -34,10 +34,7 @@ impl Reconcile for DeletedRecords {
 
     async fn reconcile(&mut self, replica: &Arc<Replica>) -> Next {
         let Some(node) = self.node.upgrade() else { return Next::OnChange };
-        let is_serving = node.serving_replica().is_some_and(|serving| Arc::ptr_eq(&serving, replica));
-        if is_serving && node.owned_loss.take() {
-            node.lifecycle.emit(unnamed());
-        }
+        node.tell_owned_loss();
         let next = if node.owned_loss.is_untold() { Next::Soon } else { Next::OnChange };
 
         // The feed begins before the view is taken, so that no purge lies between the two.
@@ -48,7 +45,7 @@ impl Reconcile for DeletedRecords {
             own.filter(|own| own.start == replica.incarnation.start).and_then(|own| own.purged_at);
         let Some(mut feed) = feed else {
             if std::mem::replace(&mut self.told_purge, purged_at) < purged_at {
-                node.lifecycle.emit(unnamed());
+                node.lifecycle.emit(Lifecycle::unnamed_loss());
             }
             return next;
         };
@@ -59,7 +56,7 @@ impl Reconcile for DeletedRecords {
             match look(&mut feed) {
                 Ok(deletions) => deletions.into_iter().for_each(|event| node.lifecycle.emit(event)),
                 Err(SubscribeError::Compacted { .. }) => {
-                    node.lifecycle.emit(unnamed());
+                    node.lifecycle.emit(Lifecycle::unnamed_loss());
                     let _ = feed.reposition(view.applied());
                 }
                 Err(_) => return next,
@@ -68,10 +65,6 @@ impl Reconcile for DeletedRecords {
         self.feed = Some(feed);
         next
     }
-}
-
-fn unnamed() -> Lifecycle {
-    Lifecycle::OwnedRecordsDeleted { records: Vec::new(), all_named: false }
 }
 
 fn begin(replica: &Replica) -> Option<Feed> {

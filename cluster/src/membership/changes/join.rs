@@ -195,7 +195,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
             }
             copy_hooks::apply(node, &joining.copies.later).await;
             node.lifecycle.emit(Lifecycle::Running { incarnation: replica.incarnation });
-            node.lifecycle.rebooted(reason).await;
+            node.rebooted(reason).await;
             Ok(Joined::Joined { exported })
         }
         Err(failed) => {
@@ -204,7 +204,7 @@ async fn run_join(node: &Arc<NodeShared>, joining: Joining) -> Result<Joined, Jo
             node.lifecycle.emit(Lifecycle::RolledBack { why });
             former.resume(node).await;
             if node.replica().is_some() {
-                node.lifecycle.rebooted(reason).await;
+                node.rebooted(reason).await;
             }
             Err(failed)
         }

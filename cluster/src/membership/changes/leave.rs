@@ -57,7 +57,7 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
     let prepared = node.lifecycle.prepare(Reason::Leave).await;
     prepared.map_err(|HookFailed { hook, why }| MembershipError::Hook { hook, why })?;
     if let Err(error) = be_removed(node, &replica).await {
-        node.lifecycle.rebooted(Reason::Leave).await;
+        node.rebooted(Reason::Leave).await;
         return Err(error);
     }
     let level = replica.store.view().system().feature_level();
@@ -75,7 +75,7 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
     if let Err(error) = discarded {
         former.note_removal("removed from the cluster, which it has left");
         former.resume(node).await;
-        node.lifecycle.rebooted(Reason::Leave).await;
+        node.rebooted(Reason::Leave).await;
         let why = format!(
             "its data could not be moved away: {error}; the cluster has removed this node, which still runs \
              with its former data: fix the cause and leave again"
@@ -84,7 +84,7 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
     }
     let founded = bootstrap_with_retries(node, Some(level)).await;
     node.membership.formation.note_membership_change();
-    node.lifecycle.rebooted(Reason::Leave).await;
+    node.rebooted(Reason::Leave).await;
     if founded { Ok(()) } else { Err(MembershipError::NotDone("the node was stopped meanwhile".to_owned())) }
 }
 

@@ -266,9 +266,12 @@ impl Step {
                     node.lifecycle.prepare_regardless(Reason::Restart).await;
                 }
                 run_again(node).await;
-                node.lifecycle.rebooted(Reason::Restart).await;
+                node.rebooted(Reason::Restart).await;
             }
-            Self::Resume => node.lifecycle.resume().await,
+            Self::Resume => {
+                node.lifecycle.resume();
+                node.rebooted(Reason::Down).await;
+            }
         }
     }
 }

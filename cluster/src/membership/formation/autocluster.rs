@@ -121,7 +121,7 @@ pub(super) fn form(
             return Err("this node was stopped".to_owned());
         }
         node.membership.formation.wake.notify_one();
-        node.lifecycle.rebooted(Reason::Join).await;
+        node.rebooted(Reason::Join).await;
         Ok(())
     });
     Box::pin(async { formed.await.unwrap_or_else(|error| Err(error.to_string())) })

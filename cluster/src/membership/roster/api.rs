@@ -302,10 +302,7 @@ async fn restart(
         node.keep_readable();
         run_again(&node).await;
         node.membership.formation.wake.notify_one();
-        if let Some(replica) = node.replica() {
-            replica.announced(node.config.write_timeout()).await;
-        }
-        node.lifecycle.rebooted(Reason::Restart).await;
+        node.rebooted(Reason::Restart).await;
         Ok(())
     });
     restarted.await.unwrap_or_else(|error| Err(MembershipError::NotDone(error.to_string())))

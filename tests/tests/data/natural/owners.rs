@@ -1,11 +1,13 @@
 //! A running process loses no owned record unnoticed.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tabularaft::error::SubscribeError;
 use tabularaft::{Function, Lifecycle, Node, Record, Update, register_function};
 use tabularaft_tests::{PATIENCE, TestCluster, eventually};
+use tokio::sync::{broadcast, mpsc};
 
 use crate::records::support::{Admin, node, says};
 
@@ -126,20 +128,35 @@ async fn a_new_incarnation_is_told_of_its_loss_and_its_subscriptions_go_on() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_has_left_is_told_again_once_it_has_joined() {
-    let first = node().await;
+async fn a_new_incarnation_is_told_of_its_loss_before_its_reboot_hooks_run() {
+    let dir = tempfile::tempdir().unwrap();
+    let on_disk = |name| Node::builder(name).data_dir(dir.path().join(name)).listen("127.0.0.1:0");
+    let first = on_disk("n1@localhost").start().await.unwrap();
     first.create_table::<Visitor>().await.unwrap();
-    let second = crate::records::support::peer_of(&first).await;
-    let mut events = second.lifecycle();
-    let mut told = async || {
-        let event =
-            async { while !matches!(events.recv().await.unwrap(), Lifecycle::OwnedRecordsDeleted { .. }) {} };
-        tokio::time::timeout(PATIENCE, event).await.unwrap();
-    };
+    let events = Arc::new(Mutex::new(None::<broadcast::Receiver<Lifecycle>>));
+    let (count, mut counts) = mpsc::channel(1);
+    let seen_by_hook = Arc::clone(&events);
+    let builder = on_disk("n2@localhost").rebooted("count", move |_| {
+        if let Some(events) = seen_by_hook.lock().unwrap().as_mut() {
+            let sent = std::iter::from_fn(|| events.try_recv().ok());
+            let losses = sent.filter(|event| matches!(event, Lifecycle::OwnedRecordsDeleted { .. }));
+            count.try_send(losses.count()).unwrap();
+        }
+        Box::pin(async {})
+    });
+    let peer = first.listen_address().to_string();
+    let second = builder.join(&peer).start().await.unwrap();
+    *events.lock().unwrap() = Some(second.lifecycle());
 
-    second.leave().await.unwrap();
-    told().await;
-    second.join(&first.listen_address().to_string()).await.unwrap();
-    told().await;
+    for _ in 0..3 {
+        second.leave().await.unwrap();
+        assert_eq!(counts.try_recv(), Ok(1), "after the leave");
+        second.join(&peer).await.unwrap();
+        assert_eq!(counts.try_recv(), Ok(1), "after the join");
+        second.compact().await.unwrap();
+        assert_eq!(counts.try_recv(), Ok(1), "after the compaction");
+    }
     second.table::<Visitor>().unwrap().insert(&Visitor { id: 1, unread: 0 }).await.unwrap();
+    second.shutdown().await;
+    first.shutdown().await;
 }
