@@ -285,9 +285,10 @@ impl LifecycleHub {
         self.stop_services(Reason::Down).await;
     }
 
-    pub(crate) fn resume(&self) {
+    pub(crate) async fn resume(&self) {
         self.services.lock().down = None;
         self.emit(Lifecycle::Resumed);
+        self.run_reboot_hooks(Reason::Down).await;
     }
 
     pub(crate) fn set_removed(&self, is_removed: bool) {
@@ -299,7 +300,7 @@ impl LifecycleHub {
     }
 
     /// The reboot hooks start the application's services, so they wait while the node drains, is down, or is removed.
-    pub(super) fn run_reboot_hooks(&self, reason: Reason) -> Boxed<'_, ()> {
+    pub(crate) fn run_reboot_hooks(&self, reason: Reason) -> Boxed<'_, ()> {
         runtime::boxed(async move {
             if self.is_draining() || self.is_down() || self.is_removed() {
                 return;

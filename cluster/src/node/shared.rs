@@ -164,7 +164,7 @@ impl NodeShared {
         }
     }
 
-    /// Lets the application start its services again, when this incarnation can write or the write timeout is over.
+    /// Runs the reboot hooks of a new incarnation, when it can write or the write timeout is over.
     pub(crate) fn rebooted(&self, reason: Reason) -> Boxed<'_, ()> {
         runtime::boxed(async move {
             let is_member = |replica: &Arc<Replica>| !self.is_unformed() && replica.removal().is_none();

@@ -57,7 +57,7 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
     let prepared = node.lifecycle.prepare(Reason::Leave).await;
     prepared.map_err(|HookFailed { hook, why }| MembershipError::Hook { hook, why })?;
     if let Err(error) = be_removed(node, &replica).await {
-        node.rebooted(Reason::Leave).await;
+        node.lifecycle.run_reboot_hooks(Reason::Leave).await;
         return Err(error);
     }
     let level = replica.store.view().system().feature_level();

@@ -268,10 +268,7 @@ impl Step {
                 run_again(node).await;
                 node.rebooted(Reason::Restart).await;
             }
-            Self::Resume => {
-                node.lifecycle.resume();
-                node.rebooted(Reason::Down).await;
-            }
+            Self::Resume => node.lifecycle.resume().await,
         }
     }
 }

@@ -215,7 +215,7 @@ pub(super) async fn mark(node: &NodeShared, draining: bool) -> bool {
         node.membership.prepares_stop.store(false, Ordering::Relaxed);
     }
     if node.lifecycle.set_draining(draining) && !draining {
-        node.rebooted(Reason::Drain).await;
+        node.lifecycle.run_reboot_hooks(Reason::Drain).await;
     }
 
     matches!(runtime::within(node.config.patience(REPORT_TIMEOUT), report_draining(node)).await, Some(Ok(())))
