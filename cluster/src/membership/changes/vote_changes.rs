@@ -53,9 +53,20 @@ pub(super) async fn adjust(
     if is_at_best(replica, raft) {
         return Ok(VoteOutcome::Settled);
     }
+    reconsider(replica, raft, may_hand_over, None).await
+}
+
+/// As [`adjust`], and an operator may be asking for the vote of the `promoted` member.
+async fn reconsider(
+    replica: &Replica,
+    raft: &RaftHandle,
+    may_hand_over: bool,
+    promoted: Option<NodeId>,
+) -> Result<VoteOutcome, RaftError> {
     let able = able(replica, raft).await;
     complete(replica, raft, &able.fit).await?;
-    let candidates = candidates(replica, raft, |node| able.fit.contains(&node));
+    let mut candidates = candidates(replica, raft, |node| able.fit.contains(&node));
+    candidates.iter_mut().for_each(|candidate| candidate.is_promoted = promoted == Some(candidate.node));
     change_unasked(replica, raft, candidates, able, may_hand_over).await
 }
 
@@ -283,7 +294,7 @@ pub(crate) async fn set_may_vote(
         return Ok(not_leader(replica));
     }
     write(replica, vec![Op::Member(MemberChange::MayVote { node, may_vote })]).await?;
-    let adjusted = adjust(replica, raft, true).await;
+    let adjusted = reconsider(replica, raft, true, may_vote.then_some(node)).await;
     let outcome = adjusted.map_err(|error| {
         error.context("the member is now allowed to vote, but has not become a voter yet".to_owned())
     })?;

@@ -12,6 +12,9 @@
 //! If just one of two nodes has a disk, that node votes alone. Two voters need each other, and a diskless node never
 //! restarts under its id, so its first crash would end the cluster.
 //!
+//! Beside a member with a disk, no diskless node gets a vote that leaves the diskless nodes with a majority: they would acknowledge
+//! synced writes on no disk. So fewer nodes may vote. Only an operator's `promote` gives such a vote, and present voters stay.
+//!
 //! [`Rank`] says which members get those votes. A change of their number happens at once. An exchange of a voter for a
 //! learner waits until the learner is stable, and a voter counts as absent only after `replace_voter_after_ms`.
 
@@ -36,6 +39,8 @@ pub(crate) struct Candidate {
     /// Of a learner: it has answered for `stabilization_ms`, and does not drain.
     pub(crate) is_stable: bool,
     pub(crate) leads: bool,
+    /// An operator is asking for its vote right now.
+    pub(crate) is_promoted: bool,
     /// `None`: it has not told this node yet.
     pub(crate) has_disk: Option<bool>,
     /// Members of one zone have the same number.
@@ -54,6 +59,7 @@ fn number_of_voters(candidates: usize, voters_max: usize) -> usize {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     is_unreachable: bool,
+    lets_diskless_decide: bool,
     /// Absent voters count, or each absence would let a vote drift to a diskless node.
     disks_up_to_majority: Reverse<usize>,
     absent_voters: usize,
@@ -86,13 +92,9 @@ struct VoterChoice {
 /// The voters that the cluster should have. A diskless leader may not be among them.
 pub(crate) fn wanted(candidates: &[Candidate], voters_max: usize) -> BTreeSet<NodeId> {
     let choice = VoterChoice::among(candidates);
-    let number = number_of_voters(choice.pool.len(), voters_max);
-    let mut chosen: Vec<Candidate> = choice.pool.iter().copied().take(number).collect();
-
-    for phase in [Phase::Resize, Phase::Exchange] {
-        while let Some(better) = choice.best_swap(&chosen, phase) {
-            chosen = better;
-        }
+    let mut chosen = choice.best(number_of_voters(choice.pool.len(), voters_max));
+    while choice.lets_diskless_decide(&chosen) && chosen.len() > 1 {
+        chosen = choice.best(number_of_voters(chosen.len() - 1, voters_max));
     }
 
     if !is_mixed_pair(&chosen) {
@@ -112,13 +114,32 @@ impl VoterChoice {
     fn among(candidates: &[Candidate]) -> Self {
         let mut pool = candidates.to_vec();
         pool.retain(|it| it.may_vote && (it.votes || it.is_able));
-        pool.lean_sort_by_key(|it| (!it.leads, !it.votes, !it.is_able, it.node));
+        pool.lean_sort_by_key(|it| (!it.leads, !it.votes, !it.is_able, !it.is_promoted, it.node));
 
         Self {
             pool,
             present_voters: ids(candidates.iter().filter(|it| it.votes)),
             able: ids(candidates.iter().filter(|it| it.is_able)),
         }
+    }
+
+    fn best(&self, number: usize) -> Vec<Candidate> {
+        let mut chosen: Vec<Candidate> = self.pool.iter().copied().take(number).collect();
+        for phase in [Phase::Resize, Phase::Exchange] {
+            while let Some(better) = self.best_swap(&chosen, phase) {
+                chosen = better;
+            }
+        }
+        chosen
+    }
+
+    /// Whether a diskless node would get a vote unasked, and belong to a diskless majority beside a member with a disk.
+    fn lets_diskless_decide(&self, voters: &[Candidate]) -> bool {
+        let mut diskless = voters.iter().filter(|it| it.has_disk == Some(false));
+        diskless.clone().count() >= majority_of(voters.len())
+            && !diskless.clone().any(|it| it.is_promoted && !it.votes)
+            && diskless.any(|it| !it.votes)
+            && self.pool.iter().any(|it| it.has_disk == Some(true))
     }
 
     /// The best set that differs from `chosen` in one member, if that set is better.
@@ -152,6 +173,7 @@ impl VoterChoice {
 
         Rank {
             is_unreachable: steps(&self.present_voters, &ids(voters), &self.able).is_err(),
+            lets_diskless_decide: self.lets_diskless_decide(voters),
             disks_up_to_majority: Reverse(disks.min(majority_of(voters.len()))),
             absent_voters: voters.len() - present.clone().count(),
             lacks_leader: !voters.iter().any(|it| it.leads),
@@ -254,9 +276,8 @@ pub(crate) fn why_no_vote(learner: &Candidate, candidates: &[Candidate], voters_
         "it is about to become a voter".to_owned()
     } else if voters >= number_of_voters(voters_max, voters_max) {
         format!("{voters} nodes vote, as many as voters_max allows")
-    } else if voters == 1 {
-        "it has no disk, so its crash would stop a cluster of two voters; it can be one of three voters"
-            .to_owned()
+    } else if voters < number_of_voters(VoterChoice::among(candidates).pool.len(), voters_max) {
+        "more votes would give nodes without a disk the power to acknowledge writes or to stop them; add a node with a disk".to_owned()
     } else {
         let even = voters + 1;
         format!(

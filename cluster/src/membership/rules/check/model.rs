@@ -247,6 +247,7 @@ impl Cluster {
         let able =
             self.ids(|it| it.is_in_raft() && !it.is_behind && (it.votes || it.records != Records::Absent));
         let candidates = (0..).zip(&self.0).map(|(node, machine)| Candidate {
+            is_promoted: false,
             node,
             may_vote: true,
             votes: machine.votes,

@@ -58,6 +58,9 @@ impl Seating {
             if seat.votes && seat.runs {
                 outcomes.push(Ok(self.changed(|seats| elect(seats, index))));
             }
+            if !seat.votes {
+                outcomes.push(self.ordered(None, Some(index), false));
+            }
             outcomes.push(match seat.votes {
                 true => self.decided(Some(index), false),
                 false => Ok(self.changed(|seats| seats.drain(index..=index).for_each(drop))),
@@ -90,6 +93,15 @@ impl Seating {
 
     /// One decision of the leader, before or after its delays.
     fn decided(&self, demoted: Option<usize>, has_waited: bool) -> Result<Self, &'static str> {
+        self.ordered(demoted, None, has_waited)
+    }
+
+    fn ordered(
+        &self,
+        demoted: Option<usize>,
+        promoted: Option<usize>,
+        has_waited: bool,
+    ) -> Result<Self, &'static str> {
         let candidates = self.seats.iter().enumerate().map(|(index, seat)| Candidate {
             node: index as u64,
             may_vote: demoted != Some(index),
@@ -98,6 +110,7 @@ impl Seating {
             is_absent: has_waited && !seat.runs,
             is_stable: has_waited && seat.runs,
             leads: seat.leads,
+            is_promoted: promoted == Some(index),
             has_disk: (!seat.is_disk_unknown).then_some(seat.has_disk),
             zone: Some(seat.zone),
         });
@@ -108,6 +121,17 @@ impl Seating {
         let diskless = self.ids(|seat| !seat.has_disk && !seat.is_disk_unknown);
         if new.len() == 2 && !new.is_disjoint(&disks) && !new.is_disjoint(&diskless) {
             return Err("a disk would depend on a diskless voter");
+        }
+        let may_vote = |id: &u64| demoted != Some(*id as usize);
+        let has_disk_to_offer =
+            self.ids(|seat| has_known_disk(seat) && (seat.votes || seat.runs)).iter().any(may_vote);
+        let gives_diskless_vote = !(&new - &old).is_disjoint(&diskless);
+        if promoted.is_none()
+            && has_disk_to_offer
+            && gives_diskless_vote
+            && 2 * (&new & &diskless).len() > new.len()
+        {
+            return Err("the leader gives the diskless nodes a majority");
         }
         if new == old || steps(&old, &new, &self.ids(|seat| seat.runs)).is_err() {
             return Ok(self.clone());
@@ -148,7 +172,13 @@ impl Seating {
             2 if disks == 1 => 1,
             number => number,
         };
-        if self.count(|seat| seat.votes) != documented {
+        // The disks may be too few for that many voters. Then only the present diskless voters stay.
+        let voters = self.count(|seat| seat.votes);
+        let is_held_back = disks > 0 && 2 * disks < documented;
+        if is_held_back && (2 * disks - 1..=documented).contains(&voters) {
+            return Ok(());
+        }
+        if voters != documented {
             return Err("the number of voters is not the documented one");
         }
         if 2 * disks > documented && !self.has_majority(has_known_disk) {
