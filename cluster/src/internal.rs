@@ -13,6 +13,7 @@ pub use {
     tabularaft_engine::transport::{Accept, ByteStream, Links, Network},
 };
 
+pub use crate::admin::backup::counters::Counters;
 pub use crate::admin::backup::scheduled::{FileShare, ShardFileReader, ShardFiles, ShardsManifest};
 pub use crate::admin::backup::sharded_rules;
 pub use crate::admin::client::member_answer::MemberAnswer;

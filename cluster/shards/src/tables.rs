@@ -141,6 +141,12 @@ impl Shards {
     /// If the future is dropped, a part may be done; the same call completes it.
     pub async fn drop_table(&self, name: &str) -> Result<(), ShardError> {
         let all = self.all_parts(name).await?;
+        if all.parts.iter().any(|part| part.table.shape().def.options.read_only) {
+            return refused(format!(
+                "table {name} is read-only; run `store-admin table set {name}.sharded --read-only off` first"
+            ));
+        }
+
         // The parts first: no client may write to one that the mover does not know.
         change_each_part(&all, |part| async move { part.drop_table().await }).await?;
         self.unlist(&all, name).await.map_err(ShardError::after_earlier_steps)?;

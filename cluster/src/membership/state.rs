@@ -34,6 +34,8 @@ pub(crate) struct MembershipState {
     /// Whether the start has ignored its `--join`, because this node is the last member of its cluster.
     pub(crate) has_ignored_join: AtomicBool,
     pub(crate) has_had_replica: AtomicBool,
+    /// Held while the node asks a foreign member whether it has lost its data, and acts on the answer.
+    pub(crate) lost_data_check: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// The attempts of a node to rejoin under a new id.
@@ -73,6 +75,7 @@ impl MembershipState {
             join_checks,
             held_tables: held_tables.map(with_wanted_tables),
             held_tables_applied: Mutex::default(),
+            lost_data_check: Arc::default(),
             reachability: ReachabilityHub::new(),
             downing_wake: Arc::default(),
             holds_lease: AtomicBool::new(false),

@@ -28,7 +28,7 @@ pub struct Event {
     pub who: Option<String>,
     /// Of an audit event: where the request came from.
     pub from: Option<String>,
-    /// Of an audit event: why the change has failed.
+    /// Of an audit event: how the change has failed. Only the caller gets the error itself, which may quote records.
     pub error: Option<String>,
 }
 
@@ -57,13 +57,13 @@ pub(crate) struct Journal {
 
 impl Journal {
     pub(crate) fn note(&self, kind: EventKind, what: String) {
-        push(&self.others, event(kind, &what));
+        push(&self.others, Event::now(kind, &what));
     }
 
-    /// Records an administrative change, and logs it.
-    pub(crate) fn audit(&self, who: &str, from: &str, what: &str, error: Option<&str>) {
-        let (who, from, error) = (Some(who.to_owned()), Some(from.to_owned()), error.map(shortened));
-        let event = Event { who, from, error, ..event(EventKind::Audit, what) };
+    /// Records an administrative change, and logs it. `what` has no key and no value of a record.
+    pub(crate) fn audit(&self, who: &str, from: &str, what: &str, error: Option<&'static str>) {
+        let (who, from, error) = (Some(who.to_owned()), Some(from.to_owned()), error.map(str::to_owned));
+        let event = Event { who, from, error, ..Event::now(EventKind::Audit, what) };
         let (who, from, error) = (event.who.as_deref(), event.from.as_deref(), event.error.as_deref());
         tracing::info!(target: "tabularaft::audit", who, from, what = event.what, error, "administrative change");
         push(&self.audits, event);
@@ -83,15 +83,17 @@ impl Journal {
     }
 }
 
-fn event(kind: EventKind, what: &str) -> Event {
-    Event {
-        unix_ms: runtime::unix_ms(),
-        node: None,
-        kind,
-        what: shortened(what),
-        who: None,
-        from: None,
-        error: None,
+impl Event {
+    pub(crate) fn now(kind: EventKind, what: &str) -> Self {
+        Self {
+            unix_ms: runtime::unix_ms(),
+            node: None,
+            kind,
+            what: shortened(what),
+            who: None,
+            from: None,
+            error: None,
+        }
     }
 }
 

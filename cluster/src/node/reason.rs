@@ -34,3 +34,14 @@ pub enum StopCause {
     #[error("the node gave up: {0}")]
     GaveUp(String),
 }
+
+/// Why a node founds a cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum FoundingCause {
+    /// Its start or its discovery has found no cluster.
+    Unasked,
+    /// `cluster form`, with or without a backup.
+    Command,
+    /// It keeps the feature level of the cluster that it has left, so that the release which ran there can open its data.
+    Leave { feature_level: u8 },
+}

@@ -21,6 +21,7 @@ use tabularaft_store::{
 use tokio::sync::{oneshot, watch};
 
 use super::identity_cell::IdentityCell;
+use super::reason::FoundingCause;
 use super::reason::Reason;
 
 /// The file that tests whether the disk is writable.
@@ -178,7 +179,7 @@ impl NodeStorage {
         &self,
         node: NodeId,
         advertise: String,
-        left: bool,
+        cause: FoundingCause,
         feature_level: u8,
     ) -> Result<u128, StartError> {
         if let Some(begun) = self.identity().filter(|identity| identity.founding) {
@@ -186,7 +187,9 @@ impl NodeStorage {
         }
         let cluster_id = runtime::random_u128();
         let identity = self.new_identity(cluster_id, node, advertise);
-        self.assign_identity(Identity { founding: true, left, feature_level, ..identity })?;
+        let (left, founded_unasked) =
+            (matches!(cause, FoundingCause::Leave { .. }), cause == FoundingCause::Unasked);
+        self.assign_identity(Identity { founding: true, left, founded_unasked, feature_level, ..identity })?;
         Ok(cluster_id)
     }
 
@@ -340,6 +343,7 @@ impl NodeStorage {
             identity.crash_pending = false;
             identity.clean_shutdown = true;
             identity.removed = None;
+            identity.founded_unasked = false;
             identity.peers.clear();
         });
         Ok(recovered?)
@@ -379,7 +383,7 @@ impl NodeStorage {
         });
     }
 
-    /// Notes that other nodes have joined the cluster that this one founded when it left.
+    /// Notes that the cluster which this node founded when it left is meant to serve.
     pub(crate) fn clear_left(&self) {
         self.change(|identity| identity.left = false);
     }

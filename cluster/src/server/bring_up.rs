@@ -17,6 +17,7 @@ use crate::membership::formation::DiscoveryPhase;
 use crate::membership::rules::starting::{JoinFlag, StartAction, StartFacts, StoredRole, start_action};
 use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::readiness;
+use crate::node::reason::FoundingCause;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
@@ -49,7 +50,7 @@ impl NodeBuilder {
             (None, Some(peer)) => self.join_now(inner, peer).await,
             // The process ended while it founded its cluster.
             (Some(identity), join) if identity.founding && !simulation::has(Mutation::FoundingGivenUp) => {
-                bootstrap(inner, None).await?;
+                bootstrap(inner, FoundingCause::Unasked).await?;
                 match join {
                     Some(peer) => self.join_now(inner, peer).await,
                     None => Ok(()),
@@ -135,10 +136,12 @@ impl NodeBuilder {
     }
 }
 
-/// For a new node without a discovery. A node that is restrained waits for an operator.
+/// For a new node without a discovery. A node that is restrained waits, and its discovery task asks again.
 async fn form_unless_restrained(node: &Arc<NodeShared>) -> Result<(), StartError> {
     let formation = &node.membership.formation;
-    let Err(wait) = formation.restraint.check().await else { return bootstrap(node, None).await };
+    let Err(wait) = formation.restraint.check().await else {
+        return bootstrap(node, FoundingCause::Unasked).await;
+    };
 
     formation.has_served.store(false, Ordering::Relaxed);
     formation.note_outcome(DiscoveryPhase::Off, Some(wait));

@@ -105,8 +105,8 @@ impl NodeBuilder {
         }
     }
 
-    /// Takes backups by this schedule, as [`Node::schedule_backups`] does. Only a schedule that is given here can
-    /// [guard the forming](BackupSchedule::guard_forming) of the cluster.
+    /// Takes backups by this schedule, as [`Node::schedule_backups`] does. With a schedule that is given here, a new node
+    /// also [forms no empty cluster](BackupSchedule::guard_forming) beside the backups of a lost cluster.
     pub fn backups(mut self, schedule: BackupSchedule) -> Self {
         self.backups = Some(schedule);
         self
@@ -159,7 +159,8 @@ impl NodeBuilder {
         self
     }
 
-    /// The cluster's secret. Without one a node listens on loopback only.
+    /// The cluster's secret. Without one, a node listens on loopback only, and admits the programs of its own user: those share
+    /// the default secret in `~/.tabularaft.secret`.
     pub fn secret(mut self, secret: Secret) -> Self {
         self.transport.secret = SharedSecret::new(Some(secret));
         self
@@ -400,7 +401,10 @@ impl NodeBuilder {
         }
         let dir = self.data_dir.clone().filter(|_| !self.diskless);
         let (owner, config, seams) = (name.clone(), self.config.clone(), self.seams.clone());
+        let secret = self.transport.secret.clone();
         let opened = runtime::blocking(move || {
+            // The default secret may have to be created, which blocks.
+            drop(secret.get());
             let storage = NodeStorage::open(owner, config, dir.as_deref(), seams)?;
             // Before the log is opened, which may need the room.
             storage.sweep_discarded();

@@ -25,6 +25,7 @@ use crate::membership::changes::join_peer::JoinPeer;
 use crate::membership::formation::probe;
 use crate::membership::formation::restraint::FoundingRestore;
 use crate::membership::formation::state::Formation;
+use crate::membership::standing::history::lost_data;
 use crate::membership::state::MembershipState;
 use crate::node::handle::Node;
 use crate::node::shared::{NodeParts, NodeShared};
@@ -165,8 +166,10 @@ impl Admission for PeerAdmission {
 
     /// On old files, this node may have a former id, and know none of the members that dial it.
     fn note_misdirected(&self, hello: &Hello) {
-        let replica = self.node().and_then(|node| node.replica());
-        if let Some(replica) = replica.filter(|replica| replica.peers.cluster_id() == hello.cluster_id) {
+        let Some(node) = self.node() else { return };
+        lost_data::note_dialer(&node, hello);
+        if let Some(replica) = node.replica().filter(|replica| replica.peers.cluster_id() == hello.cluster_id)
+        {
             replica.peers.learn_from(&hello.from);
         }
     }
@@ -194,6 +197,7 @@ impl Admission for PeerAdmission {
             // Without its id it is admitted, to ask for the reason.
             && !(system.was(theirs) && (hello.from.node_id == 0 || system.removal(hello.from.node_id).is_some()))
         {
+            lost_data::note_dialer(&node, hello);
             probe::note_foreign_dialer(&node, system, hello, ours.id, theirs);
             return Err(Refusal::ClusterId { ours: ours.id, theirs });
         }

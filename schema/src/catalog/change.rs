@@ -117,7 +117,9 @@ pub enum SchemaChange {
 
 impl SchemaChange {
     /// The tables that it names; `None` if it concerns a node in all tables.
-    fn tables(&self) -> Option<BTreeSet<&TableName>> {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn tables(&self) -> Option<BTreeSet<&TableName>> {
         Some(match self {
             Self::ForgetNode(_) | Self::RenameNode { .. } => return None,
             Self::CreateTable(def) => [&def.name].into(),

@@ -262,6 +262,8 @@ impl Layout {
     #[must_use]
     pub fn with_type(&self, name: &str, of: &LogicalType) -> Self {
         let field = |field: &Named| match field.name == name && field.of != *of {
+            // A wider or narrower type of the same values keeps the field's default, aliases and marks.
+            true if field.of.widest() == of.widest() => Named { of: of.clone(), ..field.clone() },
             true => Named::new(name, of.clone()),
             false => field.clone(),
         };
@@ -274,7 +276,9 @@ impl Layout {
         )
     }
 
-    pub(crate) fn validate(&self) -> Result<(), String> {
+    /// Checks the names, the types and the defaults against their limits.
+    #[doc(hidden)]
+    pub fn validate(&self) -> Result<(), String> {
         for field in self.fields() {
             let valid = field.of.validate(1);
             valid.map_err(|why| format!("field `{}`: {why}", field.name))?;

@@ -48,6 +48,9 @@ pub struct Identity {
     pub founding: bool,
     /// The node founded this cluster when it left another one. Its discovery does not offer it to new nodes.
     pub left: bool,
+    /// The node founded this cluster without an operator's command, perhaps because it had lost its data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub founded_unasked: bool,
     /// The last incarnation synced all that it acknowledged, so a crash of the machine has lost none of that.
     pub all_synced: bool,
     /// Set when the node has learned that the cluster removed it.
@@ -148,6 +151,7 @@ impl Identity {
             outdated: None,
             founding: false,
             left: false,
+            founded_unasked: false,
             all_synced: false,
             removed: None,
             advertise: None,

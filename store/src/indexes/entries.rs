@@ -1,7 +1,6 @@
 //! From records to the entries of an index.
 
 use std::borrow::Cow;
-use std::fmt::Display;
 
 use tabularaft_schema::{IndexKeys, IndexValues, TableDef, Upgrade};
 
@@ -27,17 +26,18 @@ pub(super) fn readable_record<'r>(
     upgrade: Option<&Upgrade>,
     row: RowRef<'r>,
 ) -> Option<Cow<'r, [u8]>> {
-    record_of(def, upgrade, row).inspect_err(|error| log_unreadable(def, error)).ok()
+    record_of(def, upgrade, row).inspect_err(|_| log_unreadable(def)).ok()
 }
 
 /// The second half of [`values_of`]. Without a record there are no values.
 pub(super) fn values_in(def: &TableDef, keys: &IndexKeys, record: Option<&[u8]>, values: &mut IndexValues) {
     let Some(record) = record else { return values.clear() };
-    if let Err(error) = keys.values(&def.shape, record, values) {
-        log_unreadable(def, &error);
+    if keys.values(&def.shape, record, values).is_err() {
+        log_unreadable(def);
     }
 }
 
-fn log_unreadable(def: &TableDef, error: &dyn Display) {
-    tracing::debug!(%error, table = %def.name, "a record that cannot be read is not indexed");
+/// Without the error, which may quote the record.
+fn log_unreadable(def: &TableDef) {
+    tracing::debug!(table = %def.name, "a record that cannot be read is not indexed");
 }

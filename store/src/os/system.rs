@@ -20,7 +20,7 @@ pub fn private_file() -> OpenOptions {
 }
 
 /// As [`private_file`], for a directory and its parents.
-pub(crate) fn create_private_dir(dir: &Path) -> io::Result<()> {
+pub fn create_private_dir(dir: &Path) -> io::Result<()> {
     let mut builder = DirBuilder::new();
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);

@@ -12,7 +12,10 @@ use crate::room::NoRoom;
 pub(crate) enum FirstSave {
     /// Or not needed.
     Done,
-    Due,
+    Due {
+        /// Whether a change of the mode has asked for the save, and not a new or loaded copy.
+        is_mode_change: bool,
+    },
     /// The table is served from memory. It keeps this state during a further attempt.
     GivenUp(Arc<NoRoom>),
 }

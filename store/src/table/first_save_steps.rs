@@ -18,7 +18,7 @@ impl TableState {
         self.saved = Some(Saved::default());
 
         if matches!(self.first_save, FirstSave::Done) {
-            self.first_save = FirstSave::Due;
+            self.first_save = FirstSave::Due { is_mode_change: false };
         }
     }
 
@@ -50,6 +50,11 @@ impl TableView {
 
     /// Whether the copy is about to take its room on the volume.
     pub fn is_being_saved(&self) -> bool {
-        matches!(self.first_save, FirstSave::Due)
+        matches!(self.first_save, FirstSave::Due { .. })
+    }
+
+    /// Whether the copy has got a mode on disk, and is only in memory so far.
+    pub fn is_moving_to_disk(&self) -> bool {
+        matches!(self.first_save, FirstSave::Due { is_mode_change: true })
     }
 }

@@ -37,8 +37,9 @@ pub(crate) fn in_present_form(def: &TableDef, upgrade: Option<&Upgrade>, old: Ro
             let row = RowRef::new(old.version(), old.owner(), &record);
             row.with_record_version(def.shape.version).to_row()
         }
-        Err(error) => {
-            tracing::warn!(%error, "a record that was replaced cannot be shown");
+        // The error may quote the record.
+        Err(_) => {
+            tracing::warn!(table = %def.name, "a record that was replaced cannot be shown");
             old
         }
     }

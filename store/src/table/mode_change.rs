@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tabularaft_schema::CopyMode;
 
+use super::first_save::FirstSave;
 use crate::indexes::BuildProgress;
 use crate::maps::MemoryTable;
 use crate::table::dirty_keys::DirtyKeys;
@@ -24,6 +25,9 @@ impl TableState {
                     self.end_first_save();
                 } else if durable && self.saved.is_none() {
                     self.begin_first_save();
+                    if let FirstSave::Due { is_mode_change } = &mut self.first_save {
+                        *is_mode_change = true;
+                    }
                 }
                 None
             }

@@ -65,6 +65,11 @@ impl Gate {
         Self { node: node.clone(), access, wrong: Arc::new(Mutex::new((Instant::now(), HashMap::new()))) }
     }
 
+    /// The same gate for routes that always need a token.
+    pub(crate) fn closed(&self) -> Self {
+        Self { access: Access::Tokens, ..self.clone() }
+    }
+
     fn refuse_token(&self, address: Option<IpAddr>, from: &str) -> Problem {
         let (since, counts) = &mut *self.wrong.lock();
         if since.elapsed() >= PERIOD {
@@ -121,12 +126,8 @@ pub(crate) async fn check_origin(request: Request, next: Next) -> Answer<Respons
     Ok(next.run(request).await)
 }
 
-/// Checks the URL and the host.
-pub(crate) async fn check_request(
-    State(gate): State<Gate>,
-    request: Request,
-    next: Next,
-) -> Answer<Response> {
+/// Checks the URL.
+pub(crate) async fn check_request(request: Request, next: Next) -> Answer<Response> {
     if request.uri().path_and_query().is_some_and(|uri| uri.as_str().len() > URI_BYTES_MAX) {
         let message = format!("the path and the query have more than {URI_BYTES_MAX} bytes");
         return Err(Problem::new(StatusCode::URI_TOO_LONG, "too-large", message));
@@ -135,12 +136,7 @@ pub(crate) async fn check_request(
     if request.uri().query().is_some_and(|query| percent_decode_str(query).decode_utf8().is_err()) {
         return Err(AdminError::invalid("the query is not percent-encoded UTF-8").into());
     }
-    // A site can point its own name at 127.0.0.1.
-    if gate.access == Access::LoopbackReads && !names_loopback(host(&request)) {
-        return forbidden(
-            "this node answers only to the hosts localhost, 127.0.0.1 and [::1]; for another name, let it require tokens",
-        );
-    }
+
     Ok(next.run(request).await)
 }
 
@@ -167,7 +163,10 @@ pub(crate) async fn authenticate(
         _ => Err(unauthorized("send the token as `Authorization: Bearer TOKEN`")),
     });
     let is_local = forwarded.is_none() && peer.is_some_and(|peer| peer.ip().to_canonical().is_loopback());
-    if token.is_none() && !(is_local && gate.access == Access::LoopbackReads) {
+    // A site can point its own name at 127.0.0.1.
+    if token.is_none()
+        && !(is_local && gate.access == Access::LoopbackReads && names_loopback(host(&request)))
+    {
         return Err(unauthorized(
             "this needs a token, as `Authorization: Bearer TOKEN`; `store-admin token create NAME --role read` makes one",
         ));

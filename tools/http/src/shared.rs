@@ -12,7 +12,7 @@ pub(crate) const STREAMS_MAX: usize = 256;
 /// Requests and watches at once on a [`Server`](crate::Server). The other connections are left for health checks and metrics.
 pub(crate) const REQUESTS_MAX: usize = 448;
 
-/// Who may read. Health checks are open in each case, and each change needs a token.
+/// Who may read the metrics. Health checks are open in each case, and everything else needs a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Access {
@@ -20,7 +20,7 @@ pub enum Access {
     Tokens,
     /// Also any program on this machine. The server must pass on the caller's address as `ConnectInfo<SocketAddr>`. A request
     /// that names another host, or has a header `Forwarded` or `X-Forwarded-For`, is refused. A proxy on this machine that sets
-    /// neither passes the open reads on, so use [`Access::Tokens`] behind one.
+    /// neither passes the open metrics on, so use [`Access::Tokens`] behind one.
     LoopbackReads,
 }
 

@@ -4,6 +4,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use tabularaft::admin::AdminErrorKind;
 use tabularaft::admin::protocol::{Cursor, PAGE_RECORDS_MAX, ReadMode, ScanRequest, TableRef};
 use tabularaft::admin::{AdminClient, AdminError, ScanPlan, TableInfo};
 use tabularaft::internal::raw::{Row, Rows, Selection, Shape, UntypedTable, Writes};
@@ -157,4 +158,14 @@ impl UntypedTable<AdminError, AdminError> for NodeRecords<'_> {
 /// The lowest bytes above these.
 fn successor(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
+}
+
+/// Names `--read local` if the lack of a quorum may be the cause.
+pub(crate) fn with_way_to_read(error: AdminError, read: ReadMode) -> AdminError {
+    use AdminErrorKind::{NotReady, Unknown, Unreachable};
+    if read == ReadMode::Local || !matches!(error.kind, NotReady | Unknown | Unreachable) {
+        return error;
+    }
+    let way_out = "without a quorum, `--read local` takes what the node has, which may lack newer writes";
+    AdminError::new(error.kind, format!("{error}; {way_out}"))
 }

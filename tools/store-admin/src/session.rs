@@ -142,6 +142,8 @@ impl OpenTable {
 
     /// The records of a table that is not sharded.
     pub(crate) fn node_records(&self, read: ReadMode) -> NodeRecords<'_> {
+        // No other node has a newer state of local content.
+        let read = if self.info.def.options.local_content { ReadMode::Local } else { read };
         NodeRecords { client: &self.client, info: &self.info, shape: self.shape(), read }
     }
 

@@ -14,7 +14,7 @@ use tabularaft_shards::{Parts, ShardError, ShardListing, Shards};
 
 use crate::args::GlobalArgs;
 use crate::failure::{Failure, Outcome};
-use crate::output;
+
 use crate::session::{connect, is_url, read_secret};
 
 /// Tells a sharded table from an ordinary table of the same name.
@@ -139,17 +139,29 @@ pub(crate) async fn named(
     Ok(home.filter(|home| home.listing.tables.contains_key(&name)).map(|home| ShardedTable { home, name }))
 }
 
-/// After a change of an ordinary table: warns if a sharded table has the same name.
-pub(crate) async fn warn_of_namesake(global: &GlobalArgs, node: &AdminClient, table: &TableName) {
-    // The change has succeeded, so a catalog that cannot be had does not fail the command.
-    let Ok(ordinary) = node.tables().await else { return };
-    let Ok(Some(home)) = Home::open(&impatient(global), &ordinary).await else { return };
-    if home.listing.tables.contains_key(table.as_str()) {
-        output::warn(&format!(
-            "this command has acted on the ordinary table {table}, and not on the sharded table {table}{SUFFIX}; while \
-             there is no ordinary table {table}, that name means the sharded table"
-        ));
+/// For `table drop` and `table clear`. The plain name may have meant an ordinary table that is gone by now, as when the drop
+/// of a sharded table's original is repeated.
+pub(crate) fn require_suffix(table: &TableName) -> Outcome {
+    if table.ends_with(SUFFIX) {
+        return Ok(());
     }
+    Err(Failure::new(format_args!(
+        "there is no ordinary table {table}, and nothing was changed; if you mean the sharded table, write {table}{SUFFIX}"
+    )))
+}
+
+/// Refuses the name of a sharded table for an ordinary table, which would get the commands that mean the sharded table.
+pub(crate) async fn check_name_is_free(
+    global: &GlobalArgs,
+    node: &AdminClient,
+    table: &TableName,
+) -> Outcome {
+    if named(global, node, table).await?.is_none() {
+        return Ok(());
+    }
+    Err(Failure::new(format_args!(
+        "the name {table} belongs to a sharded table, and an ordinary table would take it over; choose another name"
+    )))
 }
 
 /// The same flags, with a short time limit.

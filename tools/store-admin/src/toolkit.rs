@@ -7,10 +7,11 @@ use std::path::Path;
 
 use futures::future::{BoxFuture, LocalBoxFuture};
 use tabularaft::Node;
+use tabularaft::admin::AdminClient;
 use tabularaft_http::Server;
 
 pub use crate::args::{
-    ClusterCommand, DiscoveryCommand, GlobalArgs, PodArgs, RemoveArgs, VERSION, wrap_long_help,
+    ClusterCommand, DiscoveryCommand, GlobalArgs, PodArgs, RemoveArgs, VERSION, YesFlag, wrap_long_help,
 };
 use crate::commands;
 pub use crate::commands::attend::check_backups;
@@ -23,7 +24,13 @@ use crate::system::Hangups;
 
 /// Runs a `cluster` command.
 pub fn cluster(global: &GlobalArgs, command: ClusterCommand) -> LocalBoxFuture<'_, Outcome> {
-    Box::pin(commands::cluster::run(global, command))
+    let consent = command.consent();
+    Box::pin(commands::cluster::run(global, command, consent))
+}
+
+/// Lets a node leave, as `cluster leave` does, and prints no result.
+pub fn leave(global: &GlobalArgs, confirmed: YesFlag) -> LocalBoxFuture<'_, Outcome<AdminClient>> {
+    Box::pin(commands::cluster::make_leave(global, confirmed.into()))
 }
 
 /// Runs a `discovery` command.

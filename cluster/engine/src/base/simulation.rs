@@ -129,6 +129,8 @@ pub enum Mutation {
     SortFieldsUnchecked,
     /// The leader decides on a record whose `#[expires]` time has come.
     DueRecordsServed,
+    /// A founder that has lost its data keeps serving its new cluster.
+    EmptyFounderServes,
     /// A copy or a first save that has passed the estimate never looks at the volume again.
     VolumeUnwatched,
     /// A member that answers counts as a member that works, even if it refuses the handshake.

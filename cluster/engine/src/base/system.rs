@@ -32,6 +32,25 @@ pub(crate) fn mode_of(_file: &Metadata) -> Option<u32> {
     None
 }
 
+/// The number of the user of this process. On Windows it is 0, since each user has a temporary directory there.
+pub(crate) fn user_id() -> u32 {
+    #[cfg(unix)]
+    return rustix::process::geteuid().as_raw();
+    #[cfg(not(unix))]
+    0
+}
+
+/// Whether the file belongs to the user of this process, as far as the system tells.
+#[cfg(unix)]
+pub(crate) fn is_own(file: &Metadata) -> bool {
+    std::os::unix::fs::MetadataExt::uid(file) == user_id()
+}
+
+#[cfg(not(unix))]
+pub(crate) fn is_own(_file: &Metadata) -> bool {
+    true
+}
+
 /// Lets the kernel end a connection whose sent data is not acknowledged in time.
 #[cfg(target_os = "linux")]
 pub(crate) fn limit_unacknowledged(socket: &SockRef<'_>, limit: Duration) -> io::Result<()> {

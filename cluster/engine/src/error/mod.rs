@@ -4,6 +4,7 @@ pub mod fate;
 pub(crate) mod node;
 mod remote;
 pub(crate) mod table;
+mod without_values;
 
 pub use node::{JoinError, MembershipError, Mismatch, NotReady, StartError, WITHOUT_QUORUM};
 pub use remote::RemoteError;

@@ -76,7 +76,7 @@ pub use leadership::Leadership;
 pub(crate) use log_store::truncate_log;
 pub use log_store::{sync_every_entry, sync_log, vote_only_after};
 pub(crate) use offline_apply::{StoredVoters, last_changes, read_batches};
-pub use offline_apply::{replay, unapplied_member_changes, voters_of};
+pub use offline_apply::{redefined_tables, replay, visit_unapplied, voters_of};
 pub use server::{RaftSender, RaftSession};
 pub(crate) use snapshot::Offering;
 pub(crate) use snapshot_offer::{SnapshotAnswer, SnapshotOffer};

@@ -9,9 +9,10 @@ use bytes::Bytes;
 use litemap::LiteMap;
 use openraft::EntryPayload;
 use tabularaft_schema::__private::LeanCollect;
+use tabularaft_schema::TableName;
 use tabularaft_schema::{NodeId, TableId};
 use tabularaft_store::log::RaftLog;
-use tabularaft_store::{Batch, Effect, LogIndex, MemberChange, Position, Store};
+use tabularaft_store::{Batch, Effect, LogIndex, Position, Store};
 
 use super::codec;
 use super::state_machine::{applied_state, apply_entry};
@@ -143,17 +144,22 @@ fn visit_effects(
     Ok(true)
 }
 
-/// The changes of the members in the entries that the store has not applied. Blocks.
-pub fn unapplied_member_changes(store: &Store, log: &RaftLog) -> io::Result<Vec<MemberChange>> {
+/// The tables whose definitions these entries change, by the names of that time, in the order of the log. Blocks.
+pub fn redefined_tables(log: &RaftLog, range: Range<u64>) -> io::Result<Vec<TableName>> {
+    let mut tables = Vec::new();
+    visit_effects(log, range, |_, effect| match effect {
+        Effect::Schema(change) => tables.extend(change.tables().into_iter().flatten().cloned()),
+        Effect::Layout(change) => tables.push(change.table().clone()),
+        _ => {}
+    })?;
+    Ok(tables)
+}
+
+/// Shows the effects of the entries that the store has not applied. Blocks.
+pub fn visit_unapplied(store: &Store, log: &RaftLog, mut visit: impl FnMut(Effect)) -> io::Result<()> {
     let first = store.view().applied().map_or(0, |applied| applied.index + 1);
     let end = log.bounds().last.map_or(0, |last| last.index + 1);
-    let mut changes = Vec::new();
-    visit_effects(log, first..end, |_, effect| {
-        if let Effect::Member(change) = effect {
-            changes.push(change);
-        }
-    })?;
-    Ok(changes)
+    visit_effects(log, first..end, |_, effect| visit(effect)).map(drop)
 }
 
 /// For each table, the first index from which on this log shows no change of its records up to the given index.

@@ -322,6 +322,10 @@ pub struct DescribedTable {
     pub bytes: u64,
     /// While it is being loaded.
     pub progress: Option<Progress>,
+    /// While a loaded copy moves between memory and disk. A move to the disk has no figures.
+    pub mode_change: Option<Progress>,
+    /// The indexes that cannot be used yet, by their names.
+    pub index_builds: Vec<(String, Progress)>,
 }
 
 impl DescribedTable {

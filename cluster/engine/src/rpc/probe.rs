@@ -35,6 +35,7 @@ pub enum ProbedState {
         cluster_id: u128,
         formed_at_unix_ms: u64,
         incarnation: Incarnation,
+        has_leader: bool,
     },
     /// It is in no cluster, and takes no part in forming a cluster.
     Disposable,

@@ -5,11 +5,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::handshake::hello::Accepted;
+use super::handshake::noise::key_pair;
 use super::handshake::refusal::CallRefusal;
 use super::wire::frame::FrameDecoder;
 use super::wire::parts::Incoming;
 use super::wire::preamble::{PREAMBLE_BYTES, Preamble};
-use super::wire::record::{Opener, Protection, Sealer};
+use super::wire::record::{Opener, Sealer};
 use super::{Hello, Refusal};
 
 /// Small limits, so that the fuzzer often exceeds them.
@@ -18,13 +19,13 @@ const MESSAGE_BYTES_MAX: usize = 200;
 
 /// Opens the bytes as records. Then seals them into valid records, and reads the frames and messages in those.
 pub fn connection(bytes: &[u8]) {
-    let _ = Opener::new(Protection::Checksum).open(&mut BytesMut::from(bytes), &mut BytesMut::new());
+    let (dialer, listener) = key_pair();
+    let _ = Opener::new(listener.clone()).open(&mut BytesMut::from(bytes), &mut BytesMut::new());
     let mut sealed = Vec::new();
-    let mut sealer = Sealer::new(Protection::Checksum);
+    let mut sealer = Sealer::new(dialer);
     bytes.chunks(sealer.capacity()).for_each(|plain| sealer.seal(plain, &mut sealed));
     let mut frames = FrameDecoder::new(FRAME_BYTES_MAX);
-    let opened =
-        Opener::new(Protection::Checksum).open(&mut BytesMut::from(sealed.as_slice()), frames.arrived());
+    let opened = Opener::new(listener).open(&mut BytesMut::from(sealed.as_slice()), frames.arrived());
     assert!(opened.is_ok(), "what was just sealed opens");
     let mut messages = Incoming::new(MESSAGE_BYTES_MAX);
     while let Ok(Some(frame)) = frames.next() {

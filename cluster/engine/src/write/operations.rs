@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use tabularaft_schema::TableName;
 use tabularaft_schema::{SchemaChange, TableId, TableKind};
+use tabularaft_store::View;
 use tabularaft_store::{
     Effect, Incarnation, LogIndex, MemberChange, OpResult, TableView, bag_storage_key, feature_level,
 };
@@ -263,6 +265,10 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
     super::copy_rules::check(view, change)?;
     match change {
         SchemaChange::Transform { table, .. } => return reshape(pending, table, effect, Some(0)),
+        // The store's own tables are read-only for callers, and have their own rule below.
+        SchemaChange::DropTable(table) if table.check_not_reserved().is_ok() && is_read_only(view, table) => {
+            return Err(Rejection::ReadOnly { table: table.to_string() });
+        }
         SchemaChange::ForgetFormerShapes { table } if !names_present_version(pending, table) => {
             return Ok(OpResult::HadEffect(false));
         }
@@ -278,6 +284,10 @@ fn change_schema(pending: &mut PendingEffects, change: &SchemaChange) -> Result<
         }
         Err(error) => Err(Rejection::Schema(error.to_string())),
     }
+}
+
+fn is_read_only(view: &View, table: &TableName) -> bool {
+    view.schema().table(table.as_str()).is_some_and(|table| table.def.options.read_only)
 }
 
 /// Refuses a change of the schema that some member may not understand.

@@ -17,6 +17,7 @@ use super::conversion::Conversion;
 use super::report::ShardsBackupReport;
 use super::restored_table::{SavedTable, check_writable};
 use super::source::{CheckedFile, ShardsBackup};
+use super::take::cluster_id_of;
 use crate::definitions::{disagreement, lacks};
 use crate::error::{ShardError, Steps, refused};
 use crate::parts::Parts;
@@ -24,7 +25,7 @@ use crate::records::{Catalog, Holding};
 use crate::routing::Route;
 use crate::shards::Shards;
 
-/// How [`Shards::restore_with`] restores. Each option is false by default.
+/// How [`Shards::restore_with`] restores. Each option is off by default.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ShardsRestoreOptions {
@@ -40,6 +41,8 @@ pub struct ShardsRestoreOptions {
     pub no_expiry: bool,
     /// Changes nothing, and reports what the restore would do.
     pub dry_run: bool,
+    /// How many ids each sequence of the home skips. Another home's backup with a sequence is refused without a value.
+    pub skip_ids: Option<u64>,
 }
 
 /// # Restores
@@ -121,6 +124,7 @@ impl Shards {
 
             let restore = Restore { shards: self, backup, files: &files, options, catalog, holders };
             let tables = restore.plan().await?;
+            restore.raise_counters().await?;
             let mut report = restore.planned_report(&tables);
             if !options.dry_run {
                 let steps = Steps::default();
@@ -177,6 +181,18 @@ impl<'a> Restore<'a> {
             });
         }
         Ok(all)
+    }
+
+    /// Before the first record, so that no new id overwrites a restored record. A dry run only checks the gap.
+    async fn raise_counters(&self) -> Result<(), ShardError> {
+        let manifest = &self.backup.manifest;
+        let Some(origin) = &manifest.counters_cluster else { return Ok(()) };
+        let home = self.shards.router.home.admin().await?;
+        let gap = manifest.counters.gap(self.options.skip_ids, cluster_id_of(&home).await? == *origin)?;
+        if !self.options.dry_run {
+            manifest.counters.raise(&home, gap).await?;
+        }
+        Ok(())
     }
 
     /// Returns the warnings.

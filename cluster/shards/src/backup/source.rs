@@ -19,7 +19,7 @@ use crate::records::Holding;
 #[derive(Debug)]
 pub struct ShardsBackup {
     files: ShardFiles,
-    manifest: ShardsManifest,
+    pub(super) manifest: ShardsManifest,
     chosen: Option<ChosenBackup>,
     /// The tables that are not left out.
     tables: BTreeSet<String>,

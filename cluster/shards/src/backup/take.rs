@@ -12,6 +12,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use tabularaft::admin::AdminClient;
+use tabularaft::internal::Counters;
 use tabularaft::internal::raw::{SLOTS, Shape, blocking};
 use tabularaft::internal::sharded_rules::table_facts;
 use tabularaft::internal::store::os::directory_sync::sync_dir;
@@ -130,6 +132,8 @@ impl Shards {
                     backup.add(&shard, progress).await.map_err(|error| error.at(&shard.name))?;
                 }
                 if backup.missing.is_empty() {
+                    // Last, so that the counters cover every id in the files.
+                    self.add_counters(&mut backup.manifest).await?;
                     return Ok(backup.manifest);
                 }
             }
@@ -140,6 +144,15 @@ impl Shards {
             "{} slots were on none of the shards when those were read; see `store-admin shards status`, and try again",
             backup.missing.len()
         )))
+    }
+
+    async fn add_counters(&self, manifest: &mut ShardsManifest) -> Result<(), ShardError> {
+        let home = self.router.home.admin().await?;
+        if let Some(counters) = Counters::fetch(&home).await? {
+            manifest.counters = counters;
+            manifest.counters_cluster = Some(cluster_id_of(&home).await?);
+        }
+        Ok(())
     }
 
     /// Fails unless every shard answers, and each slot outside a move has one holder.
@@ -166,6 +179,10 @@ impl Shards {
         catalog.check_reconciled()?;
         Ok((catalog, survey))
     }
+}
+
+pub(super) async fn cluster_id_of(node: &AdminClient) -> Result<String, ShardError> {
+    Ok(format!("{:032x}", node.status().await?.position.cluster_id()))
 }
 
 fn newest_epoch(survey: &Survey, slot: u16) -> u64 {
@@ -255,7 +272,7 @@ impl UnfinishedBackup<'_> {
             if !part.shape.layout.encodes_as(&first.layout) {
                 return refused(format!(
                     "table {} has different fields in the shards {other} and {shard}; finish its change on all shards, \
-                     or back up each shard with `store-admin backup`",
+                     or back up each shard with `store-admin backup --this-cluster-only`",
                     part.table
                 ));
             }

@@ -123,6 +123,6 @@ fn error_text(answer: &Result<Answer, PeerError>) -> Option<String> {
 }
 
 fn is_of_settings(refusal: &Refusal) -> bool {
-    use Refusal::{ClusterName, NoSecretHere, SecretRequired, WrongSecret};
-    matches!(refusal, WrongSecret | SecretRequired | NoSecretHere | ClusterName { .. })
+    use Refusal::{ClusterName, NoSecretHere, OtherUser, SecretRequired, WrongSecret};
+    matches!(refusal, WrongSecret | SecretRequired | NoSecretHere | OtherUser | ClusterName { .. })
 }

@@ -115,11 +115,14 @@ pub(in crate::admin) fn copy_status(node: &NodeName, held: &DescribedTable) -> O
         node: node.clone(),
         mode: held.mode,
         state: match (held.loading, held.progress) {
+            (false, _) if held.mode_change.is_some() => CopyState::Converting,
             (false, _) => CopyState::Ready,
             (true, Some(_)) => CopyState::Loading,
             (true, None) => CopyState::Waiting,
         },
         records: Some(held.records),
         bytes: Some(held.bytes),
+        progress: if held.loading { held.progress } else { held.mode_change },
+        index_builds: held.index_builds.iter().cloned().collect(),
     })
 }

@@ -310,6 +310,8 @@ impl<'a> RollCall<'a> {
             Attendance::Stopped | Attendance::Unreachable if member.status == MemberStatus::Down => {
                 "it is down"
             }
+            // Why a learner has no vote would read as the reason for its absence.
+            Attendance::Stopped | Attendance::Unreachable => return None,
             _ if facts.votes(node) => return None,
             _ if member.may_vote && !facts.is_majority(MemberFacts::runs) => {
                 "no member gets a vote until a majority of the voters answers"

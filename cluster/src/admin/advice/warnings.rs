@@ -99,7 +99,7 @@ impl WarningList {
         if node.storage.identity().is_some_and(|identity| identity.left) {
             self.add(
                 WarningCode::LeftCluster,
-                ["this node has left its cluster, and serves alone without that cluster's data"],
+                ["this node has left its cluster, and lacks that cluster's data; it fails /readyz until it joins a cluster, or until `store-admin cluster form`"],
             );
         }
         if node.membership.has_ignored_join.load(Ordering::Relaxed) && call.view.system().members.len() <= 1 {

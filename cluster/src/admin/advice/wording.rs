@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 
 use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::LeanCollect;
+use tabularaft_schema::Record;
 use tabularaft_schema::{NodeId, TableId, TableName};
 
 use super::member_report::MemberReport;
 use super::roll_call::RollCall;
 use super::warnings::WarningCode;
+use crate::data::ddl::sequence::Counter;
 use crate::membership::roster::status_advice::{AdvisedAction, NextStep};
 use crate::membership::rules::advice_steps::{Advice, LiveRecords, Situation, Step};
 use crate::membership::rules::advising::advice;
@@ -36,8 +38,8 @@ impl RollCall<'_> {
                 .iter()
                 .filter_map(|node| Some(self.member(*node)?.name.clone()))
                 .collect(),
-            actions: advice.steps.iter().filter_map(|step| self.action(step)).collect(),
-            last_resort: advice.last_resort.iter().filter_map(|step| self.action(step)).collect(),
+            actions: self.actions(&advice.steps),
+            last_resort: self.actions(&advice.last_resort),
             last_resort_if: (!advice.last_resort.is_empty()).then(|| self.condition(&advice)),
             tables_at_risk: advice.tables_at_risk.iter().filter_map(|id| self.table_name(*id)).collect(),
         })
@@ -65,6 +67,23 @@ impl RollCall<'_> {
             }
             _ => format!("the data of {names} is permanently lost"),
         }
+    }
+
+    /// A recovery, and a restore into a new cluster, need a gap in the sequences, which only the operator can choose.
+    fn actions(&self, steps: &[Step]) -> Vec<AdvisedAction> {
+        let has_sequences = self.view.schema().table(Counter::TABLE).is_some();
+        let founds = steps.iter().any(|step| matches!(step, Step::Found(_)));
+        let actions = steps.iter().filter_map(|step| {
+            let mut action = self.action(step)?;
+            if has_sequences
+                && (matches!(step, Step::Recover(_)) || (founds && matches!(step, Step::Restore { .. })))
+            {
+                action.text.push_str("; for N, choose more ids than a sequence can have handed out unseen");
+                action.command.extend(words(&["--skip-ids", "N"]));
+            }
+            Some(action)
+        });
+        actions.collect()
     }
 
     fn action(&self, step: &Step) -> Option<AdvisedAction> {

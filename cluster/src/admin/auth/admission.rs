@@ -14,6 +14,7 @@ use super::tokens::{self, role_to_read};
 use crate::admin::handlers::response::{no_table, replica, room};
 use crate::admin::protocol::TableRef;
 use crate::admin::protocol::error::AdminError;
+use crate::admin::protocol::error::AdminErrorKind;
 use crate::admin::protocol::token_role::TokenRole;
 use crate::node::health;
 use crate::node::journal::Journal;
@@ -189,9 +190,9 @@ impl Admitted {
     }
 
     /// Records the audit event, if the request has one. The entry is returned for an operation that may fail later.
-    pub(crate) fn conclude(&mut self, error: impl FnOnce() -> Option<String>) -> Option<AuditEntry> {
+    pub(crate) fn conclude(&mut self, error: impl FnOnce() -> Option<AdminErrorKind>) -> Option<AuditEntry> {
         let entry = self.audit.take()?;
-        entry.record(error().as_deref());
+        entry.record(error());
         Some(entry)
     }
 
@@ -202,7 +203,7 @@ impl Admitted {
 }
 
 impl AuditEntry {
-    pub(crate) fn record(&self, error: Option<&str>) {
-        self.journal.audit(&self.who, &self.from, &self.what, error);
+    pub(crate) fn record(&self, error: Option<AdminErrorKind>) {
+        self.journal.audit(&self.who, &self.from, &self.what, error.map(AdminErrorKind::text));
     }
 }

@@ -4,11 +4,14 @@ use std::time::Duration;
 
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::text::joined;
+use tabularaft_schema::Record;
 use tabularaft_schema::TableName;
 
 use crate::admin::protocol::TokenScope;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};
 use crate::admin::protocol::token_role::TokenRole;
+use crate::data::ddl::sequence::Counter;
+use crate::data::ddl::sharded::is_of_shards;
 use crate::node::shared::NodeShared;
 
 /// A node logs at most one refusal in this time.
@@ -16,7 +19,7 @@ const LOG_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub(crate) struct Caller {
-    /// For audit events and messages: `token NAME`, `cluster secret` or `anonymous`.
+    /// For audit events and messages: `token NAME`, `cluster secret` or `default secret`.
     pub(crate) who: String,
     pub(crate) from: String,
     pub(crate) role: TokenRole,
@@ -29,9 +32,9 @@ impl Caller {
         Self { who: who.to_owned(), from, role, scope: TokenScope::default(), token: None }
     }
 
-    /// A peer on the node's own port. The handshake has proved that it has the secret, if there is one.
+    /// A peer on the node's own port. The handshake has proved that it has the secret.
     pub(crate) fn on_own_port(node: &NodeShared, from: String) -> Self {
-        let who = if node.transport.secret.is_none() { "anonymous" } else { "cluster secret" };
+        let who = if node.transport.secret.is_default() { "default secret" } else { "cluster secret" };
         Self::without_token(who, from, TokenRole::Admin)
     }
 
@@ -72,6 +75,9 @@ impl Caller {
         scope_detail: impl FnOnce() -> String,
     ) -> Result<(), AdminError> {
         let Self { who, from, role, scope, .. } = self;
+        let is_raised =
+            needed == TokenRole::Write && table.is_some_and(|table| is_written_by_store(node, table));
+        let needed = if is_raised { TokenRole::Admin } else { needed };
         let why = if *role < needed {
             format!(
                 "this needs the role {needed}, and {who} has the role {role}; `store-admin token create NAME --role {needed}` \
@@ -99,4 +105,10 @@ impl Caller {
     pub(crate) fn covers(&self, table: Option<&TableName>) -> bool {
         self.scope.tables.is_empty() || table.is_some_and(|table| self.scope.tables.contains(table))
     }
+}
+
+/// The counters of sequences and the tables of shards. A write to them can repeat ids or hide records of other tables.
+fn is_written_by_store(node: &NodeShared, table: &TableName) -> bool {
+    *table == Counter::TABLE
+        || node.replica().is_some_and(|replica| is_of_shards(replica.store.read().schema(), table))
 }

@@ -31,7 +31,7 @@ impl Node {
         }
         let checked = Box::pin(check(node, &next)).await;
         let what = format!("secret set to {}", joined(&next, " and "));
-        let error = checked.as_ref().err().map(|error| error.message.as_str());
+        let error = checked.as_ref().err().map(|error| error.kind.text());
         node.lifecycle.journal.audit("the node's process", "this machine", &what, error);
         checked?;
         node.transport.secret.set(secret);

@@ -53,7 +53,7 @@ pub(crate) async fn answer_caller(
         Ok(()) => answer(node, request, admitted.share()).await,
         Err(sharded) => Err(sharded),
     };
-    let audit = admitted.conclude(|| answer.as_ref().err().map(|error| error.message.clone()));
+    let audit = admitted.conclude(|| answer.as_ref().err().map(|error| error.kind));
 
     let mut reply = answer?;
     match (&mut reply, audit) {
@@ -67,7 +67,7 @@ pub(crate) async fn answer_caller(
         (AdminReply::Started(operation), Some(audit)) => {
             node.admin
                 .operations
-                .on_failure(*operation, Box::new(move |error| audit.record(Some(&error.message))));
+                .on_failure(*operation, Box::new(move |error| audit.record(Some(error.kind))));
         }
         _ => {}
     }

@@ -2,20 +2,27 @@
 
 use std::io::Read;
 
+use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::simulation::{self, Mutation};
+use tabularaft_schema::TableName;
 use tabularaft_schema::{Record, TableDef};
 use tabularaft_store::BackupReader;
+use tabularaft_store::View;
 
 use super::error::BackupFailure;
 use super::load::ask_patiently;
 use super::options::BackupOptions;
 use super::take::take;
+use crate::admin::protocol::control_request::SKIP_IDS_UNCHOSEN;
 use crate::admin::protocol::{AdminRequest, ReadMode, RestoreRequest};
 use crate::admin::{AdminClient, AdminError};
 use crate::data::ddl::sequence::Counter;
 
 /// The name of each sequence, with the last id that it had handed out.
-pub(super) struct Counters(Vec<(String, u64)>);
+// Persistent: the manifest of a backup of shards has the pairs as JSON.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Counters(Vec<(String, u64)>);
 
 impl Counters {
     /// Whether this is the table of the counters.
@@ -38,11 +45,14 @@ impl Counters {
         Ok(Some(Self(counters)))
     }
 
-    /// The counters of another cluster. `None` if the node holds none.
-    pub(super) async fn fetch(source: &AdminClient) -> Result<Option<Self>, BackupFailure> {
+    /// The counters of a running cluster. `None` if it has no sequence.
+    ///
+    /// # Cancel safety
+    /// Safe: dropping the future changes nothing.
+    pub async fn fetch(source: &AdminClient) -> Result<Option<Self>, BackupFailure> {
         let name = &Counter::declaration().def.name;
         let tables = source.tables().await?;
-        if !tables.iter().any(|table| table.name == *name && table.records.is_some()) {
+        if !tables.iter().any(|table| table.name == *name) {
             return Ok(None);
         }
         let options = BackupOptions { tables: vec![name.clone()], read: ReadMode::Linearizable };
@@ -50,23 +60,32 @@ impl Counters {
         Self::read(&mut BackupReader::new(name.as_str(), bytes.as_slice())?)
     }
 
-    /// Refuses a gap that the node could not add.
-    pub(super) fn check_skip(skip: u64) -> Result<(), AdminError> {
-        if i64::try_from(skip).is_err() {
-            return Err(AdminError::invalid(format!(
+    /// How many ids each sequence skips. A cluster knows the ids that it has handed out itself. Of another cluster's ids, only
+    /// the operator can tell how many followed the backup.
+    pub fn gap(&self, chosen: Option<u64>, is_origin: bool) -> Result<u64, AdminError> {
+        match chosen.filter(|skip| *skip != SKIP_IDS_UNCHOSEN) {
+            Some(skip) if i64::try_from(skip).is_err() => Err(AdminError::invalid(format!(
                 "--skip-ids is {skip}, and at most {} is possible",
                 i64::MAX
-            )));
+            ))),
+            None if !is_origin && !self.is_empty() => Err(AdminError::refused(
+                "the backup has sequences, and its cluster may have handed out further ids since; give --skip-ids N \
+                 (`skip_ids` in a program) with more ids than the application can have used, or 0 if it has used none",
+            )),
+            skip => Ok(skip.unwrap_or(0)),
         }
-        Ok(())
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    /// Whether there is no sequence.
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// A request that is repeated skips twice, which only widens the gap.
-    pub(super) async fn raise(&self, client: &AdminClient, skip: u64) -> Result<(), AdminError> {
+    ///
+    /// # Cancel safety
+    /// If the future is dropped, some counters may have risen.
+    pub async fn raise(&self, client: &AdminClient, skip: u64) -> Result<(), AdminError> {
         // Without counters, one request still creates their table.
         let none = self.is_empty().then_some(self.0.as_slice());
         for counters in self.0.chunks(Counter::PER_REQUEST).chain(none) {
@@ -75,4 +94,17 @@ impl Counters {
         }
         Ok(())
     }
+}
+
+/// The named tables, and the counters of the sequences, whose ids the tables may hold. No name stands for all tables. An
+/// emergency save takes what the node has, so it does without counters that the node lacks.
+pub(crate) fn with_counters(view: &View, named: &[TableName], read: ReadMode) -> Vec<TableName> {
+    let mut tables = named.to_vec();
+    let counters = view.schema().table(Counter::TABLE).filter(|table| Counter::fits(&table.def));
+    if let Some(counters) = counters.filter(|table| !named.is_empty() && !named.contains(&table.def.name))
+        && (read != ReadMode::Local || view.table(counters.id).is_some_and(|copy| copy.is_ready()))
+    {
+        tables.push(counters.def.name.clone());
+    }
+    tables
 }

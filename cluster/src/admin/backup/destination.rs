@@ -74,10 +74,18 @@ impl Destination {
         let rules = match self.successor(table, &saved) {
             _ if settings.no_expiry => Some(ExpiryRules::none(&saved)),
             _ if settings.exact_definition => None,
+            _ if self.is_copy(&table.def.name, &planned.def.name) => {
+                Some(ExpiryRules::of_copy(&saved, &declared))
+            }
             Some(live) => Some(ExpiryRules::new(&live, &declared)),
             None => self.is_origin.then(|| ExpiryRules::without_table(&saved, &declared, &dropped)),
         };
         NewTable::new(saved, rules, &programs)
+    }
+
+    /// Whether a table gets a new, free name in a cluster that has or has had the saved table.
+    fn is_copy(&self, saved: &TableName, new: &TableName) -> bool {
+        saved != new && !self.tables.contains_key(new) && (self.is_origin || self.tables.contains_key(saved))
     }
 
     fn facts(&self, name: &TableName) -> Option<&TableFacts> {

@@ -91,8 +91,12 @@ pub(super) struct ExpiryRules {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RuleBasis {
     LiveTable,
-    DroppedTable { keeps_ttl: bool },
+    DroppedTable {
+        keeps_ttl: bool,
+    },
     NoExpiry,
+    /// The table is a copy beside the saved table, to be looked at.
+    Copy,
 }
 
 impl ExpiryRules {
@@ -133,6 +137,11 @@ impl ExpiryRules {
             declared.layout = Arc::clone(&saved.layout);
         }
         Self { basis: RuleBasis::DroppedTable { keeps_ttl }, ..Self::new(&declared, programs) }
+    }
+
+    /// A copy has only the rules that a running program declares for its new name.
+    pub(super) fn of_copy(saved: &FullDefinition, programs: &[&ProgramType]) -> Self {
+        Self { basis: RuleBasis::Copy, ..Self::without_table(saved, programs, &DroppedRules::default()) }
     }
 
     /// The operator wants no expiry.

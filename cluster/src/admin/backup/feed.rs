@@ -47,7 +47,7 @@ impl<'a> Pull<'a> {
             AdminReply::BackupBegun { backup, records_total } => {
                 Ok(Self { client, backup, next: 0, records_total })
             }
-            other => Err(client.unexpected(&other).into()),
+            _ => Err(client.unexpected().into()),
         }
     }
 
@@ -58,7 +58,7 @@ impl<'a> Pull<'a> {
                 self.next += 1;
                 Ok(Pulled { bytes, records, last })
             }
-            other => Err(self.client.unexpected(&other).into()),
+            _ => Err(self.client.unexpected().into()),
         }
     }
 

@@ -100,7 +100,7 @@ impl<'a> Loader<'a> {
         let request = AdminRequest::Restore(RestoreRequest::Room { tables, loaded_bytes: self.loaded_bytes });
         let further_bytes = match ask_patiently(self.client, request).await? {
             AdminReply::Json(json) => serde_json::from_str(&json).map_err(AdminError::internal)?,
-            other => return Err(self.client.unexpected(&other)),
+            _ => return Err(self.client.unexpected()),
         };
         self.allowed_bytes = self.loaded_bytes.saturating_add(further_bytes);
         Ok(())
@@ -178,7 +178,7 @@ async fn write(
         AdminReply::Reshaped(table) => Err(AdminError::refused(reshaped(&table))),
         AdminReply::Written { records, .. } => Ok(Insertions::all(records)),
         AdminReply::Json(json) => serde_json::from_str(&json).map_err(AdminError::internal),
-        other => Err(client.unexpected(&other)),
+        _ => Err(client.unexpected()),
     }
 }
 

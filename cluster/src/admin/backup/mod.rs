@@ -13,7 +13,7 @@
 //!   withdrawn expiry rule. `tests/src/sim/restores/` checks this rule.
 
 mod api;
-mod counters;
+pub(crate) mod counters;
 mod destination;
 mod epoch;
 mod error;

@@ -5,26 +5,43 @@ use std::collections::BTreeMap;
 use tabularaft_schema::TableName;
 
 use crate::admin::protocol::ReadMode;
+use crate::admin::protocol::control_request::SKIP_IDS_UNCHOSEN;
 
 /// What goes into a backup.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackupOptions {
     /// The tables; all if empty, which is the default. Of tables with local content only the definition is kept.
+    /// The counters of the sequences are in every backup.
     pub tables: Vec<TableName>,
-    /// How new it must be. Default `Local`: everything that the node has applied, which includes all that was
-    /// acknowledged to its own callers. `Linearizable`: everything that was acknowledged anywhere.
+    /// How new it must be. Default `Linearizable`: everything that was acknowledged anywhere. `Local` needs no quorum, and
+    /// saves what the node has applied.
     pub read: ReadMode,
+}
+
+impl Default for BackupOptions {
+    fn default() -> Self {
+        Self { tables: Vec::new(), read: ReadMode::Linearizable }
+    }
 }
 
 /// What of a backup is restored, and how.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RestoreOptions {
-    /// The tables, by their names in the backup; all if empty, which is the default.
+    /// The tables, by their names in the backup. Default: all, unless `into` names some.
     pub tables: Vec<TableName>,
-    /// New names for tables, by their names in the backup.
+    /// New names for tables, by their names in the backup. These tables are restored beside those of `tables`.
     pub into: BTreeMap<TableName, TableName>,
     /// What becomes of tables that exist. Default [`OnExisting::Refuse`].
     pub on_existing: OnExisting,
+}
+
+impl RestoreOptions {
+    /// Whether the backup's table of this name is restored.
+    pub(super) fn selects(&self, table: &TableName) -> bool {
+        (self.tables.is_empty() && self.into.is_empty())
+            || self.tables.contains(table)
+            || self.into.contains_key(table)
+    }
 }
 
 /// [`RestoreOptions`], and how a restore treats definitions, ids and versions.
@@ -36,7 +53,7 @@ pub struct RestoreOptions {
 /// let mut settings = RestoreSettings::from(options);
 /// settings.skip_ids = 10_000;
 /// ```
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RestoreSettings {
     /// Which tables are restored, and what becomes of those that exist.
@@ -49,7 +66,8 @@ pub struct RestoreSettings {
     /// Restores each table without `ttl` and without `#[expires]`, whatever the backup, the cluster and the running programs
     /// say. A merge into a table with such a rule is refused. Default false.
     pub no_expiry: bool,
-    /// How many ids each sequence of the backup skips, to cover those that were handed out after the backup. Default 0.
+    /// How many ids each sequence of the backup skips, to cover those that were handed out after the backup. The default
+    /// is `u64::MAX`, which stands for no choice: another cluster's backup with a sequence is then refused, and otherwise no id is skipped.
     pub skip_ids: u64,
     /// The lowest epoch that the cluster has afterwards. Default `None`: a backup of another
     /// cluster raises the epoch above its own.
@@ -63,7 +81,22 @@ pub struct RestoreSettings {
 
 impl From<RestoreOptions> for RestoreSettings {
     fn from(options: RestoreOptions) -> Self {
-        Self { options, ..Self::default() }
+        Self {
+            options,
+            dry_run: false,
+            exact_definition: false,
+            no_expiry: false,
+            skip_ids: SKIP_IDS_UNCHOSEN,
+            epoch: None,
+            highest_backup_epoch: 0,
+            if_restarted: false,
+        }
+    }
+}
+
+impl Default for RestoreSettings {
+    fn default() -> Self {
+        RestoreOptions::default().into()
     }
 }
 

@@ -119,9 +119,9 @@ pub(super) fn plan(
         }
     }
     let mut names = BTreeSet::new();
-    let wanted = |name: &TableName| options.tables.is_empty() || options.tables.contains(name);
+
     let mut planned = Vec::new();
-    for (position, table) in tables.iter().enumerate().filter(|(_, table)| wanted(&table.def.name)) {
+    for (position, table) in tables.iter().enumerate().filter(|(_, table)| options.selects(&table.def.name)) {
         let name = options.into.get(&table.def.name).unwrap_or(&table.def.name).clone();
         name.check_not_reserved()?;
         if !names.insert(name.clone()) {

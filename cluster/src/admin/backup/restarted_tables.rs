@@ -26,7 +26,7 @@ pub(super) async fn await_settled(
     options: &RestoreOptions,
 ) -> Result<(), AdminError> {
     let saved_names = saved.iter().map(|table| &table.def.name);
-    let chosen = saved_names.filter(|name| options.tables.is_empty() || options.tables.contains(name));
+    let chosen = saved_names.filter(|name| options.selects(name));
     let names: Vec<TableName> = chosen.map(|name| options.into.get(name).unwrap_or(name).clone()).collect();
 
     let deadline = runtime::after(runtime::ms(PATIENCE_MS));

@@ -57,6 +57,7 @@ struct Restore<'a> {
     saved: Vec<BackupTable>,
     destination: Destination,
     epoch: EpochStep,
+    skipped_ids: u64,
     planned: Vec<Planned>,
     new_tables: LiteMap<usize, NewTable>,
     /// Where the records of each planned table go.
@@ -156,7 +157,11 @@ impl<'a> Restore<'a> {
         }
         destination.groups().try_for_each(|group| check_group(&planned, group))?;
         let epoch = EpochStep::plan(&header, &destination, settings);
-        Counters::check_skip(settings.skip_ids)?;
+        let gap = overview
+            .counters
+            .as_ref()
+            .map(|counters| counters.gap(Some(settings.skip_ids), destination.is_origin));
+        let skipped_ids = gap.transpose()?.unwrap_or(0);
 
         let mut new_tables = LiteMap::new_vec();
         for planned in &planned {
@@ -174,6 +179,7 @@ impl<'a> Restore<'a> {
             saved,
             destination,
             epoch,
+            skipped_ids,
             planned,
             new_tables,
             targets,
@@ -210,7 +216,7 @@ impl<'a> Restore<'a> {
             ask_patiently(client, AdminRequest::Restore(raise)).await?;
         }
         match &self.overview.counters {
-            Some(counters) => counters.raise(client, self.task.settings.skip_ids).await,
+            Some(counters) => counters.raise(client, self.skipped_ids).await,
             None => Ok(()),
         }
     }

@@ -17,6 +17,7 @@ use super::report::{RestoreOutcome, RestoreReport};
 use super::restore::{Overview, RestoreTask, restore};
 use super::shard_parts::ShardHolding;
 use crate::admin::AdminClient;
+use crate::admin::protocol::control_request::SKIP_IDS_UNCHOSEN;
 use crate::admin::protocol::{OperationStatus, ReadMode};
 use crate::node::handle::Node;
 use crate::node::shared::NodeShared;
@@ -257,6 +258,14 @@ fn import<'a>(
                 return Err(failure);
             }
         };
+
+        // The stream also has the counters. They are current, so no id has to be skipped.
+        let mut settings = task.settings.clone();
+        settings.options.tables = vec![table.clone()];
+        if settings.skip_ids == SKIP_IDS_UNCHOSEN {
+            settings.skip_ids = 0;
+        }
+        let task = RestoreTask { settings: &settings, ..task };
 
         let (items, taken) = mpsc::channel(WAITING_MAX);
         let feeding = feed::from_node(pull, format!("what {} sent", source.address()), items);

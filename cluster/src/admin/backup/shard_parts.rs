@@ -143,14 +143,14 @@ fn unknown_slots(shard: &str, part: &TableName) -> AdminError {
     AdminError::refused(format!(
         "the backup has no table {HOLDING}, so its slots are unknown, and replacing table {part} would lose the records of \
          any slot that shard {shard} has got since; use a backup of the whole shard, or `--merge`, or restore the table \
-         under another name with `--table {part} --into {part}=NEW`"
+         under another name with `--into {part}=NEW`"
     ))
 }
 
 fn refusal(shard: &str, gained: usize, part: &TableName) -> AdminError {
     AdminError::refused(format!(
         "shard {shard} has got {gained} of its slots since the backup, and replacing table {part} would lose their \
-         records; restore the table under another name with `--table {part} --into {part}=NEW`, or stop this shard, \
+         records; restore the table under another name with `--into {part}=NEW`, or stop this shard, \
          restore the backup into a new cluster and run `store-admin shards reconcile {shard}=HOST:PORT`, or restore a \
          backup of all shards with `store-admin shards restore`"
     ))

@@ -16,9 +16,11 @@ use tabularaft_store::{
     BackupFile, BackupSource, DataDir, DataDirError, Identity, Position, Store, StoreError, StoreOptions,
 };
 
+use super::counters::with_counters;
 use super::take::Writing;
 use super::{BackupFailure, BackupReport};
 use crate::admin::handlers::backups::{PART_BYTES, header_of};
+use crate::admin::protocol::ReadMode;
 use crate::membership::recover::RecoverError;
 
 /// A checkpoint would only fill the memory, so none becomes due.
@@ -115,7 +117,8 @@ impl StoppedNode {
         let view = self.store.view();
         let cluster_name = view.system().cluster.as_ref().map_or("", |cluster| &cluster.name);
         let header = header_of(&view, cluster_name, &self.name);
-        let mut source = BackupSource::new(view, &header, if named.is_empty() { &stored } else { named })?;
+        let tables = if named.is_empty() { stored } else { with_counters(&view, named, ReadMode::Local) };
+        let mut source = BackupSource::new(view, &header, &tables)?;
 
         let mut writing = Writing::new("the backup".to_owned(), out);
         while let Some(part) = source.next_part(PART_BYTES)? {

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use tabularaft_engine::base::text::joined;
-use tabularaft_schema::__private::{Fit, LossKind, losses, losses_of_settings};
+use tabularaft_schema::__private::{Fit, LossKind, losses};
 use tabularaft_schema::{IndexDef, TableName};
 
-use super::counters::Counters;
 use super::destination::Destination;
 use super::expiry_rules::{FullDefinition, RuleBasis};
 use super::new_table::NewTable;
@@ -26,19 +25,6 @@ pub(super) fn of_cluster(destination: &Destination) -> Option<String> {
             joined(silent, ", ")
         )
     })
-}
-
-pub(super) fn of_sequences(counters: Option<&Counters>, skip_ids: u64, is_origin: bool) -> Option<String> {
-    let has_counters = counters.is_some_and(|counters| !counters.is_empty());
-    let warning = match (has_counters, skip_ids) {
-        (false, 1..) => "--skip-ids has no effect, because the backup has no sequence",
-        (true, 0) if !is_origin => {
-            "sequences continue from the backup, so ids that its cluster handed out later may come again; to leave a gap, \
-             restore with `--table tabularaft.sequence --skip-ids N`"
-        }
-        _ => return None,
-    };
-    Some(warning.to_owned())
 }
 
 /// How a restored table differs from the table that it replaces, from the backup, and from the running programs.
@@ -135,10 +121,11 @@ fn differences(live: &FullDefinition, table: &NewTable) -> Vec<String> {
             live.layout.version()
         ));
     }
-    let of_settings = losses_of_settings(live.borrowed(), table.result.borrowed());
+
     for loss in losses(live.borrowed(), table.result.borrowed(), &[]) {
-        // Undoing a relaxed setting tightens it, for which `table set` wants a confirmation.
-        let asks = loss.kind == LossKind::Harmless && of_settings.contains(&loss);
+        // Undoing a longer ttl or a copy on disk loses data.
+        let undoes = |flag: &str| loss.undo.as_ref().is_some_and(|command| command.contains(flag));
+        let asks = loss.kind == LossKind::Harmless && (undoes(" --ttl ") || undoes(" --copy ram"));
         let undo = loss
             .undo
             .map(|command| format!("; to undo that, run `{command}{}`", if asks { " --yes" } else { "" }));
@@ -178,6 +165,7 @@ fn withheld_rules(table: &NewTable) -> Vec<String> {
     let NewTable { saved, result, .. } = table;
     let fate = |change: &str| match table.rule_basis() {
         Some(RuleBasis::NoExpiry) => "does not return, because of --no-expiry".to_owned(),
+        Some(RuleBasis::Copy) => "does not apply to a copy, which keeps its records".to_owned(),
         Some(RuleBasis::DroppedTable { .. }) => format!(
             "does not return, because the table was dropped, and the cluster cannot tell whether the rule was {change} \
              before the drop"

@@ -34,7 +34,7 @@ impl AdminClient {
         let request = TokenRequest::Create { name: name.to_owned(), role, scope };
         match self.ask(&AdminRequest::Tokens(request)).await? {
             AdminReply::Token(token) => Ok(token),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 

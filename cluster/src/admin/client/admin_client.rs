@@ -200,7 +200,7 @@ impl AdminClient {
         let request = AdminRequest::Join { peer: peer.into(), on_local_data };
         match self.operate(&request, progress).await? {
             Outcome::Joined { changed, exported } => Ok((changed, exported)),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 
@@ -237,7 +237,7 @@ impl AdminClient {
         let RemoveOptions { live, force } = options;
         match self.operate(&AdminRequest::Remove { name: name.clone(), live, force }, progress).await? {
             Outcome::Removed { changed } => Ok(changed),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 
@@ -289,7 +289,7 @@ impl AdminClient {
     ) -> Result<VerifyReport, AdminError> {
         match self.operate(&AdminRequest::Verify { content }, progress).await? {
             Outcome::Verified(report) => Ok(report),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 
@@ -353,8 +353,7 @@ impl AdminClient {
         self.link.ask(request)
     }
 
-    pub(crate) fn unexpected(&self, reply: &impl std::fmt::Debug) -> AdminError {
-        tracing::debug!(?reply, "unexpected administrative reply");
+    pub(crate) fn unexpected(&self) -> AdminError {
         let address = &self.address;
         AdminError::internal(format!("the node at {address} gave an answer that does not match the request"))
     }

@@ -49,7 +49,7 @@ impl AdminClient {
         match self.coordinate(Ask::Call(call, self.timeout / 10 * 9)).await? {
             Reply::Call(Ok(reply)) => parsed(&reply).map(Ok),
             Reply::Call(Err(error)) => parsed(&error).map(Err),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 
@@ -61,7 +61,7 @@ impl AdminClient {
     pub async fn prepare_service_watch(&self, name: Option<&str>) -> Result<(), AdminError> {
         match self.coordinate(Ask::PrepareWatch(name.map(Into::into))).await? {
             Reply::PrepareWatch => Ok(()),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 
@@ -145,7 +145,7 @@ impl AdminClient {
     pub async fn reset_job(&self, name: &str) -> Result<(), AdminError> {
         match self.coordinate(Ask::ResetJob(name.into())).await? {
             Reply::ResetJob => Ok(()),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 

@@ -29,7 +29,7 @@ impl AdminClient {
     ) -> Result<CopyResult, AdminError> {
         match self.operate(&AdminRequest::MakeCopy(order.clone()), progress).await? {
             Outcome::CopyMade(json) => serde_json::from_str(&json).map_err(AdminError::internal),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 

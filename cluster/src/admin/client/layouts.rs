@@ -134,7 +134,7 @@ impl AdminClient {
         let request = LayoutRequest::Change { table: table.clone(), change, accepted };
         match self.operate(&AdminRequest::Layouts(request), progress).await? {
             Outcome::Changed { log_index } => Ok(log_index),
-            other => Err(self.unexpected(&other)),
+            _ => Err(self.unexpected()),
         }
     }
 

@@ -18,7 +18,7 @@ use crate::membership::recover::former_member::FormerMember;
 pub enum MemberAnswer {
     /// The status of a node of the same cluster.
     Status(Box<ClusterStatus>),
-    /// A node runs there, but has another secret than the caller, or only one of the two has a secret.
+    /// A node runs there, but has another secret than the caller.
     OtherSecret,
     /// A node runs there, and refuses the connection or gives no status for this other reason.
     Refusal(String),
@@ -83,7 +83,9 @@ impl FormerMember {
 impl MemberAnswer {
     fn of_failed_handshake(error: &ConnectError) -> Self {
         match error.refusal() {
-            Some(Refusal::WrongSecret | Refusal::SecretRequired | Refusal::NoSecretHere) => Self::OtherSecret,
+            Some(
+                Refusal::WrongSecret | Refusal::SecretRequired | Refusal::NoSecretHere | Refusal::OtherUser,
+            ) => Self::OtherSecret,
             // A node that is starting is no part of a majority yet.
             None | Some(Refusal::NotReady { .. }) => Self::Silence(error.to_string()),
             Some(refusal) => Self::Refusal(refusal.to_string()),

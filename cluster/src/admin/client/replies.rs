@@ -28,7 +28,7 @@ impl AdminClient {
     pub(crate) async fn ask_for<T: FromReply>(&self, request: &AdminRequest) -> Result<T, AdminError> {
         match self.ask(request).await? {
             AdminReply::Reshaped(table) => Err(AdminError::not_ready(reshaped(&table))),
-            reply => T::from_reply(reply).map_err(|other| self.unexpected(&other)),
+            reply => T::from_reply(reply).map_err(|_| self.unexpected()),
         }
     }
 
@@ -38,7 +38,7 @@ impl AdminClient {
         request: &AdminRequest,
     ) -> Result<T, AdminError> {
         let JsonText(json) = self.ask_for(request).await?;
-        serde_json::from_str(&json).map_err(|error| self.unexpected(&error))
+        serde_json::from_str(&json).map_err(|_| self.unexpected())
     }
 }
 

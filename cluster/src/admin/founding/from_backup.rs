@@ -32,7 +32,7 @@ use crate::node::shared::NodeShared;
 const STOPPED: &str = "this node was stopped";
 /// The founder alone has the ram tables until a peer has joined.
 const RAM_TABLES_WAY_OUT: &str = "a founder that restarts after its restore and before a peer has joined has empty ram tables; \
-    `store-admin restore LOCATION --table TABLE` fills such a table from the backup";
+    `store-admin restore LOCATION --table TABLE --skip-ids 0` fills such a table from the backup";
 
 /// # Forming a cluster from a backup
 impl Node {
@@ -40,8 +40,8 @@ impl Node {
     /// is not ready, serves no client, admits no member and runs no job. The restore migrates and indexes the tables of
     /// the linked modules.
     ///
-    /// The node must wait for a cluster: start it with [`Form::Never`](crate::discovery::Form::Never), or with
-    /// [`BackupSchedule::guard_forming`](crate::BackupSchedule::guard_forming).
+    /// The node must wait for a cluster: start it with [`Form::Never`](crate::discovery::Form::Never), or with the
+    /// [schedule](crate::NodeBuilder::backups) that has written the backups.
     ///
     /// # Errors
     ///

@@ -19,6 +19,7 @@ use crate::membership::changes::incarnation::found;
 use crate::membership::changes::join_checks::JoinChecks;
 use crate::membership::formation::state::Formation;
 use crate::membership::state::MembershipState;
+use crate::node::reason::FoundingCause;
 use crate::node::running::on_disk;
 use crate::node::shared::{NodeParts, NodeShared};
 
@@ -58,7 +59,7 @@ impl StagedNode {
         // The record types come first, so that the restore migrates for them. Their tables come last: a table that
         // exists would count as a live definition, and override the backup's expiry.
         boot_tables::wanted(&self.0).map_err(AdminError::refused)?;
-        found(&self.0, None).await.map_err(AdminError::internal)?;
+        found(&self.0, FoundingCause::Command).await.map_err(AdminError::internal)?;
         let outcome = restore_file(&self.0, file, settings).await?;
         boot_tables::create_tables(&self.0).await.map_err(AdminError::refused)?;
 

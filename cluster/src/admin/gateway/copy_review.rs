@@ -9,7 +9,7 @@ use tabularaft_schema::{CopyMode, NodeName, TableDef, TableName};
 use crate::admin::{ClusterStatus, CopyState, CopyStatus, NodeRole, NodeStatus};
 use crate::data::ddl::copies::CopyOrder;
 
-/// The placement of all tables before a command. Each method returns the warnings to print once the command has succeeded.
+/// The placement of all tables before a command. A *loss* is a sentence about a table that needs the operator's consent.
 #[derive(Debug)]
 pub struct CopyReview {
     status: ClusterStatus,
@@ -21,7 +21,7 @@ impl CopyReview {
         Self { status }
     }
 
-    /// For `copy-table`, with the mode of `--copy`. An error is a refusal.
+    /// The warnings for `copy-table` with the mode of `--copy`, to print once it has succeeded. An error is a refusal.
     pub fn copy(
         &self,
         table: &TableDef,
@@ -45,7 +45,7 @@ impl CopyReview {
         }
 
         let changed_mode = changed_mode(name, target, table.copy).filter(|_| named.is_none());
-        Ok([changed_mode, loss(name, risk), self.unlisted(name, to).filter(|_| !table.options.local_content)]
+        Ok([changed_mode, self.unlisted(name, to).filter(|_| !table.options.local_content)]
             .into_iter()
             .flatten()
             .collect())
@@ -90,27 +90,23 @@ impl CopyReview {
             .collect()
     }
 
-    /// For `del-copy`.
-    pub fn deletion(&self, table: &TableName, on: &NodeName) -> Vec<String> {
-        let risk = self
-            .status
-            .node(on)
-            .map(|node| CopyCommand::SetNamedMode(node.id, None).risk(&self.placement(table)));
-        Vec::from_iter(risk.and_then(|risk| loss(table, risk)))
+    /// The loss if this member gets another mode for its copy, or with `None` gives the copy up.
+    pub fn loss_by_mode(&self, table: &TableDef, on: &NodeName, mode: Option<CopyMode>) -> Option<String> {
+        let node = self.status.node(on)?;
+        loss(&table.name, CopyCommand::SetNamedMode(node.id, mode).risk(&self.placement_for(table, node)))
     }
 
-    /// For `cluster remove`.
-    pub fn removal(&self, member: &NodeName) -> Vec<String> {
+    /// The losses if this member leaves or is removed.
+    pub fn losses_by_departure(&self, member: &NodeName) -> Vec<String> {
         self.departure(member).into_iter().filter_map(|(table, risk)| loss(table, risk)).collect()
     }
 
-    /// For `cluster leave` at the node that gave the status. Afterwards that node knows nothing of the cluster.
+    /// The warnings for `cluster leave` at the node that gave the status. Afterwards that node knows nothing of the cluster.
     pub fn leave(&self) -> Vec<String> {
-        let warnings = self.departure(&self.status.node).into_iter().filter_map(|(table, risk)| match risk {
-            CopyRisk::OnFewDisks => Some(format!(
-                "table {table} is left on the disks of no majority of the voters; see `store-admin cluster status` at a member"
-            )),
-            _ => loss(table, risk),
+        let weakened =
+            self.departure(&self.status.node).into_iter().filter(|(_, risk)| *risk == CopyRisk::OnFewDisks);
+        let warnings = weakened.map(|(table, _)| {
+            format!("table {table} is left on the disks of no majority of the voters; see `store-admin cluster status` at a member")
         });
         warnings.collect()
     }
@@ -149,8 +145,8 @@ impl CopyReview {
                 votes: node.role == NodeRole::Voter,
                 content: match copy.map(|copy| copy.state) {
                     _ if node.applied.is_none() => CopyContent::Unknown,
-                    Some(CopyState::Ready) if waits => CopyContent::Outdated,
-                    Some(CopyState::Ready) => CopyContent::Current,
+                    Some(state) if state.is_served() && waits => CopyContent::Outdated,
+                    Some(state) if state.is_served() => CopyContent::Current,
                     _ => CopyContent::Unloaded,
                 },
             }
@@ -179,10 +175,8 @@ fn loss(table: &TableName, risk: CopyRisk) -> Option<String> {
     match risk {
         CopyRisk::Safe | CopyRisk::OnFewDisks => None,
         CopyRisk::OnNoDisk | CopyRisk::NoDiskLeft => Some(format!(
-            "table {table} is now on the disk of no running member, and may not survive a restart of all nodes"
+            "Table {table} would be on the disk of no running member, and might not survive a restart of all nodes."
         )),
-        CopyRisk::LastCopy => {
-            Some(format!("table {table} may have lost its last copy, and then starts empty"))
-        }
+        CopyRisk::LastCopy => Some(format!("Table {table} may lose its last copy, and then starts empty.")),
     }
 }

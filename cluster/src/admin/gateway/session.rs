@@ -38,9 +38,9 @@ pub struct Session {
 impl_debug!(Session);
 
 impl Session {
-    /// A caller without a token. It can only read.
+    /// A caller without a token. It can only read the metrics.
     pub fn anonymous(node: &Node, from: String) -> Self {
-        let caller = Caller::without_token("a caller without a token", from, TokenRole::Read);
+        let caller = Caller::without_token("a caller without a token", from, TokenRole::Metrics);
         Self { node: Arc::clone(&node.inner), caller }
     }
 

@@ -14,15 +14,18 @@ use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transfer::stride::Stride;
 use tabularaft_engine::write::{Guard, Op, Request};
 use tabularaft_schema::__private::LeanCollect;
+use tabularaft_schema::Record;
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
 use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError, View};
 
 use super::records;
 use super::response::{replica, same_table};
 use crate::admin::AdminError;
+use crate::admin::backup::counters::with_counters;
 use crate::admin::protocol::{AdminReply, AdminRequest, AdminResult, ReadMode, TableRef, TableSwap};
 use crate::admin::state::HeldBackup;
 use crate::data::ddl::current_schema::catch_up;
+use crate::data::ddl::sequence::Counter;
 use crate::node::shared::NodeShared;
 
 /// The approximate size of one part, unless the client is far away.
@@ -56,14 +59,19 @@ pub(crate) async fn source(
 ) -> Result<(BackupHeader, BackupSource), AdminError> {
     let replica = replica(node)?;
     records::wait(node, &replica, read).await?;
+    let tables = &with_counters(&replica.store.view(), tables, read);
     let view = replica.store.lease_of(|copy| tables.is_empty() || tables.contains(&copy.def().name));
     let header = header_of(&view, &node.config.cluster_name, &node.name);
     let schema = Arc::clone(view.schema());
     let source = BackupSource::new(view, &header, tables).map_err(|error| match error {
         BackupError::Store(StoreError::NotHeld { table }) => {
             let name = schema.table_by_id(table).map_or("", |table| table.def.name.as_str());
-            AdminError::refused(format!(
-                "this node holds no copy of table {name}; ask a voter, or leave the table out; {SAVING_OTHER_TABLES}"
+            if name == Counter::TABLE {
+                return AdminError::refused(format!(
+                    "this node holds no copy of table {name}, whose counters belong in every backup; ask a voter"
+                ));
+            }
+            AdminError::refused(format!( "this node holds no copy of table {name}; ask a voter, or leave the table out; {SAVING_OTHER_TABLES}"
             ))
         }
         other => refused(other),
@@ -72,12 +80,7 @@ pub(crate) async fn source(
 }
 
 pub(crate) async fn begin(node: &Arc<NodeShared>, tables: Vec<TableName>, read: ReadMode) -> AdminResult {
-    records::wait(node, &*replica(node)?, read).await.map_err(|error| {
-        let way_out = "without a quorum, `store-admin backup FILE --read local` saves what this node has";
-        AdminError::new(error.kind, format!("{error}; {way_out}"))
-    })?;
-
-    let (_, source) = source(node, &tables, ReadMode::Local).await?;
+    let (_, source) = source(node, &tables, read).await?;
     let records_total = source.records_total();
     let held = Mutex::new(HeldBackup {
         source: Some(source),

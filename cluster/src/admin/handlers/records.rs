@@ -14,6 +14,7 @@ use tabularaft_store::{TableView, View};
 use super::response::{no_table, replica, same_table, written};
 use crate::admin::AdminError;
 use crate::admin::protocol::{AdminReply, AdminResult, BATCH_RECORDS_MAX, ReadMode, TableRef};
+use crate::data::ddl::sharded::{is_part, why_part_is_closed};
 use crate::node::shared::NodeShared;
 
 pub(super) fn check_count(count: usize) -> Result<(), AdminError> {
@@ -50,7 +51,8 @@ pub(crate) async fn put_many(
     Ok(AdminReply::Written { records: written, log_index: committed.index.0 })
 }
 
-/// Each request that stores records for a caller outside the cluster comes here. Such a caller can own no record.
+/// Each request that writes records for a caller outside the cluster comes here. Such a caller can own no record, and its
+/// write to a part would pass the shard's fence. Only a restore, which checks the slots itself, copies records into a part.
 pub(crate) async fn write_from_outside(
     node: &NodeShared,
     request: Request,
@@ -67,6 +69,11 @@ pub(crate) async fn write_from_outside(
             let why = "its records are owned by nodes and end with them, so only the program of a member can store them; call that \
                        program, or use a table that is not owned";
             return Err(not_applicable(&table.def, why).into());
+        }
+        let mut changed = request.ops.iter().filter_map(|op| view.schema().table_by_id(op.table()?));
+        if let Some(part) = changed.find(|table| !request.is_copy && is_part(view.schema(), &table.def.name))
+        {
+            return Err(not_applicable(&part.def, why_part_is_closed(&part.def.name)).into());
         }
     }
     node.write(request, deadline).await
@@ -87,7 +94,7 @@ pub(crate) async fn delete(node: &Arc<NodeShared>, table: &TableRef, keys: Vec<B
     same_table(&*replica(node)?, table)?;
     let ops = keys.into_iter().map(|key| Op::Delete { table: table.id, key }).collect();
     let request = Request { silent: false, ..Request::transaction(Vec::new(), ops, None) };
-    Ok(written(&node.write(request, runtime::after(node.config.write_timeout())).await?))
+    Ok(written(&write_from_outside(node, request, runtime::after(node.config.write_timeout())).await?))
 }
 
 /// `version` is that of the shape for which the records are encoded.
@@ -110,7 +117,7 @@ pub(crate) async fn delete_exactly(
     }
     let request = Request { silent: false, ..Request::transaction(Vec::new(), ops, None) };
     let request = request.with_record_version(found.id, version);
-    Ok(written(&node.write(request, runtime::after(node.config.write_timeout())).await?))
+    Ok(written(&write_from_outside(node, request, runtime::after(node.config.write_timeout())).await?))
 }
 
 /// For a linearizable read: waits until this node has applied everything that was acknowledged before.

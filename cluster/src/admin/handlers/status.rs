@@ -244,6 +244,7 @@ pub(crate) fn tables(node: &Arc<NodeShared>) -> Result<Vec<TableSummary>, AdminE
             id: table.id,
             kind: table.def.kind,
             copy: table.def.copy,
+            local_content: table.def.options.local_content,
             nodes: names.iter().filter(|name| table.mode_on(name).is_some()).cloned().collect(),
             records: copy.map(|copy| copy.len()),
             bytes: copy.map(|copy| copy.bytes()),
@@ -263,7 +264,16 @@ pub(crate) async fn table(node: &Arc<NodeShared>, name: &TableName) -> Result<Ta
         let held = report.and_then(|report| report.tables.iter().find(|held| held.id == table.id));
         held.and_then(|held| copy_status(&member.name, held)).or_else(|| {
             let (table, node) = (name.clone(), member.name.clone());
-            Some(CopyStatus { table, node, mode, state: CopyState::Unknown, records: None, bytes: None })
+            Some(CopyStatus {
+                table,
+                node,
+                mode,
+                state: CopyState::Unknown,
+                records: None,
+                bytes: None,
+                progress: None,
+                index_builds: BTreeMap::new(),
+            })
         })
     });
     Ok(TableInfo {

@@ -12,6 +12,7 @@ use tabularaft_schema::NodeName;
 use super::health::{self, Health};
 use super::metrics::{self, Metrics};
 use crate::node::journal::Event;
+use crate::node::journal::EventKind;
 use crate::node::shared::NodeShared;
 
 /// How long a member may take to answer.
@@ -63,7 +64,18 @@ pub(crate) async fn of_all(node: &NodeShared) -> BTreeMap<NodeName, Option<NodeR
 pub(crate) async fn events(node: &NodeShared) -> Vec<Event> {
     let mut events = node.lifecycle.journal.all();
     for (name, audits) in ask_others::<Vec<Event>>(node, &Call::AuditEvents).await {
-        events.extend(audits.into_iter().flatten().map(|event| Event { node: Some(name.clone()), ..event }));
+        let missing = || {
+            vec![Event::now(
+                EventKind::Member,
+                &format!("{name} does not answer, so the changes that were made through it are missing here"),
+            )]
+        };
+        events.extend(
+            audits
+                .unwrap_or_else(missing)
+                .into_iter()
+                .map(|event| Event { node: Some(name.clone()), ..event }),
+        );
     }
     events.lean_sort_by_key(|event| event.unix_ms);
     events.split_off(events.len().saturating_sub(GATHERED_EVENTS_MAX))

@@ -48,6 +48,9 @@ pub enum ControlRequest {
     },
 }
 
+/// The value of `skip_ids` until the caller has set it. No gap can be that large.
+pub(crate) const SKIP_IDS_UNCHOSEN: u64 = u64::MAX;
+
 /// The backup from which a node forms a cluster; see [`Node::form_cluster_from`](crate::Node::form_cluster_from).
 // Persistent: the order of the fields is the format, so a further field needs a further request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,7 +64,8 @@ pub struct FoundingOptions {
     pub until_unix_ms: Option<u64>,
     /// Whether the node may use the credentials of its machine or pod for S3.
     pub instance_credentials: bool,
-    /// How many ids each sequence skips, because the lost cluster may have handed them out after the backup.
+    /// How many ids each sequence skips, because the lost cluster may have handed them out after the backup. A backup with a
+    /// sequence is refused until this is set; 0 is allowed. The default, `u64::MAX`, stands for no choice.
     pub skip_ids: u64,
     /// The lowest epoch of the new cluster. Default: the next one after those of the backups.
     pub epoch: Option<u16>,
@@ -79,7 +83,7 @@ impl FoundingOptions {
             cluster: None,
             until_unix_ms: None,
             instance_credentials: false,
-            skip_ids: 0,
+            skip_ids: SKIP_IDS_UNCHOSEN,
             epoch: None,
             no_expiry: false,
         }

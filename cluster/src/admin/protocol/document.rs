@@ -4,7 +4,10 @@
 //! both rules: a name never changes, and nothing here uses serde attributes that only self-describing formats
 //! understand (`skip_serializing_if`, `flatten`, `untagged`).
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
+use tabularaft_engine::base::progress::Progress;
 use tabularaft_schema::{CopyMode, IndexDef, NodeName, TableDef, TableId, TableKind, TableName};
 
 /// One node's copy of one table.
@@ -22,6 +25,12 @@ pub struct CopyStatus {
     pub records: Option<u64>,
     /// Bytes of its encoded records and keys, if the node answered.
     pub bytes: Option<u64>,
+    /// How far the copy is, while it is loading or converting. A move to the disk has no figures.
+    #[serde(default)]
+    pub progress: Option<Progress>,
+    /// The indexes that cannot be used on this node yet, each with the progress of its build.
+    #[serde(default)]
+    pub index_builds: BTreeMap<String, Progress>,
 }
 
 /// Whether a copy is served.
@@ -39,6 +48,16 @@ pub enum CopyState {
     Waiting,
     /// The node that holds it does not answer.
     Unknown,
+    /// Complete and served, and on its way between memory and disk to its mode.
+    Converting,
+}
+
+impl CopyState {
+    /// Whether the copy has all records, and can be read.
+    #[must_use]
+    pub fn is_served(self) -> bool {
+        matches!(self, Self::Ready | Self::Converting)
+    }
 }
 
 /// One line of `table list`.
@@ -58,6 +77,8 @@ pub struct TableSummary {
     pub records: Option<u64>,
     /// Bytes of the encoded records and keys on the answering node, if it holds a copy.
     pub bytes: Option<u64>,
+    /// Whether each node has its own records.
+    pub local_content: bool,
 }
 
 /// Everything about one table.

@@ -41,6 +41,22 @@ pub enum AdminErrorKind {
     Forbidden,
 }
 
+impl AdminErrorKind {
+    /// For audit events.
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Self::Refused => "refused",
+            Self::NotReady => "not ready",
+            Self::NotFound => "not found",
+            Self::Invalid => "invalid",
+            Self::Unknown => "the outcome is unknown",
+            Self::Internal => "internal error",
+            Self::Unreachable => "unreachable",
+            Self::Forbidden => "forbidden",
+        }
+    }
+}
+
 impl AdminError {
     /// An error of `kind` with `message`.
     pub fn new(kind: AdminErrorKind, message: impl ToString) -> Self {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use tabularaft_schema::__private::FieldPath;
+use tabularaft_schema::__private::LogicalType;
 use tabularaft_schema::{
     Condition, Filter, IndexDef, IndexKeys, IndexOn, IndexValues, Layout, RecordError, Subject, TableDef,
     Value,
@@ -86,7 +87,7 @@ fn test(
     let of = path.of();
     let hint = of.item().map(|_| format!("; each:{field}=ITEM finds the records with an item"));
     let value =
-        of.parse_text(text).map_err(|error| error.within(field).to_string() + &hint.unwrap_or_default())?;
+        operand(of, text).map_err(|error| error.within(field).to_string() + &hint.unwrap_or_default())?;
     let on_field = |condition| Filter::Test(Subject::Field(path.name().to_owned()), condition);
     let test = match relation {
         None => on_field(Condition::Eq(value)),
@@ -104,6 +105,22 @@ fn test(
     Ok((test, path))
 }
 
+/// The value of a condition. Double quotes make a JSON string for every type, so a quoted `null` is no missing value.
+fn operand(of: &LogicalType, text: &str) -> Result<Value, RecordError> {
+    if !text.starts_with('"') {
+        return of.parse_text(text);
+    }
+    match (of, serde_json::from_str::<String>(text)) {
+        (LogicalType::Optional(inner), _) => operand(inner, text),
+        (_, Ok(unquoted)) => of.parse_json(&unquoted.as_str().into()).or_else(|_| of.parse_text(&unquoted)),
+        (_, Err(_)) => Err(RecordError::Mistyped {
+            field: String::new(),
+            expected: "one JSON string in double quotes".to_owned(),
+            found: text.to_owned(),
+        }),
+    }
+}
+
 impl Listed {
     fn new(def: &TableDef, layout: &Arc<Layout>, on: &IndexOn, text: &str) -> Result<Self, String> {
         if let IndexOn::Each(name) = on
@@ -116,7 +133,7 @@ impl Listed {
         let keys = keys.map_err(|error| error.to_string())?;
         let [of] = keys.parts() else { return Err("give a condition for each of the fields".to_owned()) };
         let said = |error: RecordError| error.within(on.field().unwrap_or_default()).to_string();
-        let value = of.parse_text(text).map_err(said)?;
+        let value = operand(of, text).map_err(said)?;
         let encoded = keys.value_type().key_of_value(&value).map_err(said)?.into_bytes();
         Ok(Self { on: on.clone(), keys, value, encoded })
     }

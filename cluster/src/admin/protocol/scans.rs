@@ -71,7 +71,7 @@ pub struct FieldFilter {
     /// The field, the list or the function; there need not be an index over it.
     pub on: IndexOn,
     /// The value of the field, or one of the list or the function, as plain text: what is a string in JSON
-    /// without its quotes, anything else as JSON.
+    /// without its quotes, anything else as JSON. A text that begins with a double quote is read as a JSON string.
     pub equals: String,
 }
 

@@ -85,7 +85,10 @@ async fn update_until_done(node: Weak<NodeShared>, wanted: Vec<Wanted<'static>>)
                 view_of(&node).is_ok_and(|view| wanted.is_new_to(&view) && !wanted.is_unmigrated(&view));
             match update(&node, &wanted, false).await {
                 Err(error) if !is_refusal(&error) => {
-                    tracing::debug!(%error, "a table of a boot hook is not created yet")
+                    tracing::debug!(
+                        error = error.without_values(),
+                        "a table of a boot hook is not created yet"
+                    )
                 }
                 Err(error) if is_deployed => {
                     outcome = outcome.and(Err(failed(&wanted, &error.to_string())));

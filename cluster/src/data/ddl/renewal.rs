@@ -82,8 +82,9 @@ pub(super) fn update<'a>(
         let attempt = match &outcome {
             Ok(attempt) => attempt.clone(),
             Err(error) if is_refusal(error) => {
-                tracing::error!(%table, %error, "a table is not as its program declares");
-                began.refused(error.to_string())
+                let error = error.without_values();
+                tracing::error!(%table, error, "a table is not as its program declares");
+                began.refused(error)
             }
             Err(_) => return outcome.map(drop),
         };

@@ -3,7 +3,8 @@
 use std::borrow::Cow;
 
 use serde_json::Value as Json;
-use tabularaft_schema::__private::shard_tables::{CATALOG, HOLDING, PART_SUFFIX};
+use tabularaft_schema::__private::shard_tables::{self, CATALOG, HOLDING, PART_SUFFIX};
+use tabularaft_schema::Schema;
 use tabularaft_schema::{TableDef, TableKind, TableName};
 use tabularaft_store::View;
 
@@ -19,6 +20,25 @@ pub(crate) fn is_sharded(view: &View, name: &TableName) -> bool {
 
     let has_part = schema.table(HOLDING).is_some() && schema.table(&part_name(name)).is_some();
     has_part || catalog(view).is_some_and(|catalog| is_listed(&catalog, plain_name(name)))
+}
+
+/// Whether the table is a shard's part of a sharded table.
+pub(crate) fn is_part(schema: &Schema, table: &TableName) -> bool {
+    table.ends_with(PART_SUFFIX) && schema.table(HOLDING).is_some()
+}
+
+/// Whether the table is a part, or says who holds the slots.
+pub(crate) fn is_of_shards(schema: &Schema, table: &TableName) -> bool {
+    is_part(schema, table) || shard_tables::ALL.contains(&table.as_str())
+}
+
+/// Why a command may not write records to a part.
+pub(crate) fn why_part_is_closed(part: &TableName) -> String {
+    let table = part.strip_suffix(PART_SUFFIX).unwrap_or(part);
+    format!(
+        "it is one shard's part of a sharded table, where no reader would find the records of other slots; run the \
+         command at the home, for the table {table}{SHARDED_SUFFIX}"
+    )
 }
 
 /// The name under which each shard stores its part of a sharded table.

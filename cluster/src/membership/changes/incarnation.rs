@@ -25,6 +25,7 @@ use crate::membership::standing::history::comparison;
 use crate::membership::standing::node_standing::{FileState, NodeStanding};
 use crate::membership::standing::{crash_rejoin, incarnation_check};
 use crate::node::lifecycle::Lifecycle;
+use crate::node::reason::FoundingCause;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
 use crate::node::wiring::When;
@@ -143,21 +144,19 @@ pub(crate) fn start_member_tasks(node: &Arc<NodeShared>, replica: &Arc<Replica>)
 
 /// Founds a cluster of one, with the tables of the modules' boot hooks. An interrupted founding is completed:
 /// each step may be repeated.
-///
-/// `left_at` is the feature level of the cluster that the node has just left. It keeps that level, so that the
-/// release which ran there can still open its data.
-pub(crate) async fn bootstrap(node: &Arc<NodeShared>, left_at: Option<u8>) -> Result<(), StartError> {
-    found(node, left_at).await?;
+pub(crate) async fn bootstrap(node: &Arc<NodeShared>, cause: FoundingCause) -> Result<(), StartError> {
+    found(node, cause).await?;
     boot_tables::create_tables(node).await
 }
 
 /// As [`bootstrap`], without any table.
-pub(crate) fn found(node: &Arc<NodeShared>, left_at: Option<u8>) -> Boxed<'_, Result<(), StartError>> {
+pub(crate) fn found(node: &Arc<NodeShared>, cause: FoundingCause) -> Boxed<'_, Result<(), StartError>> {
     runtime::boxed(async move {
+        let left_at =
+            if let FoundingCause::Leave { feature_level } = cause { Some(feature_level) } else { None };
         node.membership.formation.has_left_since_start.fetch_or(left_at.is_some(), Ordering::Relaxed);
         let level = left_at.unwrap_or(node.transport.feature_level);
-        let cluster_id =
-            node.storage.begin_founding(FIRST_NODE, node.advertise(), left_at.is_some(), level)?;
+        let cluster_id = node.storage.begin_founding(FIRST_NODE, node.advertise(), cause, level)?;
         let replica = start_replica(node, None).await?;
         let failed =
             |error: &dyn std::fmt::Display| StartError::Raft(format!("founding a cluster failed: {error}"));

@@ -16,6 +16,7 @@ use super::former_state::Former;
 use crate::membership::changes::incarnation::bootstrap;
 use crate::membership::standing::removal_watch::other_members;
 use crate::node::lifecycle::Lifecycle;
+use crate::node::reason::FoundingCause;
 use crate::node::reason::Reason;
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
@@ -82,7 +83,7 @@ async fn go(node: &Arc<NodeShared>, replica: Arc<Replica>) -> Result<(), Members
         );
         return Err(MembershipError::NotDone(why));
     }
-    let founded = bootstrap_with_retries(node, Some(level)).await;
+    let founded = bootstrap_with_retries(node, FoundingCause::Leave { feature_level: level }).await;
     node.membership.formation.note_membership_change();
     node.rebooted(Reason::Leave).await;
     if founded { Ok(()) } else { Err(MembershipError::NotDone("the node was stopped meanwhile".to_owned())) }
@@ -123,7 +124,7 @@ fn unknown_leave(error: &LeaderError) -> MembershipError {
 }
 
 /// See [`NodeShared::bootstrap`]. False: the node was stopped before it succeeded.
-pub(crate) async fn bootstrap_with_retries(node: &Arc<NodeShared>, left_at: Option<u8>) -> bool {
+pub(crate) async fn bootstrap_with_retries(node: &Arc<NodeShared>, cause: FoundingCause) -> bool {
     let bootstrap = || -> BoxFuture<'_, _> {
         Box::pin(async {
             if node.replica().is_some() {
@@ -135,7 +136,7 @@ pub(crate) async fn bootstrap_with_retries(node: &Arc<NodeShared>, left_at: Opti
                 })
                 .await?;
             }
-            bootstrap(node, left_at).await
+            bootstrap(node, cause).await
         })
     };
     node.persist("founding a cluster of its own", bootstrap).await

@@ -8,7 +8,9 @@ use tokio::sync::watch;
 use super::state::Control;
 use super::status::DiscoveryPhase;
 use super::{DiscoveryStatus, autocluster};
+use crate::membership::roster::own_status::accept_own_cluster;
 use crate::node::handle::Node;
+use crate::node::reason::FoundingCause;
 
 /// # Discovery
 impl Node {
@@ -41,11 +43,11 @@ impl Node {
     }
 
     /// Forms a cluster now, whatever the discovery waits for. If there is one already elsewhere, there are two then,
-    /// and they never merge.
+    /// and they never merge. A node that has left its cluster keeps the tables that it has now, and gets clients again.
     ///
     /// # Errors
     ///
-    /// [`MembershipError::Refused`] if this node is or was a member, or may not vote.
+    /// [`MembershipError::Refused`] if this node is a member, was removed, or may not vote.
     ///
     /// # Cancel safety
     ///
@@ -53,7 +55,12 @@ impl Node {
     pub async fn form_cluster(&self) -> Result<(), MembershipError> {
         let _suspended = self.inner.membership.formation.suspend().await;
         let cycle = Arc::clone(&self.inner.cycle).lock_owned().await;
-        autocluster::form(&self.inner, cycle).await.map_err(MembershipError::Refused)
+        let node = &self.inner;
+        if node.storage.identity().is_some_and(|identity| identity.left && identity.removed.is_none()) {
+            accept_own_cluster(node).await;
+            return Ok(());
+        }
+        autocluster::form(node, cycle, FoundingCause::Command).await.map_err(MembershipError::Refused)
     }
 
     /// One message for each node that the discovery has recently found in another cluster with the same name

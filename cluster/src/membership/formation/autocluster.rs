@@ -26,6 +26,7 @@ use super::status::DiscoveryPhase;
 use crate::membership::changes;
 use crate::membership::changes::LocalData;
 use crate::membership::changes::address_exchange::is_connected;
+use crate::node::reason::FoundingCause;
 use crate::node::reason::{Reason, StopCause};
 use crate::node::shared::NodeShared;
 
@@ -39,7 +40,10 @@ pub(crate) type AppReady = BoxFuture<'static, ()>;
 
 pub(crate) async fn run(weak: Weak<NodeShared>, local_data: LocalData, app_ready: Option<AppReady>) {
     let Some(node) = weak.upgrade() else { return };
-    let Some(discovery) = node.membership.formation.discovery.clone() else { return };
+    let Some(discovery) = node.membership.formation.discovery.clone() else {
+        drop(node);
+        return form_when_unrestrained(weak).await;
+    };
     let (config, wake) = (node.config.discovery.clone(), Arc::clone(&node.membership.formation.wake));
     if let Some(app_ready) = app_ready.filter(|_| node.storage.identity().is_none()) {
         wait_for_application(&node, app_ready).await;
@@ -79,6 +83,30 @@ pub(crate) async fn run(weak: Weak<NodeShared>, local_data: LocalData, app_ready
     }
 }
 
+/// For a node without a discovery, whose start could not list the location of its backups.
+async fn form_when_unrestrained(weak: Weak<NodeShared>) {
+    let waits = |node: &Arc<NodeShared>| {
+        node.membership.formation.forms_at_start() && node.is_unformed() && !node.is_stopping()
+    };
+    while let Some(node) = weak.upgrade().filter(waits) {
+        let formation = &node.membership.formation;
+        let wait = formation.restraint.check().await.err();
+        // An operator's restore may have begun and failed during the check.
+        if wait.is_none()
+            && let Ok(cycle) = Arc::clone(&node.cycle).try_lock_owned()
+            && formation.restraint.why_restoring().is_none()
+        {
+            // It fails only if an operator has been faster, or the node stops.
+            let _ = form(&node, cycle, FoundingCause::Unasked).await;
+        }
+        formation.note_outcome(DiscoveryPhase::Off, wait);
+
+        let pause = runtime::ms(node.config.discovery.retry_ms);
+        drop(node);
+        runtime::sleep(pause).await;
+    }
+}
+
 async fn wait_for_application(node: &Arc<NodeShared>, app_ready: AppReady) {
     let timeout = runtime::ms(node.config.discovery.app_ready_ms);
     node.membership
@@ -112,12 +140,13 @@ pub(crate) async fn give_up(node: Weak<NodeShared>, after: Duration) {
 pub(super) fn form(
     node: &Arc<NodeShared>,
     cycle: OwnedMutexGuard<()>,
+    cause: FoundingCause,
 ) -> BoxFuture<'static, Result<(), String>> {
     let node = Arc::clone(node);
     let formed = node.executor().spawn(async move {
         let _cycle = cycle;
         check_founder(&node)?;
-        if !changes::bootstrap_with_retries(&node, None).await {
+        if !changes::bootstrap_with_retries(&node, cause).await {
             return Err("this node was stopped".to_owned());
         }
         node.membership.formation.wake.notify_one();
@@ -249,7 +278,7 @@ impl Attempt<'_> {
             return Err("an operator has ended the attempt".to_owned().into());
         }
         formation.enter(DiscoveryPhase::Forming);
-        Ok(form(node, cycle).await?)
+        Ok(form(node, cycle, FoundingCause::Unasked).await?)
     }
 
     /// An address that the discovery no longer lists removes nobody.

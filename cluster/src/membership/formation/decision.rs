@@ -62,7 +62,7 @@ impl Round {
     /// The members of the oldest cluster, oldest first, each with the id of that cluster.
     pub(super) fn members_to_join(&self) -> Vec<(u128, &String)> {
         let members = self.others().filter_map(|(address, probe)| match probe.state {
-            ProbedState::Member { cluster_id, formed_at_unix_ms, incarnation } => {
+            ProbedState::Member { cluster_id, formed_at_unix_ms, incarnation, .. } => {
                 Some(((formed_at_unix_ms, cluster_id), incarnation.node, address))
             }
             _ => None,

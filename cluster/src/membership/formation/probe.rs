@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tabularaft_discovery::Form;
 use tabularaft_engine::base::concurrent::join_all;
@@ -13,7 +14,7 @@ use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::learned_addresses::NodeAddress;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::rpc::probe::{NodeProbe, ProbedState};
-use tabularaft_engine::transport::{Hello, Lane, Refusal, check_address, has_host_name};
+use tabularaft_engine::transport::{Hello, Refusal, check_address, has_host_name};
 use tabularaft_schema::__private::LeanCollect;
 use tabularaft_schema::NodeName;
 use tabularaft_store::SystemState;
@@ -140,7 +141,13 @@ fn state(node: &NodeShared) -> ProbedState {
         && let Some(cluster) = &replica.store.view().system().cluster
     {
         let (cluster_id, formed_at_unix_ms) = (cluster.id, cluster.formed_at_unix_ms);
-        return ProbedState::Member { cluster_id, formed_at_unix_ms, incarnation: replica.incarnation };
+        let has_leader = replica.hearing().leader(replica.node()).is_some();
+        return ProbedState::Member {
+            cluster_id,
+            formed_at_unix_ms,
+            incarnation: replica.incarnation,
+            has_leader,
+        };
     }
     // The peers of a founder whose restore was interrupted must not form an empty cluster.
     if node.membership.formation.restraint.why_restoring().is_some() {
@@ -220,22 +227,39 @@ fn note_as_member(node: &NodeShared, replica: &Replica, theirs: &NodeProbe) {
             address: address.clone(),
         });
     } else if !node.has_left() && others.len() < KNOWN_MAX {
-        let warning = two_clusters_text(replica, theirs, ours, cluster_id);
+        let warning = two_clusters_text(node, replica, theirs, ours, cluster_id);
         if !was_known {
             tracing::error!(warning, "there is another cluster of this name");
         }
         let until = runtime::now() + runtime::ms(node.config.discovery.refresh_ms) * 3;
-        others.insert(name.clone(), OtherClusterWarning { text: warning, until, advises_join: false });
+        others.insert(name.clone(), OtherClusterWarning { text: warning, until });
     }
 }
 
-/// Says which of the two clusters should go. A recovery gives a cluster another id, and keeps the time of its forming.
-fn two_clusters_text(replica: &Replica, peer: &NodeProbe, ours: u128, theirs: u128) -> String {
+/// Says which of the two clusters should go, and never names a cluster that has a leader: the other may be a drill on a copy.
+/// A recovery gives a cluster another id, and keeps the time of its forming.
+fn two_clusters_text(
+    node: &NodeShared,
+    replica: &Replica,
+    peer: &NodeProbe,
+    ours: u128,
+    theirs: u128,
+) -> String {
     let NodeProbe { name, address, .. } = peer;
     let view = replica.store.view();
     let system = view.system();
 
     if system.recoveries.iter().any(|recovery| recovery.former_id == theirs) {
+        // An election there must not bring the advice back.
+        let has_led = &node.membership.formation.has_former_cluster_led;
+        has_led
+            .fetch_or(matches!(peer.state, ProbedState::Member { has_leader: true, .. }), Ordering::Relaxed);
+        if has_led.load(Ordering::Relaxed) {
+            return format!(
+                "{name} at {address} is in the cluster from which this one was recovered, and that cluster has a leader; if this \
+                 is a drill, restart this node without the discovery; otherwise keep clients at one of the two clusters, which never merge"
+            );
+        }
         return format!(
             "{name} at {address} runs on data from before the recovery of this cluster; save what it alone has with `store-admin backup \
              FILE --read local --node {address}`, stop it, and rebuild it with `store-admin recover --data-dir DIR --from-cluster {}`",
@@ -245,8 +269,13 @@ fn two_clusters_text(replica: &Replica, peer: &NodeProbe, ours: u128, theirs: u1
 
     let own_forming = system.cluster.as_ref().map(|cluster| cluster.formed_at_unix_ms);
     if matches!(peer.state, ProbedState::Member { formed_at_unix_ms, .. } if Some(formed_at_unix_ms) == own_forming)
-        && replica.hearing().leader(replica.node()).is_none()
     {
+        if replica.hearing().leader(replica.node()).is_some() {
+            return format!(
+                "{name} at {address} runs a recovered copy of this cluster, as a drill does; keep clients away from that node, and \
+                 restart it without this cluster's discovery"
+            );
+        }
         return format!(
             "the cluster was recovered without this node, and continues at {name}; `store-admin cluster status --node {address}` says how to rebuild this node"
         );
@@ -258,8 +287,7 @@ fn two_clusters_text(replica: &Replica, peer: &NodeProbe, ours: u128, theirs: u1
     )
 }
 
-/// Notes that a member of the cluster `theirs` takes this node for a member too. That happens to a founder that has lost
-/// its disk, and has founded again.
+/// Notes that a member of the cluster `theirs` takes this node for a member too.
 pub(crate) fn note_foreign_dialer(
     node: &NodeShared,
     system: &SystemState,
@@ -276,37 +304,19 @@ pub(crate) fn note_foreign_dialer(
         return;
     }
 
-    // Only a leader sends log entries, so its cluster lives. A node that has peers has not lost everything.
-    let may_join = hello.lane == Lane::Raft && system.members.len() <= 1;
     let address = shortened(&dialer.advertise);
-    let way_out = match may_join {
-        true => format!("if this node has lost its data directory, run `store-admin cluster join {address}`"),
-        false => {
-            format!("read `store-admin cluster status --node {address}` before you give up either cluster")
-        }
-    };
     let warning = format!(
-        "{name} at {address} expects a member of cluster {theirs:032x} here, but this node is in cluster {ours:032x}; {way_out}"
+        "{name} at {address} expects a member of cluster {theirs:032x} here, but this node is in cluster {ours:032x}; read \
+         `store-admin cluster status --node {address}` before you give up either cluster"
     );
-
-    // A leader dials on its other lanes too, which must not replace the advice to join.
-    let others = &node.membership.formation.other_clusters;
-    let advises_join =
-        others.lock().get(name).is_some_and(|shown| shown.advises_join && runtime::now() < shown.until);
-    if may_join || !advises_join {
-        show_warning(node, name, warning, may_join);
-    }
+    warn_of_other_cluster(node, name, warning);
 }
 
 /// Shows a warning about this peer in the status, for some seconds.
-pub(crate) fn warn_of_other_cluster(node: &NodeShared, name: &NodeName, warning: String) {
-    show_warning(node, name, warning, false);
-}
-
-fn show_warning(node: &NodeShared, name: &NodeName, text: String, advises_join: bool) {
+pub(crate) fn warn_of_other_cluster(node: &NodeShared, name: &NodeName, text: String) {
     let mut others = node.membership.formation.other_clusters.lock();
     if others.len() < KNOWN_MAX || others.contains_key(name) {
         let until = runtime::now() + runtime::ms(FOREIGN_DIALER_MS);
-        others.insert(name.clone(), OtherClusterWarning { text, until, advises_join });
+        others.insert(name.clone(), OtherClusterWarning { text, until });
     }
 }

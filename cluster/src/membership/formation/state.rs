@@ -37,6 +37,8 @@ pub(crate) struct Formation {
     pub(crate) has_served: AtomicBool,
     /// Whether the node has left a cluster in this process.
     pub(crate) has_left_since_start: AtomicBool,
+    /// Whether a probe has met a leader of a cluster from which this one was recovered.
+    pub(super) has_former_cluster_led: AtomicBool,
     /// Ends the pause between two attempts.
     pub(crate) wake: Arc<Notify>,
     /// Ends the attempt that is under way.
@@ -63,8 +65,6 @@ pub(super) enum Control {
 pub(super) struct OtherClusterWarning {
     pub(super) text: String,
     pub(super) until: Instant,
-    /// Whether the text advises to give up this node's cluster.
-    pub(super) advises_join: bool,
 }
 
 impl Formation {
@@ -104,6 +104,7 @@ impl Formation {
             rollbacks: AtomicU32::new(0),
             has_served: AtomicBool::new(true),
             has_left_since_start: AtomicBool::new(false),
+            has_former_cluster_led: AtomicBool::new(false),
             interrupt: Notify::new(),
             attempt: RwLock::new(()),
             restraint: Restraint::default(),

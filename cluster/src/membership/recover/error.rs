@@ -71,6 +71,12 @@ pub enum RecoverError {
         /// All voters.
         voters: usize,
     },
+    /// The cluster has sequences, and no gap was chosen for them.
+    #[error(
+        "the cluster has sequences, and the lost members may have handed out ids that this node has not seen; give \
+         --skip-ids N (`Survivor::skip_ids` in a program) with more ids than the application can have used, or 0"
+    )]
+    Sequences,
     /// The cluster's state does not allow a recovery.
     #[error("the cluster cannot be recovered from this node: {0}")]
     State(MemberError),

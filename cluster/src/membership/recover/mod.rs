@@ -6,6 +6,7 @@ pub(crate) mod epoch;
 mod error;
 pub(crate) mod former_member;
 pub(crate) mod plan;
+mod sequences;
 mod survivor;
 
 pub use consequences::Consequences;

@@ -16,6 +16,7 @@ use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery, System
 
 use super::former_member::FormerMember;
 use super::plan::{Draft, Known};
+use super::sequences;
 use super::{Consequences, Plan, RecoverError, epoch};
 use crate::membership::standing::ending::{Ending, EndingCause};
 use crate::node::storage::{NodeStorage, StorageSeams};
@@ -35,6 +36,7 @@ pub struct Survivor {
     opened: Opened,
     /// The voters of every membership that may be in force.
     voters: BTreeSet<NodeId>,
+    skipped_ids: Option<u64>,
 }
 
 impl_debug!(Survivor);
@@ -78,7 +80,15 @@ impl Survivor {
             table.digest().map_err(StartError::Store)?;
         }
         let voters = remembered.voters.into_keys().collect();
-        Ok(Self { path: data_dir.to_owned(), storage, is_inspection: false, identity, opened, voters })
+        Ok(Self {
+            path: data_dir.to_owned(),
+            storage,
+            is_inspection: false,
+            identity,
+            opened,
+            voters,
+            skipped_ids: None,
+        })
     }
 
     /// Opens the real files in place of an inspection.
@@ -91,6 +101,14 @@ impl Survivor {
         let (path, identity) = (self.path.clone(), self.identity.clone());
         self.leave();
         Self::open_with(&path, identity, NodeConfig::default(), StorageSeams::default())
+    }
+
+    /// Lets the recovery advance each sequence by this many ids, because the lost members may have handed out ids that this
+    /// node has not seen. A cluster with a sequence is not recovered without this call; 0 is allowed.
+    #[must_use]
+    pub fn skip_ids(mut self, ids: u64) -> Self {
+        self.skipped_ids = Some(ids);
+        self
     }
 
     /// What a recovery from this node's data would do. Changes nothing.
@@ -134,20 +152,40 @@ impl Survivor {
     pub fn recover_and_report(self, plan: &Plan) -> Result<(Recovery, Consequences), RecoverError> {
         // Before the log is written: an entry that does not apply would leave one voter under the former id.
         let last_term = self.consequences()?.last_term;
-        self.for_writing()?.write_recovery(plan, last_term)
+        let skipped_ids = self.gap()?;
+        self.for_writing()?.write_recovery(plan, last_term, skipped_ids)
     }
 
-    fn write_recovery(self, plan: &Plan, last_term: u64) -> Result<(Recovery, Consequences), RecoverError> {
+    fn write_recovery(
+        self,
+        plan: &Plan,
+        last_term: u64,
+        skipped_ids: u64,
+    ) -> Result<(Recovery, Consequences), RecoverError> {
         let (log, store) = (&self.opened.log, &self.opened.store);
         let cluster_id = runtime::random_u128();
         let peer = Peer { name: self.identity.node.clone(), address: self.address() };
         let others = plan.lost.iter().map(|lost| &lost.name).chain(&plan.rebuild);
         let forgotten = others.map(|name| Effect::Schema(SchemaChange::ForgetNode(name.clone())));
         // The forced entry also commits the tail of the log.
-        let tail = raft::unapplied_member_changes(store, log).map_err(RecoverError::Log)?;
+        let mut tail = Vec::new();
+        let visited = raft::visit_unapplied(store, log, |effect| {
+            if let Effect::Member(change) = effect {
+                tail.push(change);
+            }
+        });
+        visited.map_err(RecoverError::Log)?;
         let effects = self.changes(cluster_id, &tail).map(Effect::Member).chain(forgotten).collect();
-        raft::force(log, self.identity.node_id, peer, effects).map_err(RecoverError::Log)?;
-        raft::replay(store, log).map_err(RecoverError::Log)?;
+        let commit = |effects| {
+            raft::force(log, self.identity.node_id, peer.clone(), effects)?;
+            raft::replay(store, log).map(drop)
+        };
+        commit(effects).map_err(RecoverError::Log)?;
+        // Only now does the view have the counters of the tail.
+        let skipping = sequences::skipping(&store.view(), skipped_ids).map_err(RecoverError::Log)?;
+        if !skipping.is_empty() {
+            commit(skipping).map_err(RecoverError::Log)?;
+        }
 
         let view = store.view();
         let record =
@@ -225,6 +263,16 @@ impl Survivor {
     ) -> Result<Self, RecoverError> {
         let seams = StorageSeams { disk, threads, boot_id: Some(boot_id), ..StorageSeams::default() };
         Self::open_with(data_dir, load_identity(data_dir, &seams)?, NodeConfig::default(), seams)
+    }
+
+    /// How many ids each sequence skips. Fails if there is a sequence, and no gap was chosen.
+    pub fn gap(&self) -> Result<u64, RecoverError> {
+        let has_sequences =
+            || sequences::exist(&self.opened.store, &self.opened.log).map_err(RecoverError::Log);
+        match self.skipped_ids {
+            None if has_sequences()? => Err(RecoverError::Sequences),
+            chosen => Ok(chosen.unwrap_or(0)),
+        }
     }
 
     /// As [`plan`](Self::plan), also if the recovery is needless.

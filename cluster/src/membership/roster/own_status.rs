@@ -26,9 +26,7 @@ impl Reconcile for OwnStatus {
         if replica.store.view().system().members.len() > 1
             && node.storage.identity().is_some_and(|own| own.left)
         {
-            let own = Arc::clone(&node);
-            let _ = runtime::blocking(move || own.storage.clear_left()).await;
-            (node.wiring.wake_coordination)(&node);
+            accept_own_cluster(&node).await;
         }
         let draining = node.lifecycle.is_draining();
         let has_minimum = || replica.config.membership.has_minimum(replica.store.view().system());
@@ -60,4 +58,12 @@ async fn get_ready_for_shutdown(node: Arc<NodeShared>, replica: &Replica) -> Res
     let noted = runtime::blocking(move || node.storage.note_all_synced(incarnation)).await;
     noted.map_err(|error| failed(&error))?.map_err(|error| failed(&error))?;
     replica.set_own_status(MemberStatus::ReadyForShutdown).await
+}
+
+/// The cluster that the node has founded when it left is meant to serve: another node has joined, or an operator says so.
+pub(crate) async fn accept_own_cluster(node: &Arc<NodeShared>) {
+    let own = Arc::clone(node);
+    let _ = runtime::blocking(move || own.storage.clear_left()).await;
+    (node.wiring.wake_coordination)(node);
+    node.membership.formation.note_membership_change();
 }

@@ -4,8 +4,9 @@ use std::fmt;
 
 use tabularaft_store::{Identity, LogIndex};
 
-/// Persistent, as the next one: the words with which a stored reason begins tell its cause.
+/// Persistent, as the next two: the words with which a stored reason begins tell its cause.
 const OLD_FILES: &str = "stopped for its old files";
+const LOST_DATA: &str = "stopped, because it has started without its data";
 const REFUSED_COPY: &str = "refused, because";
 
 /// The end of a node's membership. The node keeps its data and serves reads.
@@ -20,7 +21,7 @@ pub(crate) struct Ending {
 pub(crate) enum EndingCause {
     /// The cluster has removed the node.
     Removed,
-    /// A peer has a newer history than the node's files.
+    /// A peer has a newer history than the node's files, which may be empty files.
     OldFiles,
     /// The node runs on a copy of the files of a running node.
     RefusedCopy,
@@ -40,6 +41,10 @@ impl Ending {
         Self { cause: EndingCause::OldFiles, reason: format!("{OLD_FILES}: {details}") }
     }
 
+    pub(super) fn lost_data(details: &str) -> Self {
+        Self { cause: EndingCause::OldFiles, reason: format!("{LOST_DATA}: {details}") }
+    }
+
     pub(super) fn refused_copy(details: &str) -> Self {
         Self { cause: EndingCause::RefusedCopy, reason: format!("{REFUSED_COPY} {details}") }
     }
@@ -47,6 +52,10 @@ impl Ending {
     pub(crate) fn stored_in(identity: &Identity) -> Option<Self> {
         let reason = identity.removed.as_ref()?.reason.clone();
         Some(Self { cause: EndingCause::told_by(&reason), reason })
+    }
+
+    pub(crate) fn is_for_lost_data(&self) -> bool {
+        self.reason.starts_with(LOST_DATA)
     }
 
     /// Persistent: the reason for old files has the command `cluster join ADDRESS`.
@@ -60,7 +69,7 @@ impl Ending {
 impl EndingCause {
     /// The cause of a stored reason, or of a reason that a member has reported.
     pub(crate) fn told_by(reason: &str) -> Self {
-        if reason.starts_with(OLD_FILES) {
+        if reason.starts_with(OLD_FILES) || reason.starts_with(LOST_DATA) {
             Self::OldFiles
         } else if reason.starts_with(REFUSED_COPY) {
             Self::RefusedCopy

@@ -20,6 +20,7 @@ use tabularaft_schema::{Schema, Table};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Batch, Effect, Retired, batch_needs_sync};
 
+use super::ending::Ending;
 use super::history::other_leader::sole_voter;
 use super::history::summary::HistorySummary;
 use super::history::term_bounds::TermBounds;
@@ -44,7 +45,8 @@ pub(crate) enum FilesFate {
 /// has told it.
 pub(crate) async fn fate(node: &NodeShared, reason: Reason, cluster: Option<&HistorySummary>) -> FilesFate {
     let standing = NodeStanding::of(node);
-    let are_old = standing.has_old_files();
+    // A node that had lost its data has only the records that it has taken since, which the join refuses or exports.
+    let are_old = standing.has_old_files() && !standing.ending.as_ref().is_some_and(Ending::is_for_lost_data);
     let is_plain_rejoin = reason == Reason::Rejoin && !standing.is_stopped_for_old_files();
     let Some(replica) = node.replica().filter(|_| is_plain_rejoin) else {
         return if are_old { FilesFate::Kept } else { FilesFate::Deleted };

@@ -26,7 +26,7 @@ pub(crate) fn of(node: &NodeShared) -> Verdict {
         is_stopping: node.is_stopping(),
         why_down: node.lifecycle.why_down(),
         is_draining: node.lifecycle.is_draining(),
-        has_left_fleet: has_left && node.membership.formation.has_discovery(),
+        has_left,
         reopening_failure,
         is_unformed: node.is_unformed(),
         replica: replica.as_ref().map(|replica| of_replica(node, replica)),

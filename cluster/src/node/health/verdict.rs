@@ -13,8 +13,8 @@ pub(super) struct Facts {
     pub(super) is_stopping: bool,
     pub(super) why_down: Option<String>,
     pub(super) is_draining: bool,
-    /// It has left its cluster, and has a discovery, so it is not meant to run alone.
-    pub(super) has_left_fleet: bool,
+    /// It has left its cluster, and is still alone.
+    pub(super) has_left: bool,
     pub(super) is_unformed: bool,
     pub(super) reopening_failure: Option<String>,
     pub(super) replica: Option<ReplicaFacts>,
@@ -170,8 +170,8 @@ fn serving(facts: &Facts) -> Option<String> {
         Some(STOPPING.to_owned())
     } else if let Some(why) = &facts.why_down {
         Some(format!("the services of this node are down: {why}"))
-    } else if facts.has_left_fleet {
-        Some("this node has left its cluster; `store-admin discovery resume` lets it join again".to_owned())
+    } else if facts.has_left {
+        Some("this node has left its cluster; `store-admin cluster join` or `discovery resume` lets it join again, and `cluster form` lets it serve alone".to_owned())
     } else {
         facts.is_draining.then(|| "this node is drained".to_owned())
     }

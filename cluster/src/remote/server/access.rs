@@ -10,6 +10,7 @@ use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::__private::LeanCollect;
+use tabularaft_schema::Record;
 use tabularaft_schema::{Schema, TableId, TableName};
 use tabularaft_store::View;
 
@@ -22,14 +23,13 @@ use crate::admin::auth::tokens;
 use crate::admin::protocol::TableRef;
 use crate::admin::{AdminError, AdminErrorKind, TokenRole};
 use crate::data::ddl::current_schema::catch_up;
+use crate::data::ddl::sequence::Counter;
 use crate::data::ddl::sharded;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Fence, Outcome};
 use crate::remote::shape::Shape;
 
-/// The counters of `Node::sequence`. It is the one table of the store without the reserved prefix.
-const SEQUENCES: &str = "tabularaft.sequence";
 /// A request of more bytes is validated on a thread for blocking work.
 const INLINE_VALIDATION_BYTES_MAX: usize = 32 << 10;
 
@@ -276,7 +276,7 @@ fn audit_text(view: &View, op: &Op) -> Option<String> {
 }
 
 fn check_open_to_tokens(schema: &Schema, table: &TableName) -> Result<(), Failure> {
-    if table.check_not_reserved().is_ok() && *table != SEQUENCES && !shard_tables::is_of_shards(schema, table)
+    if table.check_not_reserved().is_ok() && *table != Counter::TABLE && !sharded::is_of_shards(schema, table)
     {
         return Ok(());
     }

@@ -18,6 +18,7 @@ use super::tables::{Origin, open, seen};
 use super::{changes, definitions, reads, writes};
 use crate::admin::auth::admission::Admitted;
 use crate::admin::auth::caller::Caller;
+use crate::admin::protocol::error::AdminError;
 use crate::node::shared::NodeShared;
 use crate::remote::failure::Failure;
 use crate::remote::message::{Ask, Head, Outcome, Reply};
@@ -140,7 +141,9 @@ impl<'a> Serving<'a> {
         let may_repeat = matches!(self.ask, Ask::Read(_) | Ask::Watch { .. });
         loop {
             let reply = self.carry_out().await;
-            admitted.conclude(|| Some(WriteError::from(reply.outcome.as_ref().err()?.clone()).to_string()));
+            admitted.conclude(|| {
+                Some(AdminError::from(WriteError::from(reply.outcome.as_ref().err()?.clone())).kind)
+            });
             let answer = encode_reply(&reply);
             drop(reply);
 

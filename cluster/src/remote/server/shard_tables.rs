@@ -1,20 +1,13 @@
-//! Guards and audits the writes to the tables of `tabularaft-shards`.
+//! Audits the writes to the tables of `tabularaft-shards`.
 //!
 //! Adding a shard, moving slots or dropping a sharded table reaches a node as a write of one record. So that write has the
 //! audit event.
 
 use serde_json::Value as Json;
 use tabularaft_engine::write::Op;
-use tabularaft_schema::__private::shard_tables::{self, CATALOG, HOLDING, PART_SUFFIX};
-use tabularaft_schema::{Schema, TableName};
-use tabularaft_store::View;
+use tabularaft_schema::__private::shard_tables::{CATALOG, HOLDING};
 
-/// Whether the table belongs to the shards. A write past their fence could be lost in a move.
-pub(super) fn is_of_shards(schema: &Schema, table: &TableName) -> bool {
-    let name = table.as_str();
-    let is_part = name.ends_with(PART_SUFFIX) && schema.table(HOLDING).is_some();
-    is_part || shard_tables::ALL.contains(&name)
-}
+use tabularaft_store::View;
 
 /// The text of the audit event, if the operation changes the shards. It has the start of each field that changes.
 pub(super) fn audit_text(view: &View, op: &Op) -> Option<String> {

@@ -28,7 +28,8 @@ impl AuditEntry {
                 format!("ban add {subject:?} --for {seconds}s")
             }
             Change::Unban(subject) => format!("ban delete {subject:?}"),
-            Change::DeleteRetained(topic) => format!("retained delete {topic:?}"),
+            // The topic is the key of a record.
+            Change::DeleteRetained(_) => "retained delete".to_owned(),
             Change::DiscardSession(client) => format!("sessions discard {client:?}"),
         };
         Self { context, what }
@@ -40,11 +41,11 @@ impl AuditEntry {
 
     /// Returns the outcome.
     pub(super) fn record<T>(self, node: &Node, outcome: Reply<T>) -> Reply<T> {
-        self.record_error(node, outcome.as_ref().err().map(ToString::to_string).as_deref());
+        self.record_outcome(node, outcome.is_err());
         outcome
     }
 
-    pub(super) fn record_error(self, node: &Node, error: Option<&str>) {
-        self.context.__audit(node, &format!("broker {}", self.what), error);
+    pub(super) fn record_outcome(self, node: &Node, has_failed: bool) {
+        self.context.__audit(node, &format!("broker {}", self.what), has_failed);
     }
 }

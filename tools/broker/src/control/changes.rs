@@ -150,7 +150,7 @@ pub(super) async fn audited_kick(
     let recorded = async move {
         match kick(&broker, client, patience).await {
             Ok(answers) if !answers.brokers.values().any(|was_connected| *was_connected) => {
-                audit.record_error(&broker.node, Some("no broker that has answered had this client"));
+                audit.record_outcome(&broker.node, true);
                 Ok(answers)
             }
             outcome => audit.record(&broker.node, outcome),

@@ -109,7 +109,8 @@ impl Reason {
 
 impl From<ReadError> for Reason {
     fn from(error: ReadError) -> Self {
-        tracing::debug!(%error, "a read has failed");
+        // The text of an error may quote a key.
+        tracing::debug!(is_retryable = error.is_retryable(), "a read has failed");
         match error {
             ReadError::NoSuchTable(_) | ReadError::NoCopy(_) | ReadError::Loading(_) => Self::TableMissing,
             _ => Self::Unavailable,
@@ -119,7 +120,7 @@ impl From<ReadError> for Reason {
 
 impl From<WriteError> for Reason {
     fn from(error: WriteError) -> Self {
-        tracing::debug!(%error, "a write has failed");
+        tracing::debug!(error = error.without_values(), "a write has failed");
         match error {
             WriteError::Rejected(Rejection::TableFull { .. }) => Self::StoreFull,
             _ => Self::Unavailable,
@@ -134,7 +135,7 @@ impl From<TransactionError> for Reason {
             // The broker aborts a transaction only when another connection or broker was faster.
             TransactionError::Aborted(_) => Self::TakenOver,
             error => {
-                tracing::debug!(%error, "a transaction has failed");
+                tracing::debug!(is_retryable = error.is_retryable(), "a transaction has failed");
                 Self::Unavailable
             }
         }

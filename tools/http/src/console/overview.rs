@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use tabularaft::TableName;
 use tabularaft::admin::{ClusterStatus, CopyState, CopyStatus, NodeState, NodeStatus, TokenRole};
 use tabularaft::internal::gateway::Session;
+use tabularaft::table::Progress;
 use tokio::sync::Mutex;
 
 use crate::problem::Answer;
@@ -25,6 +26,8 @@ pub(super) struct Latest(Arc<Mutex<Option<(Instant, Value)>>>);
 struct Copies {
     ready: BTreeMap<String, u64>,
     pending: u64,
+    /// What a copy is doing beside its service, and how far that is.
+    work: Option<(String, Option<Progress>)>,
     records: u64,
     bytes: u64,
 }
@@ -66,6 +69,15 @@ impl Copies {
             CopyState::Ready => *self.ready.entry(copy.mode.to_string()).or_default() += 1,
             _ => self.pending += 1,
         }
+        let conversion = (copy.state == CopyState::Converting)
+            .then(|| (format!("converting to {}", copy.mode), copy.progress));
+        let build = copy
+            .index_builds
+            .iter()
+            .next()
+            .map(|(index, done)| (format!("building index {index}"), Some(*done)));
+        let share = |(_, done): &(String, Option<Progress>)| done.map(|done| done.records);
+        self.work = self.work.take().into_iter().chain(conversion).chain(build).min_by_key(share);
         self.records = self.records.max(copy.records.unwrap_or(0));
         self.bytes = self.bytes.max(copy.bytes.unwrap_or(0));
     }
@@ -108,9 +120,7 @@ fn summary(status: &ClusterStatus) -> (&'static str, String) {
 
 /// Whether the member is ready. A member whose report is missing names no problem, so the tables count too.
 fn serves(node: &NodeStatus) -> bool {
-    node.applied.is_some()
-        && node.tables.iter().all(|copy| copy.state == CopyState::Ready)
-        && node.problem.is_none()
+    node.applied.is_some() && node.tables.iter().all(|copy| copy.state.is_served()) && node.problem.is_none()
 }
 
 /// Whether a transfer runs. A table that only waits for its records may wait for an operator.

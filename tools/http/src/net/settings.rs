@@ -21,7 +21,7 @@ pub struct Settings {
     pub key_file: Option<PathBuf>,
     /// A proxy in front of the server provides TLS. Tokens are needed then, also on loopback.
     pub behind_proxy: bool,
-    /// Reads need a token also on loopback.
+    /// The metrics need a token also on loopback.
     pub require_token: bool,
     /// A connection without a request ends after this time, from 1 s to a day. Default 120,000. Keep it above that of a proxy
     /// in front, which would else send requests into connections that are just being closed.

@@ -11,6 +11,7 @@ use tabularaft::{OnExisting, RestoreOptions, RestoreSettings};
 use super::JsonFlag;
 use super::records::ReadChoice;
 use super::values::{address, until};
+use crate::failure::{Failure, Outcome};
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {
@@ -37,7 +38,19 @@ pub(crate) struct BackupArgs {
     #[arg(long, value_name = "DIR")]
     pub(crate) data_dir: Option<PathBuf>,
     #[command(flatten)]
+    pub(crate) extent: ExtentFlag,
+    #[command(flatten)]
     pub(crate) output: JsonFlag,
+}
+
+/// The flag of the commands that save all tables.
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct ExtentFlag {
+    /// At a home or a shard, save all tables of this cluster alone.
+    ///
+    /// The file then lacks the records of the other shards. `shards backup` saves those.
+    #[arg(long)]
+    pub(crate) this_cluster_only: bool,
 }
 
 /// Which backup is read.
@@ -104,7 +117,8 @@ pub(crate) struct RestoreArgs {
     pub(crate) tables: Vec<TableName>,
     /// Restore table T under the name NEW; repeat for several tables.
     ///
-    /// This flag only renames. To restore nothing but T, also give `--table T`.
+    /// The command then restores only the tables that --into and --table name. A copy beside its table gets no
+    /// expiry rule, unless you give --exact-definition.
     #[arg(long = "into", value_name = "T=NEW")]
     pub(crate) into: Vec<IntoArg>,
     #[command(flatten)]
@@ -130,7 +144,7 @@ pub(crate) struct ImportArgs {
     pub(crate) from: String,
     /// The file with the other cluster's secret.
     ///
-    /// Without a file, the secret is read from `STORE_SECRET`. A node on loopback may run without a secret.
+    /// Without a file, the secret is read from `STORE_SECRET`. Without both, your default secret is used.
     #[arg(long, value_name = "FILE")]
     pub(crate) from_secret_file: Option<PathBuf>,
     /// The table's name in this cluster [default: the same name]
@@ -199,11 +213,11 @@ pub(crate) struct NoExpiryFlag {
 /// How far ids and versions rise.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct NumberFlags {
-    /// Advance each sequence of the backup by N ids [default: 0].
+    /// Advance each sequence of the backup by N ids.
     ///
     /// Ids that were handed out after the backup would otherwise be handed out again. Choose more than the
     /// application can have used: with `--skip-ids 100000`, a sequence that was at 500 continues after
-    /// 100,500.
+    /// 100,500. If the backup has a sequence and is of another cluster, the flag is required, and 0 is allowed.
     #[arg(long, value_name = "N")]
     pub(crate) skip_ids: Option<u64>,
     /// Raise the cluster's epoch to at least N.
@@ -228,7 +242,7 @@ impl RestoreFlags {
 impl NumberFlags {
     pub(crate) fn settings(self, options: RestoreOptions) -> RestoreSettings {
         let mut settings = RestoreSettings::from(options);
-        settings.skip_ids = self.skip_ids.unwrap_or(0);
+        settings.skip_ids = self.skip_ids.unwrap_or(settings.skip_ids);
         settings.epoch = self.epoch;
         settings
     }
@@ -246,18 +260,26 @@ impl ExistingFlags {
 }
 
 impl RestoreArgs {
-    pub(crate) fn settings(&self) -> RestoreSettings {
-        let (into, on_existing) = (names(&self.into), self.existing.choice());
+    pub(crate) fn settings(&self) -> Outcome<RestoreSettings> {
+        let (into, on_existing) = (names(&self.into)?, self.existing.choice());
         let mut settings =
             self.restoring.settings(RestoreOptions { tables: self.tables.clone(), into, on_existing });
         settings.if_restarted = self.if_restarted;
-        settings
+        Ok(settings)
     }
 }
 
 /// The new names by those in the file.
-pub(super) fn names(into: &[IntoArg]) -> BTreeMap<TableName, TableName> {
-    into.iter().map(|into| (into.table.clone(), into.new.clone())).collect()
+pub(super) fn names(into: &[IntoArg]) -> Outcome<BTreeMap<TableName, TableName>> {
+    let mut names = BTreeMap::new();
+    for IntoArg { table, new } in into {
+        if names.insert(table.clone(), new.clone()).is_some() {
+            return Err(Failure::usage(format_args!(
+                "--into names table {table} twice; run the command once for each copy"
+            )));
+        }
+    }
+    Ok(names)
 }
 
 impl ImportArgs {

@@ -5,6 +5,7 @@ use tabularaft::LocalData;
 use tabularaft::schema::NodeName;
 
 use super::JsonFlag;
+use super::YesFlag;
 use super::backup::{CredentialsFlag, NoExpiryFlag, NumberFlags};
 use super::values::{join_peer, seconds, until};
 
@@ -32,11 +33,12 @@ pub enum ClusterCommand {
     ///
     /// The node at --node leaves, deletes its own data, and continues as an empty cluster of one. The other
     /// members keep the replicated tables. The records of the node's tables with local content are lost. The
-    /// node's discovery is paused, so the node does not rejoin by itself.
+    /// node's discovery is paused, so the node does not rejoin by itself. The node fails /readyz until it joins a
+    /// cluster, or until you run `cluster form` there.
     ///
     /// A leave is refused if the cluster has disc tables and would lose its last disk. For a node that is
     /// down, use `cluster remove`.
-    Leave,
+    Leave(YesFlag),
     /// Removes a dead node from the cluster permanently.
     ///
     /// Run the command at another member. A dead voter counts as a failed voter until it is removed or
@@ -50,6 +52,9 @@ pub enum ClusterCommand {
     /// Use this command to undo `cluster demote`; the leader promotes new members by itself. The member
     /// becomes a voter when its log is up to date, the number of voters stays odd, and `voters_max` allows
     /// another voter. Until then the member stays a learner, and the output says why.
+    ///
+    /// Beside a member with a disk, only this command gives diskless nodes a majority of the votes. They can then
+    /// acknowledge writes to disc tables that no disk has.
     Promote(MemberArgs),
     /// Turns a voter into a learner.
     ///
@@ -91,7 +96,8 @@ pub enum ClusterCommand {
     ///
     /// Run the command at one node that is waiting for a cluster, for example because it was started with
     /// `--form never`. The other waiting nodes then join through their discovery. After a loss of all data,
-    /// add --from: the node restores the backup before the cluster serves any client.
+    /// add --from: the node restores the backup before the cluster serves any client. At a node that has left its
+    /// cluster, the command lets that node serve alone.
     ///
     /// Make sure first that the cluster does not already exist elsewhere. Two clusters never merge, so a
     /// second cluster is a permanent split brain.
@@ -182,6 +188,9 @@ pub struct RemoveArgs {
     /// become learners.
     #[arg(long)]
     pub force: bool,
+    /// `--yes`
+    #[command(flatten)]
+    pub confirmed: YesFlag,
 }
 
 /// `--on-local-data`

@@ -84,7 +84,8 @@ pub(crate) enum Command {
     /// Creates, shows, changes and drops tables.
     ///
     /// At the home of shards, these commands also take a sharded table, and act on every shard. If an
-    /// ordinary table has the same name, write the sharded table as `NAME.sharded`.
+    /// ordinary table has the same name, write the sharded table as `NAME.sharded`. `table drop` and `table clear`
+    /// take a sharded table only by that name.
     #[command(subcommand)]
     Table(TableCommand),
     /// Adds, drops and lists secondary indexes.
@@ -144,8 +145,7 @@ pub(crate) enum Command {
     /// conditions can be combined. In a bag, all records of a key are deleted, unless --where selects some. A
     /// key without a record is not an error. Try --dry-run first.
     ///
-    /// On a terminal, the command asks for confirmation before it deletes more than a key. Without a terminal,
-    /// as in a script or a pipe, the command deletes a range without asking, and refuses --where without --yes.
+    /// A range or a condition needs --yes, or your answer on a terminal.
     ///
     /// The records are deleted in batches, not atomically: after a failure, the error says how many records
     /// were deleted, and how many more perhaps. A record that stops meeting the conditions meanwhile stays.

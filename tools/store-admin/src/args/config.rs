@@ -97,11 +97,10 @@ pub(crate) struct SettingsArgs {
     /// mistake.
     #[arg(long, value_name = "N")]
     pub(crate) backup_keep_emptied: Option<u32>,
-    /// Do not form an empty cluster while backups of the cluster exist.
+    /// Form no cluster while the backup folder is missing.
     ///
-    /// A new node forms no cluster by itself while the backup location has backups of this cluster's name, is
-    /// missing, or cannot be listed. After a loss of all disks, the nodes then wait for `cluster form --from`
-    /// and do not serve empty tables.
+    /// A new node never forms a cluster by itself while the backup location has backups of this cluster's name, or
+    /// cannot be listed. Give this flag if a missing folder may be a volume that is not mounted yet.
     #[arg(long)]
     pub(crate) backup_guard_forming: bool,
     #[command(flatten)]

@@ -3,6 +3,7 @@
 use clap::Args;
 use tabularaft::schema::{CopyMode, NodeName, TableName};
 
+use super::YesFlag;
 use super::{JsonFlag, values};
 
 #[derive(Debug, Args)]
@@ -21,6 +22,8 @@ pub(crate) struct CopyTableArgs {
     /// The default is the copy mode in the table's definition.
     #[arg(long, value_name = "MODE")]
     pub(crate) copy: Option<CopyMode>,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
     #[command(flatten)]
     pub(crate) flags: CopyFlags,
 }
@@ -44,6 +47,8 @@ pub(crate) struct DelCopyArgs {
     /// The learner that loses its copy
     #[arg(long, value_name = "NAME@HOST", value_parser = values::member)]
     pub(crate) on: NodeName,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
 }
 
 #[derive(Debug, Args)]

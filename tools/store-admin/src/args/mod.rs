@@ -3,7 +3,9 @@
 mod backup;
 mod cluster;
 mod command;
+mod condition;
 mod config;
+mod consent;
 mod copies;
 mod demo;
 mod discovery;
@@ -35,11 +37,16 @@ use std::time::Duration;
 
 use clap::{Args, CommandFactory, FromArgMatches, Parser};
 
-pub(crate) use backup::{BackupArgs, BackupInfoArgs, BackupListArgs, ImportArgs, RestoreArgs, SourceArgs};
+pub(crate) use backup::{
+    BackupArgs, BackupInfoArgs, BackupListArgs, ExtentFlag, ImportArgs, RestoreArgs, SourceArgs,
+};
 pub use cluster::{ClusterCommand, RemoveArgs};
 pub(crate) use cluster::{FormArgs, JoinArgs, LocalDataChoice, MemberArgs, StatusArgs};
 pub(crate) use command::Command;
+pub(crate) use condition::WhereArg;
 pub(crate) use config::{ConfigCommand, SettingsArgs};
+pub(crate) use consent::Consent;
+pub use consent::YesFlag;
 pub(crate) use copies::{CopyFlags, CopyTableArgs, DelCopyArgs, MoveCopyArgs, VerifyArgs};
 pub(crate) use demo::DemoArgs;
 pub use discovery::DiscoveryCommand;
@@ -51,7 +58,7 @@ pub(crate) use locks::{BreakArgs, LocksCommand};
 pub(crate) use migrate::MigrateArgs;
 pub(crate) use node::{HttpArgs, NodeCommand, RunArgs};
 pub use pod::PodArgs;
-pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, KeyRange, LoadArgs, PutArgs, ScanArgs, WhereArg};
+pub(crate) use records::{DeleteArgs, DumpArgs, GetArgs, KeyRange, LoadArgs, PutArgs, ScanArgs};
 pub(crate) use recover::RecoverArgs;
 pub(crate) use secret::SecretCommand;
 pub(crate) use services::{CallArgs, ServicesCommand};
@@ -60,7 +67,7 @@ pub(crate) use shards_backup::{RefillArgs, ShardsRestoreArgs, ShardsSourceArgs};
 pub(crate) use singletons::SingletonsCommand;
 pub(crate) use support::SupportCommand;
 pub(crate) use table::{
-    ContractArgs, CreateArgs, Definition, DestroyArgs, FieldArg, OrNone, SetArgs, TableCommand, TransformArgs,
+    ContractArgs, CreateArgs, Definition, DestroyArgs, FieldArg, SetArgs, TableCommand, TransformArgs,
 };
 pub(crate) use token::TokenCommand;
 pub(crate) use watch::WatchArgs;
@@ -107,7 +114,8 @@ pub struct GlobalArgs {
     pub node: String,
     /// The file with the cluster secret.
     ///
-    /// Without a file, the secret is read from `STORE_SECRET`. A node on loopback may run without a secret.
+    /// Without a file, the secret is read from `STORE_SECRET`. Without both, your nodes and commands on this
+    /// machine share a private default secret.
     #[arg(long, value_name = "FILE", env = "STORE_SECRET_FILE", global = true, help_heading = GLOBAL)]
     pub secret_file: Option<PathBuf>,
     /// The file with an access token, if --node is a URL.
@@ -152,17 +160,6 @@ fn negatives_are_values(command: clap::Command) -> clap::Command {
         arg.allow_negative_numbers(takes_value)
     });
     command.mut_subcommands(negatives_are_values)
-}
-
-/// The flag of commands that ask on a terminal before they delete data.
-#[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct YesFlag {
-    /// Do not ask for confirmation.
-    ///
-    /// The command asks only on a terminal. With redirected input or output, the command proceeds without
-    /// asking.
-    #[arg(long)]
-    pub(crate) yes: bool,
 }
 
 #[cfg(test)]

@@ -23,7 +23,8 @@ pub(crate) enum NodeCommand {
     /// When the node is ready, it prints one line `ready name=… listen=… incarnation=…` on stdout. Until then
     /// it prints what it is waiting for. The log goes to stderr.
     ///
-    /// Without a secret (--secret-file), a node listens on and connects to loopback addresses only.
+    /// Without a secret (--secret-file), a node listens on and connects to loopback addresses only, and admits only
+    /// the programs of your user.
     ///
     /// SIGTERM or SIGINT stops the node gracefully, and a second signal ends the process immediately. SIGHUP
     /// reloads the secret file and the HTTP certificate.
@@ -189,8 +190,8 @@ pub(crate) struct HttpArgs {
     /// HTTP is off by default. Without a value, the flag listens on 127.0.0.1:7180, and a port alone also
     /// means 127.0.0.1.
     ///
-    /// On loopback, every user of the machine can read without a token. On any other address, callers need
-    /// tokens, and the node needs --http-certificate or --http-behind-proxy.
+    /// Callers need a token, except for the health checks, and on loopback for the metrics. On any other
+    /// address, the node needs --http-certificate or --http-behind-proxy.
     #[arg(long, value_name = "[IP:]PORT", num_args = 0..=1, default_missing_value = "7180", value_parser = http_address)]
     pub(crate) http: Option<SocketAddr>,
     /// The TLS certificate chain, as a PEM file.
@@ -203,10 +204,10 @@ pub(crate) struct HttpArgs {
     pub(crate) http_key: Option<PathBuf>,
     /// Declare that a reverse proxy terminates TLS.
     ///
-    /// Reads then need a token, also on loopback.
+    /// The metrics then need a token, also on loopback.
     #[arg(long, requires = "http")]
     pub(crate) http_behind_proxy: bool,
-    /// Require a token for reads on loopback too
+    /// Require a token for the metrics on loopback too
     #[arg(long, requires = "http")]
     pub(crate) http_require_token: bool,
     /// Close an idle HTTP connection after this time [default: 120].

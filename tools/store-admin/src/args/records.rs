@@ -1,17 +1,18 @@
 //! `put`, `get`, `delete`, `scan`, `load`, `dump`
 
 use std::path::PathBuf;
-use std::str::FromStr;
 
 use clap::{ArgGroup, Args, ValueEnum};
-use tabularaft::admin::protocol::{FieldFilter, ReadMode};
-use tabularaft::internal::wire::{Comparison, Relation};
-use tabularaft::schema::{IndexOn, TableName};
+use tabularaft::admin::protocol::ReadMode;
+
+use tabularaft::schema::TableName;
 use tabularaft::{RestoreOptions, RestoreSettings};
 
 use super::JsonFlag;
 use super::backup::{ExistingFlags, IntoArg, RestoreFlags, names};
 use super::values::number;
+use super::{ExtentFlag, WhereArg, YesFlag};
+use crate::failure::Outcome;
 use crate::files::records::{Format, ReadOptions, WriteOptions};
 
 #[derive(Debug, Args)]
@@ -59,12 +60,8 @@ pub(crate) struct DeleteArgs {
     /// Print how many records would be deleted, and delete none
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask for confirmation.
-    ///
-    /// The command asks only on a terminal. Without a terminal, a range is deleted without asking, and --where
-    /// needs this flag.
-    #[arg(long)]
-    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
 }
 
 #[derive(Debug, Args)]
@@ -105,6 +102,9 @@ pub(crate) struct ScanArgs {
     /// Compare a field, or a path such as `author.city`, with `=`, `!=`, `<`, `<=`, `>` or `>=`. Quote a
     /// condition for the shell, as in `--where 'year>=1980'`. A record must meet all conditions. The scan
     /// uses a secondary index if one fits.
+    ///
+    /// Blanks around the sign and the value do not count. A value in double quotes is a JSON string, as in
+    /// `--where 'name=" ann"'`.
     ///
     /// `FIELD=null` finds the records that lack an optional value. Such a record meets no `<`, `<=`, `>` or
     /// `>=`, but meets `!=` with any other value.
@@ -192,7 +192,7 @@ pub(crate) struct ExistingTables {
     /// With --all: add only the records that an existing table lacks
     #[arg(long, conflicts_with_all = ["table", "replace"])]
     pub(crate) only_absent: bool,
-    /// With --all: load table T under the name NEW; repeat for several
+    /// With --all: load only table T, as NEW; repeat for several
     #[arg(long = "into", value_name = "T=NEW", conflicts_with = "table")]
     pub(crate) into: Vec<IntoArg>,
     #[command(flatten)]
@@ -203,11 +203,11 @@ pub(crate) struct ExistingTables {
 }
 
 impl ExistingTables {
-    pub(crate) fn settings(&self) -> RestoreSettings {
+    pub(crate) fn settings(&self) -> Outcome<RestoreSettings> {
         let existing =
             ExistingFlags { replace: self.replace, merge: self.merge, only_absent: self.only_absent };
-        let (into, on_existing) = (names(&self.into), existing.choice());
-        self.restoring.settings(RestoreOptions { tables: Vec::new(), into, on_existing })
+        let (into, on_existing) = (names(&self.into)?, existing.choice());
+        Ok(self.restoring.settings(RestoreOptions { tables: Vec::new(), into, on_existing }))
     }
 }
 
@@ -219,9 +219,7 @@ pub(crate) struct DumpArgs {
     /// The file to write, or `-` for stdout
     #[arg(default_value = "-")]
     pub(crate) file: PathBuf,
-    /// The output format [default: ndjson].
-    ///
-    /// The file's name does not choose the format: a file `users.csv` also needs `--format csv`.
+    /// The output format [default: csv for a file `*.csv`, otherwise ndjson]
     #[arg(long, value_enum, conflicts_with = "all")]
     pub(crate) format: Option<Format>,
     #[command(flatten)]
@@ -237,14 +235,18 @@ pub(crate) struct DumpArgs {
     #[arg(long)]
     pub(crate) overwrite: bool,
     #[command(flatten)]
+    pub(crate) extent: ExtentFlag,
+    #[command(flatten)]
     pub(crate) read: ReadFlag,
 }
 
 /// The flag of commands that read records.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct ReadFlag {
-    /// The read consistency
-    #[arg(long = "read", value_enum, default_value_t = ReadChoice::Local)]
+    /// The read consistency.
+    ///
+    /// A table with local content is always read locally.
+    #[arg(long = "read", value_enum, default_value_t = ReadChoice::Linearizable)]
     pub(crate) mode: ReadChoice,
 }
 
@@ -262,84 +264,6 @@ impl From<ReadChoice> for ReadMode {
         match choice {
             ReadChoice::Local => Self::Local,
             ReadChoice::Linearizable => Self::Linearizable,
-        }
-    }
-}
-
-/// A field, a comparison and a value; the value may contain further signs.
-#[derive(Clone, Debug)]
-pub(crate) enum WhereArg {
-    Equal(FieldFilter),
-    Compared(Comparison),
-}
-
-impl WhereArg {
-    /// What its writer may have meant, if the value looks like a part of another query language.
-    pub(crate) fn hint(&self) -> Option<String> {
-        let value = match self {
-            Self::Equal(filter) => &filter.equals,
-            Self::Compared(comparison) => &comparison.value,
-        };
-        let is_quoted = |quote| value.len() > 1 && value.starts_with(quote) && value.ends_with(quote);
-        let joins = |word| value.to_lowercase().contains(word);
-        let is_less = matches!(self, Self::Compared(comparison) if comparison.relation == Relation::Less);
-
-        let advice = if is_less && value.starts_with('>') {
-            "write != instead of <>"
-        } else if value.starts_with('=') {
-            "write a single = between the field and the value"
-        } else if joins(" and ") || joins("&&") {
-            "give each condition a --where of its own"
-        } else if joins(" or ") || joins("||") {
-            "a record must meet all conditions, so run the command once for each alternative"
-        } else if is_quoted('"') || is_quoted('\'') {
-            "the quotes count as a part of the value, so leave them out"
-        } else {
-            return None;
-        };
-        Some(format!("--where has looked for the value {value}; {advice}"))
-    }
-}
-
-/// Longer signs come before those with which they begin.
-const COMPARISONS: [(&str, Relation); 5] = [
-    ("!=", Relation::Unequal),
-    ("<=", Relation::AtMost),
-    (">=", Relation::AtLeast),
-    ("<", Relation::Less),
-    (">", Relation::Greater),
-];
-
-impl FromStr for WhereArg {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let malformed = || {
-            format!(
-                "{text:?} is not FIELD=VALUE, or the same with !=, <, <=, > or >= in quotes for the shell"
-            )
-        };
-        let (what, rest) =
-            text.split_at(text.find(['=', '!', '<', '>']).filter(|at| *at > 0).ok_or_else(malformed)?);
-        if what.contains(char::is_whitespace) {
-            return Err("write FIELD=VALUE without spaces around the =".into());
-        }
-        let on = match what.split_once(':') {
-            None => IndexOn::Field(what.into()),
-            Some(("each", field)) => IndexOn::Each(field.into()),
-            Some(("function", function)) => IndexOn::Function(function.into()),
-            Some(_) => return Err(format!("{what} is neither FIELD nor each:FIELD nor function:NAME")),
-        };
-        if let Some(value) = rest.strip_prefix('=') {
-            return Ok(Self::Equal(FieldFilter { on, equals: value.into() }));
-        }
-        let comparison =
-            COMPARISONS.iter().find_map(|(sign, relation)| Some((*relation, rest.strip_prefix(sign)?)));
-        match (on, comparison.ok_or_else(malformed)?) {
-            (IndexOn::Field(field), (relation, value)) => {
-                Ok(Self::Compared(Comparison::new(field, relation, value)))
-            }
-            _ => Err(format!("{what} can only be compared with =")),
         }
     }
 }

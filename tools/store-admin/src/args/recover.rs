@@ -29,6 +29,12 @@ pub(crate) struct RecoverArgs {
     /// Carry out the recovery of --keep, instead of only reporting it
     #[arg(long, requires = "keep")]
     pub(crate) yes: bool,
+    /// Advance each sequence by N ids; required if there is a sequence.
+    ///
+    /// The lost members may have handed out ids that this node has not seen. Choose more than the application can
+    /// have used since this node's last contact with them. 0 is allowed.
+    #[arg(long, value_name = "N", requires = "keep")]
+    pub(crate) skip_ids: Option<u64>,
     /// Recover although the other members still have a leader and a majority.
     ///
     /// Without this flag, --keep asks the members, and refuses --yes if they work or if one of them refuses the

@@ -62,8 +62,7 @@ pub(crate) enum ShardsCommand {
     },
     /// Deletes a sharded table and its records, on every shard.
     ///
-    /// Only a backup can bring the table back. On a terminal, the command asks for confirmation. Without a
-    /// terminal, as in a script or a pipe, the command does not ask.
+    /// Only a backup can bring the table back.
     DropTable {
         /// The sharded table to delete
         table: TableName,
@@ -249,7 +248,7 @@ pub(crate) struct ExportFlag {
     ///
     /// A reconciliation deletes a shard's records of slots that the shard does not hold, and first writes them
     /// to a backup file. To read the records of table `user`,
-    /// run `store-admin restore FILE --table user.part --into user.part=user_old`.
+    /// run `store-admin restore FILE --into user.part=user_old`.
     #[arg(long, value_name = "FOLDER", default_value = ".")]
     pub(crate) export_to: PathBuf,
 }

@@ -70,6 +70,11 @@ pub(crate) struct ShardsRestoreArgs {
     pub(crate) exact_definition: bool,
     #[command(flatten)]
     pub(crate) expiry: NoExpiryFlag,
+    /// Advance each sequence of the home by N ids.
+    ///
+    /// The flag works as for `restore`. It is required if the backup has a sequence and is of another home.
+    #[arg(long, value_name = "N")]
+    pub(crate) skip_ids: Option<u64>,
 }
 
 #[derive(Debug, Args)]

@@ -41,20 +41,16 @@ pub(crate) enum TableCommand {
     Create(CreateArgs),
     /// Deletes a table and all its records, on every node.
     ///
-    /// Only a backup can bring the table back. To keep the definition, use `table clear`.
-    ///
-    /// On a terminal, the command asks for confirmation. Without a terminal, as in a script or a pipe, the
-    /// command does not ask.
+    /// Only a backup can bring the table back. To keep the definition, use `table clear`. A read-only table is
+    /// refused. Write a sharded table as `NAME.sharded`.
     ///
     /// A restore also brings back the table's unchanged expiry rules, which can delete the restored records at
     /// once. `restore --help` has the details.
     Drop(DestroyArgs),
     /// Deletes all records of a table, and keeps the table.
     ///
-    /// The definition, the indexes and the options stay. Only a backup can bring the records back.
-    ///
-    /// On a terminal, the command asks for confirmation. Without a terminal, as in a script or a pipe, the
-    /// command does not ask.
+    /// The definition, the indexes and the options stay. Only a backup can bring the records back. Write a
+    /// sharded table as `NAME.sharded`.
     Clear(DestroyArgs),
     /// Renames a table.
     ///
@@ -69,8 +65,7 @@ pub(crate) enum TableCommand {
     /// Changes the time to live, limits or storage of a table.
     ///
     /// The table stays in use, and options that you do not name stay as they are. A shorter --ttl deletes
-    /// records, and `--copy ram` gives up the copies on disk; --dry-run shows such losses first. Only a
-    /// --ttl needs --yes: the command does not ask before `--copy ram`, with or without a terminal.
+    /// records, and `--copy ram` gives up the copies on disk; --dry-run shows such losses first.
     Set(SetArgs),
     /// Adds or drops fields of a table (schema migration).
     ///
@@ -81,8 +76,7 @@ pub(crate) enum TableCommand {
     /// such as a new required field, works only if the nodes' programs have registered a migration.
     ///
     /// A transformation cannot be undone. The values of a dropped field are lost, and programs with the old
-    /// record type can get errors. Try --dry-run first. On a terminal, the command asks for confirmation
-    /// before it loses data. Without a terminal, as in a script or a pipe, the command does not ask.
+    /// record type can get errors. Try --dry-run first.
     Transform(TransformArgs),
     /// Finishes a schema change after a rolling deployment.
     ///
@@ -92,8 +86,7 @@ pub(crate) enum TableCommand {
     /// to live.
     ///
     /// The dropped values are lost, and the old program can no longer use the table. The command is refused
-    /// while a member runs the old program or does not answer. Try --dry-run first. On a terminal, the
-    /// command asks for confirmation. Without a terminal, as in a script or a pipe, the command does not ask.
+    /// while a member runs the old program or does not answer. Try --dry-run first.
     Contract(ContractArgs),
 }
 
@@ -147,8 +140,8 @@ pub(crate) struct TransformArgs {
 pub(crate) struct NewShape {
     /// A field of the new record; repeat for every field, in order.
     ///
-    /// A present field that you do not list is dropped. `table create --help` lists the types. A field that you
-    /// list with its stored type keeps its type: for example, `n:u64` leaves a `u32` field a `u32`.
+    /// A present field that you do not list is dropped. `table create --help` lists the types. A field gets the
+    /// type that you give: for example, `n:u64` widens a `u32` field.
     #[arg(long = "field", value_name = "NAME:TYPE", conflicts_with_all = ["add", "drop"])]
     pub(crate) fields: Vec<FieldArg>,
     /// Add this field after the present fields; repeat for several.
@@ -167,11 +160,8 @@ pub(crate) struct SetArgs {
     pub(crate) table: TableName,
     #[command(flatten)]
     pub(crate) to: SetTo,
-    /// Confirm a --ttl that may delete existing records immediately.
-    ///
-    /// Without this flag, a new or shorter time to live is refused if the table has records.
-    #[arg(long)]
-    pub(crate) yes: bool,
+    #[command(flatten)]
+    pub(crate) confirmed: YesFlag,
     /// Print what would be lost or changed, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,

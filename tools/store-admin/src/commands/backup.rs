@@ -8,7 +8,7 @@ use tabularaft::error::BackupFailure;
 use tabularaft::internal::gateway::StoppedNode;
 use tabularaft::internal::store::DataDirError;
 use tabularaft::recover::RecoverError;
-use tabularaft::schema::__private::shard_tables;
+
 use tabularaft::{BackupOptions, BackupReader, TableName};
 
 use crate::args::{BackupArgs, BackupInfoArgs, BackupListArgs, GlobalArgs};
@@ -18,6 +18,7 @@ use crate::files::output_file;
 use crate::output;
 use crate::session::connect;
 
+use super::reads;
 use super::with_progress;
 
 /// Writes a backup of the tables of the connected node, or of a stopped node, to a local file.
@@ -45,12 +46,13 @@ pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {
         }
         None => {
             let client = connect(global).await?;
+            reads::check_extent(&client, &options, args.extent).await?;
             let taken =
                 with_progress("backup", global, async |tell| client.backup(&args.file, &options, tell).await);
-            taken.await.map_err(|failure| Failure::of(&failure))?
+            taken.await.map_err(|failure| reads::failure_of_backup(failure, options.read))?
         }
     };
-    warn_of_other_shards(&report, &args.tables);
+
     if args.output.json {
         return output::print_json(&report);
     }
@@ -70,19 +72,20 @@ async fn to_stdout(global: &GlobalArgs, args: &BackupArgs, options: &BackupOptio
             "`backup -` writes the backup itself to stdout; pipe or redirect it, and leave --json out",
         ));
     }
-    let (mut stdout, report) = match &args.data_dir {
+    let (mut stdout, _) = match &args.data_dir {
         Some(dir) => {
             of_directory(dir, &args.tables, |node, tables| node.backup_to(io::stdout(), tables)).await?
         }
         None => {
             let client = connect(global).await?;
+            reads::check_extent(&client, options, args.extent).await?;
             let taken = with_progress("backup", global, async |tell| {
                 client.backup_to(io::stdout(), options, tell).await
             });
-            taken.await.map_err(|failure| Failure::of(&failure))?
+            taken.await.map_err(|failure| reads::failure_of_backup(failure, options.read))?
         }
     };
-    warn_of_other_shards(&report, &args.tables);
+
     stdout.flush().context("cannot write the backup to stdout")
 }
 
@@ -108,26 +111,6 @@ async fn of_directory<T: Send + 'static>(
         Ok(written)
     });
     written.await.map_err(Failure::new)?
-}
-
-/// A backup of all tables of a home or a shard looks complete, and is not. `named` are the tables that were asked for.
-pub(super) fn warn_of_other_shards(report: &BackupReport, named: &[TableName]) {
-    let has_record_of = |name: &str| {
-        report
-            .tables
-            .iter()
-            .any(|table| table.table.as_str() == name && table.records.is_some_and(|it| it > 0))
-    };
-    let role = match (has_record_of(shard_tables::CATALOG), has_record_of(shard_tables::HOLDING)) {
-        _ if !named.is_empty() => return,
-        (true, _) => "the home of shards",
-        (false, true) => "a shard",
-        (false, false) => return,
-    };
-    output::warn(&format!(
-        "this cluster is {role}, and its tables omit the records of the other shards; `store-admin shards backup FOLDER` \
-         at the home backs up all shards, and so does the home's --backup-to"
-    ));
 }
 
 pub(super) async fn list(args: &BackupListArgs) -> Outcome {

@@ -122,12 +122,7 @@ impl<'a> ChangedTable<'a> {
 
     /// Comes after the last change.
     pub(super) async fn finish(&self) -> Outcome {
-        let Some(all) = &self.sharded else {
-            for part in &self.parts {
-                sharded::warn_of_namesake(self.global, &part.client, self.name).await;
-            }
-            return Ok(());
-        };
+        let Some(all) = &self.sharded else { return Ok(()) };
         all.check_unmoved().await.map_err(|error| {
             Failure::new(format_args!("{error}; then {} to complete the change", self.repetition()))
         })

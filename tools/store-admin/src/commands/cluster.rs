@@ -9,21 +9,23 @@ use crate::args::{ClusterCommand, FormArgs, GlobalArgs, JoinArgs, MemberArgs, Re
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
+use tabularaft::admin::AdminClient;
 use tabularaft::admin::protocol::ControlRequest;
 
 use super::node::control;
 use super::{status_watch, with_bar};
+use crate::args::Consent;
 
 /// Runs a `cluster` command.
 ///
 /// # Cancel safety
 /// A change that was sent to a node continues there.
-pub(crate) async fn run(global: &GlobalArgs, command: ClusterCommand) -> Outcome {
+pub(crate) async fn run(global: &GlobalArgs, command: ClusterCommand, consent: Consent) -> Outcome {
     match command {
         ClusterCommand::Status(args) => status(global, &args).await,
         ClusterCommand::Join(args) => join(global, &args).await,
-        ClusterCommand::Leave => leave(global).await,
-        ClusterCommand::Remove(args) => remove(global, &args).await,
+        ClusterCommand::Leave(_) => leave(global, consent).await,
+        ClusterCommand::Remove(args) => remove(global, &args, consent).await,
         ClusterCommand::Promote(args) => let_vote(global, &args, true).await,
         ClusterCommand::Demote(args) => let_vote(global, &args, false).await,
         ClusterCommand::Members { json } => {
@@ -80,7 +82,7 @@ async fn status(global: &GlobalArgs, args: &StatusArgs) -> Outcome {
 async fn form(global: &GlobalArgs, args: FormArgs) -> Outcome {
     let numbers = args.numbers.settings(RestoreOptions::default());
     let Some(from) = args.from else {
-        if numbers.skip_ids > 0
+        if args.numbers.skip_ids.is_some()
             || numbers.epoch.is_some()
             || args.s3.instance_credentials
             || args.expiry.no_expiry
@@ -142,27 +144,60 @@ async fn join(global: &GlobalArgs, args: &JoinArgs) -> Outcome {
     }
 }
 
-async fn leave(global: &GlobalArgs) -> Outcome {
+/// Lets the node leave, if the operator accepts what that loses. Returns the connection to the node.
+pub(crate) async fn make_leave(global: &GlobalArgs, consent: Consent) -> Outcome<AdminClient> {
     let client = connect(global).await?;
-    let warnings = client.status().await.map(|before| CopyReview::new(before).leave());
+    let status = client.status().await?;
+    let (node, has_peers) = (status.node.clone(), status.nodes.len() > 1);
+    let review = CopyReview::new(status);
+
+    let mut losses = review.losses_by_departure(&node);
+    for table in client.tables().await? {
+        if let Some(records @ 1..) = table.records.filter(|_| table.local_content) {
+            losses.push(format!(
+                "The local content of table {} is deleted, at present {}.",
+                table.name,
+                output::records(records)
+            ));
+        }
+    }
+    // A node without peers refuses to leave.
+    if has_peers && !losses.is_empty() {
+        output::confirm(consent, &losses.join(" "))?;
+    }
+
     with_bar("leave", global, async |progress| client.leave(progress).await).await?;
-    warn_of(&warnings.unwrap_or_default());
-    output::print(&format!("the node at {} left its cluster and serves alone\n", global.node))?;
+    warn_of(&review.leave());
+    Ok(client)
+}
+
+async fn leave(global: &GlobalArgs, consent: Consent) -> Outcome {
+    let client = make_leave(global, consent).await?;
+    output::print(&format!(
+        "the node at {} left its cluster; it fails /readyz until `cluster join` or `cluster form`\n",
+        global.node
+    ))?;
     if client.discovery_status().await?.phase == tabularaft::discovery::DiscoveryPhase::Off {
         return Ok(());
     }
     output::print("its discovery is paused; `store-admin discovery resume` lets it join again\n")
 }
 
-async fn remove(global: &GlobalArgs, args: &RemoveArgs) -> Outcome {
+async fn remove(global: &GlobalArgs, args: &RemoveArgs, consent: Consent) -> Outcome {
     let client = connect(global).await?;
     let title = format!("remove {}", args.name);
     let options = RemoveOptions { live: args.live, force: args.force };
-    let warnings = client.status().await.map(|before| CopyReview::new(before).removal(&args.name));
+    let status = client.status().await?;
+    // A node ignores its own removal.
+    let is_other = status.node != args.name;
+    let losses = CopyReview::new(status).losses_by_departure(&args.name);
+    if is_other && !losses.is_empty() {
+        output::confirm(consent, &losses.join(" "))?;
+    }
     let removed =
         with_bar(&title, global, async |progress| client.remove(&args.name, options, progress).await).await?;
-    if removed {
-        warn_of(&warnings.unwrap_or_default());
+    if removed && args.force {
+        warn_of(&losses);
     }
     warn_of_few_disks(&client, None).await;
     match removed {

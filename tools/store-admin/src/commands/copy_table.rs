@@ -7,13 +7,14 @@ use tabularaft::{CopyMode, NodeName, TableName};
 
 use super::named_table::NamedTable;
 use super::{warn_at_interrupt, with_bar, with_progress};
+use crate::args::Consent;
 use crate::args::{CopyFlags, CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::output::copies::{self, CopyDocument};
 use crate::session::connect;
 
-pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
+pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs, consent: Consent) -> Outcome {
     let client = connect(global).await?;
     let table = client.table(&args.table).await?;
     let review = CopyReview::new(client.status().await?);
@@ -22,6 +23,10 @@ pub(super) async fn copy(global: &GlobalArgs, args: &CopyTableArgs) -> Outcome {
     let order =
         CopyOrder::Copy { table: args.table.clone(), to: args.to.clone(), from: args.from.clone(), mode };
     let consequences = review.copy(&table.def, &args.to, args.copy).map_err(Failure::new)?;
+    if let Some(loss) = review.loss_by_mode(&table.def, &args.to, Some(mode)).filter(|_| !args.flags.dry_run)
+    {
+        output::confirm(consent, &loss)?;
+    }
     CopyCommand { global, flags: &args.flags, client, table, review, order, mode, consequences }.run().await
 }
 
@@ -248,11 +253,19 @@ pub(super) async fn warn_of_memory(client: &AdminClient, table: &TableName, mode
 }
 
 /// Deletes a node's copy.
-pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
+pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs, consent: Consent) -> Outcome {
     let client = connect(global).await?;
     let named = NamedTable::resolve(&client, &args.table).await?;
-    let warnings = CopyReview::new(client.status().await?).deletion(&args.table, &args.on);
-    let had_no_copy = client.table(&args.table).await.is_ok_and(|table| mode_on(&table, &args.on).is_none());
+    // For a table that is missing, the node's own refusal follows.
+    let table = match client.table(&args.table).await {
+        Err(error) if error.kind == AdminErrorKind::NotFound => None,
+        table => Some(table?),
+    };
+    let review = CopyReview::new(client.status().await?);
+    if let Some(loss) = table.as_ref().and_then(|table| review.loss_by_mode(&table.def, &args.on, None)) {
+        output::confirm(consent, &loss)?;
+    }
+    let had_no_copy = table.is_some_and(|table| mode_on(&table, &args.on).is_none());
     named.check(&client).await?;
     let title = format!("delete the copy of {} on {}", args.table, args.on);
     with_bar(&title, global, async |progress| client.delete_copy(&args.table, &args.on, progress).await)
@@ -260,7 +273,6 @@ pub(super) async fn delete(global: &GlobalArgs, args: &DelCopyArgs) -> Outcome {
     if had_no_copy {
         output::note(&format!("nothing was deleted: {} had no copy of {}", args.on, args.table));
     }
-    warn_of(&warnings);
     warn_of_few_disks(&client, Some(&args.table)).await;
     output::print(&format!("{} no longer holds {}\n", args.on, args.table))
 }

@@ -9,20 +9,13 @@ use tabularaft::schema::IndexOn;
 
 use super::deletion::Deletion;
 use super::scan::{hint_at_slips, selection_of};
-use crate::args::{DeleteArgs, GlobalArgs, WhereArg, YesFlag};
+use crate::args::{Consent, DeleteArgs, GlobalArgs, WhereArg};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::OpenTable;
 
 /// Deletes the records of a key, of a range or of conditions. It is no failure if there are none.
-pub(super) async fn run(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
-    let has_conditions = !args.filters.is_empty();
-    if has_conditions && !args.yes && !args.dry_run && !output::can_ask() {
-        return Err(Failure::new(
-            "without a terminal, `delete --where` needs --yes; --dry-run counts the records; nothing was deleted",
-        ));
-    }
-
+pub(super) async fn run(global: &GlobalArgs, args: &DeleteArgs, consent: Consent) -> Outcome {
     let table = Arc::new(OpenTable::open_to_write(global, &args.table).await?);
     if let Some(key) = &args.key {
         return delete_key(&table, key, args.dry_run).await;
@@ -34,8 +27,8 @@ pub(super) async fn run(global: &GlobalArgs, args: &DeleteArgs) -> Outcome {
     let (verb, records) = if args.dry_run {
         ("would delete", count(&table, &selection).await?)
     } else {
-        confirm(&table, &selection, args).await?;
-        ("deleted", Deletion::new(global, &table, selection).run(has_conditions).await?)
+        confirm(&table, &selection, consent).await?;
+        ("deleted", Deletion::new(global, &table, selection).run(!args.filters.is_empty()).await?)
     };
     if records == 0 {
         hint_at_slips(&args.range, &args.filters);
@@ -76,16 +69,15 @@ async fn count(table: &OpenTable, selection: &Selection) -> Outcome<u64> {
     Ok(table.records(ReadMode::Linearizable).count(selection.clone()).await?)
 }
 
-async fn confirm(table: &OpenTable, selection: &Selection, args: &DeleteArgs) -> Outcome {
-    let confirmed = YesFlag { yes: args.yes };
-    let name = &args.table;
-    if args.filters.is_empty() || args.yes {
-        return output::confirm(
-            confirmed,
-            &format!("Delete all records of table {name} in this range of keys?"),
-        );
+async fn confirm(table: &OpenTable, selection: &Selection, consent: Consent) -> Outcome {
+    // The count would read the records once more.
+    if consent == Consent::Given {
+        return Ok(());
     }
-
     let records = output::records(count(table, selection).await?);
-    output::confirm(confirmed, &format!("Delete the matching records of table {name}, at present {records}?"))
+    let name = &table.reference.name;
+    output::confirm(
+        consent,
+        &format!("The command deletes the matching records of table {name}, at present {records}."),
+    )
 }

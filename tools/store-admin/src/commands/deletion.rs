@@ -116,7 +116,7 @@ impl Deletion {
     }
 
     fn pages(&self) -> Pages {
-        Pages::new(&self.table, ReadMode::Linearizable, self.selection.clone())
+        Pages::new(&self.table, None, self.selection.clone())
     }
 
     async fn delete_records(&mut self, records: &[Bytes]) -> Outcome {

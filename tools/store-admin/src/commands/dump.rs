@@ -10,8 +10,8 @@ use tabularaft::table::Progress;
 use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
-use super::backup::warn_of_other_shards;
 use super::pages::Pages;
+use super::reads;
 use super::with_progress;
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
@@ -31,14 +31,19 @@ pub(super) async fn run(global: &GlobalArgs, args: &DumpArgs) -> Outcome {
 
 /// Takes a backup, which is consistent, and writes it as text.
 async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
+    if is_csv(file) {
+        return Err(Failure::usage(
+            "a CSV file holds one table; give --all a file such as all.ndjson, or dump each table",
+        ));
+    }
     let mut target = OutputFile::open(file, args.overwrite)?;
     let (_dir, backup) = text_dump::place_for_backup()?;
     let client = connect(global).await?;
     let options = BackupOptions { tables: Vec::new(), read: args.read.mode.into() };
+    reads::check_extent(&client, &options, args.extent).await?;
     let report = with_progress("dump", global, async |tell| client.backup(&backup, &options, tell).await)
         .await
-        .map_err(|failure| Failure::of(&failure))?;
-    warn_of_other_shards(&report, &options.tables);
+        .map_err(|failure| reads::failure_of_backup(failure, options.read))?;
 
     // The thread is not dropped with this future, but it notices that the other end of the channel is.
     let (_wanted, mut given_up) = oneshot::channel::<()>();
@@ -66,16 +71,12 @@ async fn all(global: &GlobalArgs, file: &Path, args: &DumpArgs) -> Outcome {
 async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome {
     let file = OutputFile::open(&args.file, args.overwrite)?;
     let table = Arc::new(OpenTable::open(global, name).await?);
-    // Scripts rely on JSON lines in a file of any name.
-    let format = args.format.unwrap_or(Format::Ndjson);
-    if args.format.is_none() && args.file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv")) {
-        output::warn("the file gets one JSON object per line; give --format csv for CSV");
-    }
+    let format = args.format.unwrap_or(if is_csv(&args.file) { Format::Csv } else { Format::Ndjson });
     let mut target = RecordWriter::new(file, format, Arc::clone(&table.layout), &[], args.writing)
         .map_err(Failure::new)?;
     let mut bar = Bar::new(&format!("dump {name}"), global.progress);
     let mut amount = Progress { records_total: known_records(&table).unwrap_or(0), ..Progress::default() };
-    let pages = Pages::new(&table, args.read.mode.into(), Selection::of_stored(table.shape()));
+    let pages = Pages::new(&table, Some(args.read.mode.into()), Selection::of_stored(table.shape()));
     let dumping = pages.for_each(async |records| {
         for record in &records {
             let text = target.text(record).map_err(|error| table.unreadable(record, error))?;
@@ -102,4 +103,8 @@ async fn one(global: &GlobalArgs, name: &TableName, args: &DumpArgs) -> Outcome 
 
 fn known_records(table: &OpenTable) -> Option<u64> {
     table.info.copies.iter().filter_map(|copy| copy.records).max()
+}
+
+fn is_csv(file: &Path) -> bool {
+    file.extension().is_some_and(|end| end.eq_ignore_ascii_case("csv"))
 }

@@ -164,6 +164,8 @@ fn secret_advice(has_secret: bool) -> &'static str {
         true => {
             "that node does not have this secret, so give the cluster's --secret-file, or no secret if the cluster has none"
         }
-        false => "that node has a secret, so give the cluster's --secret-file",
+        false => {
+            "that node has another secret than your default secret, so give the cluster's --secret-file, or run as the node's user"
+        }
     }
 }

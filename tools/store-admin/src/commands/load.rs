@@ -31,13 +31,14 @@ const PARSED_MAX: usize = 2;
 
 /// Converts the text to a backup, reading it to its end first, and restores that.
 async fn all(global: &GlobalArgs, file: &Path, args: &LoadArgs) -> Outcome {
+    let settings = args.existing.settings()?;
     let (_dir, backup) = text_dump::place_for_backup()?;
     let input = Input::open(file)?;
     let named = file.display().to_string();
     let into = backup.clone();
     let read = tokio::task::spawn_blocking(move || text_dump::read(&named, input.lines, &into)).await;
     read.map_err(Failure::new)??;
-    restore::from(global, &backup, "load", &args.existing.settings(), args.existing.json).await
+    restore::from(global, &backup, "load", &settings, args.existing.json).await
 }
 
 /// Writes the records of a file in batches.

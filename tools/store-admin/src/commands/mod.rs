@@ -21,6 +21,7 @@ mod named_table;
 pub(crate) mod node;
 mod node_run;
 mod pages;
+mod reads;
 mod records;
 mod recover;
 mod repeated_keys;
@@ -56,7 +57,7 @@ use crate::system::{self, Signals};
 
 /// Runs the command that the command line names.
 pub(crate) async fn run(cli: Cli) -> Outcome {
-    let global = cli.global;
+    let (global, consent) = (cli.global, cli.command.consent());
     match cli.command {
         Command::Demo(args) => demo::run(&args).await,
         Command::Node(command) => node::run(&global, command).await,
@@ -73,17 +74,17 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
             // For bash, clap_complete 4.6 spells a hyphen in the program's name in two ways, and so completes no subcommand.
             output::print(&String::from_utf8_lossy(&script).replace("store__subcmd__admin", "store__admin"))
         }
-        Command::Cluster(command) => cluster::run(&global, command).await,
-        Command::Shards(command) => shards::run(&global, command).await,
+        Command::Cluster(command) => cluster::run(&global, command, consent).await,
+        Command::Shards(command) => shards::run(&global, command, consent).await,
         Command::Services(command) => services::run(&global, command).await,
         Command::Needs(args) => services::needs(&global, &args).await,
         Command::Locks(command) => locks::run(&global, command).await,
         Command::Singletons(command) => singletons::run(&global, command).await,
-        Command::Table(command) => table::run(&global, command).await,
+        Command::Table(command) => table::run(&global, command, consent).await,
         Command::Index(command) => index::run(&global, command).await,
-        Command::CopyTable(args) => copy_table::copy(&global, &args).await,
+        Command::CopyTable(args) => copy_table::copy(&global, &args, consent).await,
         Command::MoveCopy(args) => copy_table::move_copy(&global, &args).await,
-        Command::DelCopy(args) => copy_table::delete(&global, &args).await,
+        Command::DelCopy(args) => copy_table::delete(&global, &args, consent).await,
         Command::Recover(args) => recover::run(&global, args).await,
         Command::Migrate(args) => {
             system::check_old_program_runs()?;
@@ -91,7 +92,7 @@ pub(crate) async fn run(cli: Cli) -> Outcome {
         }
         Command::Put(args) => records::put(&global, &args).await,
         Command::Get(args) => records::get(&global, &args).await,
-        Command::Delete(args) => delete::run(&global, &args).await,
+        Command::Delete(args) => delete::run(&global, &args, consent).await,
         Command::Scan(args) => scan::run(&global, &args).await,
         Command::Load(args) => load::run(&global, &args).await,
         Command::Dump(args) => unless_interrupted(dump::run(&global, &args)).await,

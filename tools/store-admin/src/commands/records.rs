@@ -8,6 +8,7 @@ use tabularaft::internal::text_file;
 use crate::args::{GetArgs, GlobalArgs, PutArgs};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::records::RecordReader;
+use crate::node_records::with_way_to_read;
 use crate::output;
 use crate::session::OpenTable;
 
@@ -37,7 +38,12 @@ fn read_stdin(table: &OpenTable) -> Outcome<String> {
 /// Prints the record under a key, or in a bag all records under it.
 pub(super) async fn get(global: &GlobalArgs, args: &GetArgs) -> Outcome {
     let table = OpenTable::open(global, &args.table).await?;
-    let rows = table.records(args.read.mode.into()).get(table.key(&args.key)?).await?;
+    let read = args.read.mode.into();
+    let rows = table
+        .records(read)
+        .get(table.key(&args.key)?)
+        .await
+        .map_err(|error| with_way_to_read(error, read))?;
     let records: Vec<Value> = rows.iter().map(|row| table.json(&row.record)).collect::<Outcome<_>>()?;
     if records.is_empty() {
         let key = if args.key.is_empty() { "\"\"" } else { &args.key };

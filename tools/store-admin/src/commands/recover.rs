@@ -34,11 +34,13 @@ pub(super) async fn run(global: &GlobalArgs, args: RecoverArgs) -> Outcome {
 /// Recovers without the majority, or without `--yes` shows the consequences. A guard stops only the recovery.
 fn keep(args: &RecoverArgs, check: &MajorityCheck) -> Outcome {
     let survivor = Survivor::open(&args.data_dir).map_err(|error| Failure::of(&error))?;
+    let survivor = args.skip_ids.into_iter().fold(survivor, Survivor::skip_ids);
     let Draft { plan, refusal, .. } = survivor.draft(&args.keep).map_err(|error| Failure::of(&error))?;
     let expected = survivor.consequences().map_err(|error| Failure::of(&error))?;
 
     let answers = (!args.ignore_live_majority).then(|| check.run(&survivor, &plan.with));
     let refusal = refusal.map(|error| error.to_string()).or_else(|| answers.as_ref()?.refusal(&plan.with));
+    let refusal = refusal.or_else(|| survivor.gap().err().map(|error| error.to_string()));
     let (refusal, members) = (refusal.as_deref(), answers.as_ref());
 
     if !args.yes {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use tabularaft::TableName;
 use tabularaft::admin::AdminError;
 use tabularaft::internal::wire::TableChange;
 use tabularaft::schema::__private::{Loss, LossKind};
@@ -11,8 +10,8 @@ use tabularaft::schema::{Layout, RecordShape};
 use super::changed_table::{ChangedTable, Part, shards_text};
 use super::copy_table::{warn_of_few_disks, warn_of_memory};
 use super::stored_indexes::notes_on_settings;
-use crate::args::{ContractArgs, GlobalArgs, OrNone, SetArgs};
-use crate::failure::{Failure, Outcome};
+use crate::args::{Consent, ContractArgs, GlobalArgs, SetArgs};
+use crate::failure::Outcome;
 use crate::output;
 
 /// What the losses mean whose words name only a setting.
@@ -65,7 +64,7 @@ pub(super) fn plans_text(subject: &str, plans: &[PartPlan<'_>]) -> String {
     texts.collect::<Vec<_>>().join(" ")
 }
 
-pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
+pub(super) async fn set(global: &GlobalArgs, args: &SetArgs, consent: Consent) -> Outcome {
     let name = &args.table;
     let table = ChangedTable::open(global, name).await?;
     let mut plans = Vec::new();
@@ -77,21 +76,13 @@ pub(super) async fn set(global: &GlobalArgs, args: &SetArgs) -> Outcome {
         }
     }
 
-    if let Some(OrNone(Some(ttl_ms))) = args.to.ttl
-        && (args.dry_run || !args.yes)
-        && let Some(danger) = deletions_by_ttl(&table, name, ttl_ms).await?
-    {
-        if !args.dry_run {
-            return Err(Failure::new(format_args!("{danger}; nothing was changed: give --yes to do it")));
-        }
-        output::warn(&danger);
-    }
-
     let notes = notes_on_settings(&table.parts, args).await;
+    let plan = plans_text(&format!("Changing {name}"), &plans);
     if args.dry_run {
         notes.iter().for_each(|note| output::note(note));
-        return output::print(&format!("{}\n", plans_text(&format!("Changing {name}"), &plans)));
+        return output::print(&format!("{plan}\n"));
     }
+    confirm_losses(consent, &plans, &plan).await?;
 
     table.begin().await?;
     for plan in plans {
@@ -120,25 +111,21 @@ async fn set_part(table: &ChangedTable<'_>, plan: PartPlan<'_>, args: &SetArgs) 
     Ok(())
 }
 
-/// A shorter time to live deletes at once all records whose last write is older.
-async fn deletions_by_ttl(
-    table: &ChangedTable<'_>,
-    name: &TableName,
-    ttl_ms: u64,
-) -> Outcome<Option<String>> {
-    let mut held = 0;
-    for part in &table.parts {
-        let info = part.client.table(&part.table).await.map_err(|error| part.refusal(error))?;
-        if info.def.options.ttl_ms.is_none_or(|present| ttl_ms < present) {
-            held += info.copies.iter().filter_map(|copy| copy.records).max().unwrap_or(0);
+/// Asks for consent if the change drops a field, takes a table off its disks, or lets present records expire sooner.
+pub(super) async fn confirm_losses(consent: Consent, plans: &[PartPlan<'_>], text: &str) -> Outcome {
+    for PartPlan { part, losses, .. } in plans {
+        let loses = |kind| losses.iter().any(|loss| loss.kind == kind);
+        let loses_data = [LossKind::Field, LossKind::Durability, LossKind::Other].into_iter().any(loses);
+        if loses_data || (loses(LossKind::Expiry) && may_have_records(part).await?) {
+            return output::confirm(consent, text);
         }
     }
-    Ok((held > 0).then(|| {
-        format!(
-            "{name} holds {}, and those older than the new time to live would be deleted immediately",
-            output::records(held),
-        )
-    }))
+    Ok(())
+}
+
+async fn may_have_records(part: &Part) -> Outcome<bool> {
+    let info = part.client.table(&part.table).await.map_err(|error| part.refusal(error))?;
+    Ok(info.copies.iter().filter_map(|copy| copy.records).max() != Some(0))
 }
 
 /// A part with its layout.
@@ -163,7 +150,7 @@ pub(super) async fn definitions(parts: &[Part]) -> Outcome<Vec<DefinedPart<'_>>>
     Ok(defined)
 }
 
-pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs) -> Outcome {
+pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs, consent: Consent) -> Outcome {
     let name = &args.table;
     let table = ChangedTable::open(global, name).await?;
     let parts = definitions(&table.parts).await?;
@@ -186,7 +173,7 @@ pub(super) async fn contract(global: &GlobalArgs, args: &ContractArgs) -> Outcom
     if args.dry_run {
         return output::print(&format!("{plan}\n"));
     }
-    output::confirm(args.confirmed, &format!("{plan} Continue?"))?;
+    confirm_losses(consent, &plans, &plan).await?;
 
     table.begin().await?;
     let title = format!("contract {name}");

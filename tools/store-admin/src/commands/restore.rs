@@ -16,6 +16,7 @@ use super::with_progress;
 
 /// Restores tables of a backup into the cluster of the connected node.
 pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {
+    let mut settings = args.settings()?;
     // Before a long download.
     let client = connect(global).await?;
     let source = match BackupSource::open(&args.source).await {
@@ -24,7 +25,6 @@ pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {
     };
     source.warn_if_stale(&client).await;
 
-    let mut settings = args.settings();
     settings.highest_backup_epoch = source.highest_epoch.unwrap_or(0);
     let restored = with_progress("restore", global, async |tell| {
         client.restore_with(&source.file, &settings, tell).await

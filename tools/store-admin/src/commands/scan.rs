@@ -14,6 +14,7 @@ use crate::args::{GlobalArgs, KeyRange, ScanArgs, WhereArg};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::output_file::OutputFile;
 use crate::files::records::{Format, RecordWriter};
+use crate::node_records::with_way_to_read;
 use crate::output;
 use crate::session::OpenTable;
 
@@ -34,11 +35,12 @@ pub(super) async fn run(global: &GlobalArgs, args: &ScanArgs) -> Outcome {
         selection.limit = limit;
     }
     let found = if args.count {
-        let count = table.records(read).count(selection).await?;
+        let count =
+            table.records(read).count(selection).await.map_err(|error| with_way_to_read(error, read))?;
         output::print(&format!("{count}\n"))?;
         count
     } else {
-        print(&table, Pages::new(&table, read, selection), sorted, args).await?
+        print(&table, Pages::new(&table, Some(read), selection), sorted, args).await?
     };
 
     if found == 0 && limit > 0 {
@@ -88,7 +90,9 @@ async fn explain(table: &OpenTable, selection: &Selection, args: &ScanArgs) -> O
         )));
     }
 
-    let plan = table.node_records(args.read.mode.into()).explain(selection).await?;
+    let read = args.read.mode.into();
+    let plan =
+        table.node_records(read).explain(selection).await.map_err(|error| with_way_to_read(error, read))?;
     output::show(args.output.json, &plan, explained)?;
     if !args.order_by.is_empty() {
         output::note(&format!("store-admin then sorts these records by {}", args.order_by.join(", ")));

@@ -6,6 +6,7 @@ use tabularaft::table::Progress;
 use tabularaft_shards::{ShardError, ShardStatus, Shards};
 
 use super::{shards_backup, shards_reconcile, shards_status, unless_interrupted};
+use crate::args::Consent;
 use crate::args::{GlobalArgs, OneShard, PlanArgs, ShardsCommand};
 use crate::failure::{Failure, Outcome};
 use crate::output::Bar;
@@ -15,7 +16,7 @@ use crate::sharded::home;
 
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
-pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome {
+pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand, consent: Consent) -> Outcome {
     use ShardsCommand as Do;
     let home = home(global).await?;
     let shards = match command {
@@ -42,8 +43,11 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
             }
             done(format!("the sharded table is {table}.sharded"))
         }
-        Do::DropTable { table, confirmed } => {
-            output::confirm(confirmed, &format!("Drop table {table} with all its records, on every shard?"))?;
+        Do::DropTable { table, .. } => {
+            output::confirm(
+                consent,
+                &format!("The command drops table {table} with all its records, on every shard."),
+            )?;
             shards.drop_table(table.strip_suffix(".sharded").unwrap_or(&table)).await?;
             done(format!("dropped table {table}"))
         }
@@ -60,16 +64,16 @@ pub(super) async fn run(global: &GlobalArgs, command: ShardsCommand) -> Outcome 
             shards.cancel().await?;
             done("the moves are dropped; one that runs is undone, unless its slots have arrived".to_owned())
         }
-        Do::Remove { name, force: true, export, confirmed } => {
-            shards_reconcile::give_up(&shards, &name, export.export_to, confirmed).await
+        Do::Remove { name, force: true, export, .. } => {
+            shards_reconcile::give_up(&shards, &name, export.export_to, consent).await
         }
         Do::Remove { name, .. } => {
             shards.remove(&name).await?;
             done(format!("removed shard {name}"))
         }
         Do::Reconcile { shards: named, args } => shards_reconcile::reconcile(&shards, named, args).await,
-        Do::Assign { slots, to, confirmed } => {
-            shards_reconcile::assign(&shards, slots.into_iter().flatten().collect(), &to, confirmed).await
+        Do::Assign { slots, to, .. } => {
+            shards_reconcile::assign(&shards, slots.into_iter().flatten().collect(), &to, consent).await
         }
         Do::Verify => verify(&shards).await,
         Do::Backup { folder } => unless_interrupted(shards_backup::backup(global, &shards, &folder)).await,

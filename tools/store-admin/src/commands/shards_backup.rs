@@ -43,6 +43,7 @@ pub(super) async fn restore(global: &GlobalArgs, shards: &Shards, args: &ShardsR
     options.exact_definition = args.exact_definition;
     options.no_expiry = args.expiry.no_expiry;
     options.dry_run = args.dry_run;
+    options.skip_ids = args.skip_ids;
 
     let mut bar = Bar::new("restore", global.progress);
     let restored = shards.restore_with(&backup, &options, |amount| bar.show(amount)).await;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use tabularaft::remote::Client;
 use tabularaft_shards::{ReconcileOptions, ReconcileReport, Shards};
 
-use crate::args::{ReconcileArgs, ShardArg, YesFlag};
+use crate::args::{Consent, ReconcileArgs, ShardArg};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 
@@ -24,9 +24,9 @@ pub(super) async fn give_up(
     shards: &Shards,
     name: &str,
     export_folder: PathBuf,
-    confirmed: YesFlag,
+    consent: Consent,
 ) -> Outcome {
-    output::confirm(confirmed, &format!("Give up shard {name} with all its records?"))?;
+    output::confirm(consent, &format!("The command gives up shard {name} with all its records."))?;
     let mut options = ReconcileOptions::default();
     options.give_up.insert(name.to_owned());
     options.export_folder = Some(export_folder);
@@ -37,7 +37,7 @@ pub(super) async fn give_up(
 }
 
 /// No `slots` means all that have no holder.
-pub(super) async fn assign(shards: &Shards, slots: Vec<u16>, to: &str, confirmed: YesFlag) -> Outcome {
+pub(super) async fn assign(shards: &Shards, slots: Vec<u16>, to: &str, consent: Consent) -> Outcome {
     let slots = if slots.is_empty() { shards.unheld_slots().await? } else { slots };
     if slots.is_empty() {
         return output::print("every slot has a holder\n");
@@ -45,8 +45,8 @@ pub(super) async fn assign(shards: &Shards, slots: Vec<u16>, to: &str, confirmed
 
     let count = slots_text(&slots);
     output::confirm(
-        confirmed,
-        &format!("Let {count} begin empty? `shards refill` cannot fill them afterwards."),
+        consent,
+        &format!("The command lets {count} begin empty, and `shards refill` cannot fill them afterwards."),
     )?;
     shards.assign(&slots, to).await?;
     output::print(&format!("assigned {count} to shard {to}\n"))

@@ -9,13 +9,14 @@ use super::changed_table::{ChangedTable, REPETITION, warn_at_interrupted_change}
 use super::named_table::NamedTable;
 use super::stored_indexes::{IndexStorage, no_effect_note};
 use super::{reshape, table_listings, transform};
+use crate::args::Consent;
 use crate::args::{CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, TableCommand, over_path};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
 use crate::session::connect;
 use crate::{output, sharded};
 
-pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
+pub(super) async fn run(global: &GlobalArgs, command: TableCommand, consent: Consent) -> Outcome {
     match command {
         TableCommand::List(flag) => table_listings::list(global, flag.json).await,
         TableCommand::Info { table, definition: true, .. } => {
@@ -25,29 +26,35 @@ pub(super) async fn run(global: &GlobalArgs, command: TableCommand) -> Outcome {
             table_listings::info(global, &table, flag.json).await
         }
         TableCommand::Create(args) => create(global, args).await,
-        TableCommand::Drop(args) => drop_table(global, &args).await,
-        TableCommand::Clear(args) => clear(global, &args).await,
+        TableCommand::Drop(args) => drop_table(global, &args, consent).await,
+        TableCommand::Clear(args) => clear(global, &args, consent).await,
         TableCommand::Rename { table, to } => rename(global, &table, &to).await,
-        TableCommand::Set(args) => reshape::set(global, &args).await,
-        TableCommand::Transform(args) => transform::run(global, &args).await,
-        TableCommand::Contract(args) => reshape::contract(global, &args).await,
+        TableCommand::Set(args) => reshape::set(global, &args, consent).await,
+        TableCommand::Transform(args) => transform::run(global, &args, consent).await,
+        TableCommand::Contract(args) => reshape::contract(global, &args, consent).await,
     }
 }
 
-async fn drop_table(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
+async fn drop_table(global: &GlobalArgs, args: &DestroyArgs, consent: Consent) -> Outcome {
     let table = &args.table;
     let client = connect(global).await?;
     let Some(sharded) = sharded::named(global, &client, table).await? else {
         let named = NamedTable::resolve(&client, table).await?;
-        output::confirm(args.confirmed, &format!("Drop table {table} with all its records, on every node?"))?;
+        output::confirm(
+            consent,
+            &format!("The command drops table {table} with all its records, on every node."),
+        )?;
         named.check(&client).await?;
         client.drop_table(table).await?;
-        sharded::warn_of_namesake(global, &client, table).await;
+
         return output::print(&format!("dropped {table}\n"));
     };
 
-    let question = format!("Drop the sharded table {table} with all its records, on every shard?");
-    output::confirm(args.confirmed, &question)?;
+    sharded::require_suffix(table)?;
+    output::confirm(
+        consent,
+        &format!("The command drops table {table} with all its records, on every shard."),
+    )?;
     warn_at_interrupted_change(table, REPETITION);
     sharded.home.shards.drop_table(&sharded.name).await.map_err(|error| match error.may_have_happened() {
         true => Failure::new(format_args!("{error}; {REPETITION} to complete the drop")),
@@ -56,9 +63,12 @@ async fn drop_table(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
     output::print(&format!("dropped {table}\n"))
 }
 
-async fn clear(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
+async fn clear(global: &GlobalArgs, args: &DestroyArgs, consent: Consent) -> Outcome {
     let name = &args.table;
     let table = ChangedTable::open(global, name).await?;
+    if table.is_sharded() {
+        sharded::require_suffix(name)?;
+    }
     for part in table.parts.iter().filter(|_| table.is_sharded()) {
         let info = part.client.table(&part.table).await.map_err(|error| part.refusal(error))?;
         if info.def.options.read_only {
@@ -68,7 +78,7 @@ async fn clear(global: &GlobalArgs, args: &DestroyArgs) -> Outcome {
         }
     }
     let scope = if table.is_sharded() { ", on every shard" } else { "" };
-    output::confirm(args.confirmed, &format!("Delete all records of table {name}{scope}?"))?;
+    output::confirm(consent, &format!("The command deletes all records of table {name}{scope}."))?;
 
     table.begin().await?;
     let mut deleted = 0;
@@ -91,10 +101,8 @@ async fn rename(global: &GlobalArgs, table: &TableName, to: &TableName) -> Outco
         )));
     }
 
+    sharded::check_name_is_free(global, &client, to).await?;
     client.rename_table(table, to).await?;
-    for name in [table, to] {
-        sharded::warn_of_namesake(global, &client, name).await;
-    }
     output::print(&format!("{table} is now {to}\n"))
 }
 
@@ -111,8 +119,8 @@ async fn create(global: &GlobalArgs, args: CreateArgs) -> Outcome {
     };
 
     let client = connect(global).await?;
+    sharded::check_name_is_free(global, &client, &name).await?;
     let (id, new) = client.create_table_with(def, layout).await?;
-    sharded::warn_of_namesake(global, &client, &name).await;
 
     let found = if new { None } else { IndexStorage::read(&client, &name).await };
     let actual = found.as_ref().unwrap_or(&wanted);

@@ -74,6 +74,7 @@ fn sharded_row(
         id: home.catalog_id,
         kind: first.kind,
         copy: first.copy,
+        local_content: false,
         nodes: parts.iter().flat_map(|(_, part)| part.nodes.clone()).collect(),
         records: records.filter(|_| is_complete),
         bytes: bytes.filter(|_| is_complete),

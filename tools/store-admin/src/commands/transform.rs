@@ -7,25 +7,32 @@ use tabularaft::TableName;
 use tabularaft::admin::AdminError;
 use tabularaft::internal::wire::TableChange;
 use tabularaft::schema::__private::{LogicalType, Loss, LossKind};
-use tabularaft::schema::{FieldDef, Layout, RecordShape};
+use tabularaft::schema::{FieldDef, RecordShape};
 
 use super::changed_table::{ChangedTable, Part};
+use super::reshape::confirm_losses;
 use super::reshape::{DefinedPart, PartPlan, definitions, plans_text};
+use crate::args::Consent;
 use crate::args::{FieldArg, GlobalArgs, TransformArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-pub(super) async fn run(global: &GlobalArgs, args: &TransformArgs) -> Outcome {
+pub(super) async fn run(global: &GlobalArgs, args: &TransformArgs, consent: Consent) -> Outcome {
     let name = &args.table;
+    // The field would keep its values, because fields are matched by their names.
+    if let Some(FieldArg { name, .. }) =
+        args.shape.add.iter().find(|field| args.shape.drop.contains(&field.name))
+    {
+        return Err(Failure::usage(format_args!(
+            "--drop and --add both name {name}; to empty the field, run two commands; to change its type, list all fields with --field"
+        )));
+    }
     let table = ChangedTable::open(global, name).await?;
     let parts = definitions(&table.parts).await?;
     let (shape, due) = due_parts(&parts, args, table.is_sharded())?;
     let version = shape.version;
-    if let Some(first) = due.first() {
-        warn_of_kept_types(&first.layout.reshaped(&shape), args);
-    }
 
     let mut plans = Vec::new();
     for defined in due {
@@ -45,9 +52,7 @@ pub(super) async fn run(global: &GlobalArgs, args: &TransformArgs) -> Outcome {
     for loss in losses.iter().filter(|loss| loss.kind == LossKind::Reader) {
         output::warn(&format!("this transformation of table {name} {}", loss.what));
     }
-    if losses.iter().any(|loss| loss.is_harmful() && loss.kind != LossKind::Reader) {
-        output::confirm(args.confirmed, &format!("{plan} Continue?"))?;
-    }
+    confirm_losses(consent, &plans, &plan).await?;
 
     // Without the version, a repetition after the last shard's change could be taken for a further transformation.
     table.repeat_with(&format!("--record-version {version}"));
@@ -107,32 +112,11 @@ fn is_outcome_of(args: &TransformArgs, part: &DefinedPart<'_>) -> bool {
     let has_type = |field: &FieldArg| {
         part.layout.field(&field.name).is_some_and(|(_, found)| found.of == field.field_type)
     };
-    // A field that is dropped and added again is there before and after.
-    let is_dropped = |name: &String| {
-        present.field(name).is_none()
-            || (args.record_version.is_some() && add.iter().any(|field| field.name == *name))
-    };
-    is_identified && has_fields && typed_fields(args).all(has_type) && args.shape.drop.iter().all(is_dropped)
-}
-
-/// The fields that get a logical type. A field that is given with its stored type keeps its meaning.
-fn typed_fields(args: &TransformArgs) -> impl Iterator<Item = &FieldArg> {
-    let given = args.shape.fields.iter().chain(&args.shape.add);
-    given.filter(|field| field.field_type != LogicalType::plain(&field.field_type.stored()))
-}
-
-/// A field that is given by its stored type keeps its logical type, which the operator may not expect.
-fn warn_of_kept_types(reshaped: &Layout, args: &TransformArgs) {
-    for FieldArg { name, field_type: given, .. } in &args.shape.fields {
-        let Some((_, kept)) = reshaped.field(name) else { continue };
-        if kept.of != *given && !typed_fields(args).any(|typed| typed.name == *name) {
-            output::warn(&format!(
-                "field {name} keeps the type {kept}, because {given} is how {kept} is stored; to change the type to \
-                 {given}, declare that type in the record of a program",
-                kept = kept.of
-            ));
-        }
-    }
+    let is_dropped = |name: &String| present.field(name).is_none();
+    is_identified
+        && has_fields
+        && fields.iter().chain(add).all(has_type)
+        && args.shape.drop.iter().all(is_dropped)
 }
 
 async fn plan_transformation<'a>(
@@ -141,13 +125,19 @@ async fn plan_transformation<'a>(
     args: &TransformArgs,
 ) -> Result<PartPlan<'a>, AdminError> {
     let DefinedPart { part, layout: present } = defined;
-    let typed: Vec<&FieldArg> = typed_fields(args).collect();
-    let next = typed
-        .iter()
-        .fold(present.reshaped(shape), |layout, field| layout.with_type(&field.name, &field.field_type));
+    let given = || args.shape.fields.iter().chain(&args.shape.add);
+    let reshaped = present.reshaped(shape);
+    // A shape has only stored types, and a field with the same stored type keeps its logical type.
+    let is_told_by_shape = given().all(|FieldArg { name, field_type }| {
+        *field_type == LogicalType::plain(&field_type.stored())
+            && reshaped.field(name).is_some_and(|(_, field)| field.of == *field_type)
+    });
+    let next = given().fold(reshaped, |layout, field| layout.with_type(&field.name, &field.field_type));
+    // The node could not read a request with an invalid layout, and so could not name the cause.
+    next.validate().map_err(|why| AdminError::invalid(format!("table {}: {why}", args.table)))?;
     // The shards are rewritten side by side, so that they differ only briefly.
     let now = args.now && part.shard.is_none();
-    let change = match typed.is_empty() {
+    let change = match is_told_by_shape {
         true => TableChange::Reshape { shape: shape.clone(), now },
         false => TableChange::Transform { layout: Arc::new(next), now },
     };

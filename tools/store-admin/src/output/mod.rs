@@ -33,7 +33,7 @@ pub(crate) use escape::escaped;
 pub(crate) use lossy::LossyLines;
 pub(crate) use members::{discovery_text, members_text, reachability_text};
 pub(crate) use progress::Bar;
-pub(crate) use question::{can_ask, confirm, note, warn};
+pub(crate) use question::{confirm, note, warn};
 pub use size::duration;
 pub(crate) use size::{bytes, count, records, tables};
 pub(crate) use status::status_text;

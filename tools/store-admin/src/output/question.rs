@@ -3,16 +3,20 @@
 use std::io::{self, IsTerminal as _, Write as _};
 
 use super::escape::escaped;
-use crate::args::YesFlag;
+use crate::args::Consent;
 use crate::failure::{Context, Failure, Outcome};
 
-/// Asks if a person is at the terminal. A command whose input or output is redirected belongs to a script, and continues.
-pub(crate) fn confirm(confirmed: YesFlag, question: &str) -> Outcome {
-    if confirmed.yes || !can_ask() {
-        return Ok(());
+/// Succeeds if the operator accepts the loss, which is one or more sentences. Only a person at a terminal is asked.
+pub(crate) fn confirm(consent: Consent, loss: &str) -> Outcome {
+    match consent {
+        Consent::Given => return Ok(()),
+        Consent::ToAsk if io::stdin().is_terminal() && io::stderr().is_terminal() => {}
+        Consent::ToAsk | Consent::NotNeeded | Consent::ByOwnFlag => {
+            return Err(Failure::new(format_args!("nothing was changed, because this needs --yes: {loss}")));
+        }
     }
     let mut answer = String::new();
-    let asked = write!(io::stderr(), "{} [y/N] ", escaped(question));
+    let asked = write!(io::stderr(), "{} Continue? [y/N] ", escaped(loss));
     asked
         .and_then(|()| io::stdin().read_line(&mut answer))
         .context("cannot ask on the terminal; give --yes")?;
@@ -20,11 +24,6 @@ pub(crate) fn confirm(confirmed: YesFlag, question: &str) -> Outcome {
         "y" | "yes" => Ok(()),
         _ => Err(Failure::new("not confirmed; nothing was changed")),
     }
-}
-
-/// Whether a person is at the terminal.
-pub(crate) fn can_ask() -> bool {
-    io::stdin().is_terminal() && io::stdout().is_terminal() && io::stderr().is_terminal()
 }
 
 /// Prints a note to stderr.

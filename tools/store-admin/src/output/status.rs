@@ -206,6 +206,8 @@ fn known(known: bool, value: u64) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use serde_json::{Value, json};
     use tabularaft::admin::{CopyState, CopyStatus, NodeState};
     use tabularaft::schema::CopyMode;
@@ -240,6 +242,8 @@ mod tests {
             state: CopyState::Ready,
             records: Some(1200),
             bytes: Some(2048),
+            progress: None,
+            index_builds: BTreeMap::new(),
         });
         let wanted = "\
 cluster  demo, schema version 2

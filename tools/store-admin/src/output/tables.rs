@@ -7,6 +7,7 @@ use serde::Serialize;
 use tabularaft::NodeName;
 use tabularaft::admin::{CopyStatus, IndexSummary, TableInfo, TableSummary};
 use tabularaft::schema::{Layout, RecordShape};
+use tabularaft::table::Progress;
 
 use super::status::{list, word};
 use super::{Columns, bytes, count};
@@ -234,8 +235,20 @@ fn copy_cells(copy: &CopyStatus) -> [String; 5] {
     [
         copy.node.to_string(),
         copy.mode.to_string(),
-        word(&copy.state),
+        state_text(copy),
         copy.records.map_or_else(|| "-".into(), count),
         copy.bytes.map_or_else(|| "-".into(), bytes),
     ]
+}
+
+/// Such as `converting: 10 of 80 records`, or `ready; building index mail: 5 of 80 records`.
+fn state_text(copy: &CopyStatus) -> String {
+    let figures = |done: &Progress| match done.records_total {
+        0 => String::new(),
+        total => format!(": {} of {} records", count(done.records), count(total)),
+    };
+    let own = word(&copy.state) + &copy.progress.as_ref().map(figures).unwrap_or_default();
+    let builds =
+        copy.index_builds.iter().map(|(index, done)| format!("building index {index}{}", figures(done)));
+    once(own).chain(builds).collect::<Vec<_>>().join("; ")
 }

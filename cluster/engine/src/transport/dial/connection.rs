@@ -86,20 +86,21 @@ impl Connection {
     ) -> Boxed<'a, Result<Self, ConnectError>> {
         runtime::boxed(async move {
             let secret = config.secret.get();
-            let mut secrets = secret.iter().flat_map(|secret| secret.each()).collect::<Vec<_>>().into_iter();
+            let mut secrets = secret.each().peekable();
             let timed_out = |stage, after| ConnectError::TimedOut { addr: addr.to_owned(), stage, after };
             loop {
+                let secret = secrets.next().expect("a further attempt needs a further secret");
                 let stream = runtime::within(config.connect_timeout, connect(addr, targets, hello, config))
                     .await
                     .ok_or_else(|| timed_out("connecting", config.connect_timeout))??;
-                let dialing = steps::dial(addr, stream, hello, secrets.next(), config);
+                let dialing = steps::dial(addr, stream, hello, secret, config);
                 match runtime::within(config.handshake_timeout, dialing).await {
                     Some(Ok((halves, accepted))) => {
                         return Ok(Self::start_tasks(addr, halves, hello, accepted, config));
                     }
                     // During a rotation the peer may have only the former secret.
                     Some(Err(ConnectError::Refused { refusal: Refusal::WrongSecret, .. }))
-                        if secrets.len() > 0 => {}
+                        if secrets.peek().is_some() => {}
                     Some(Err(error)) => return Err(error),
                     None => return Err(timed_out("handshake", config.handshake_timeout)),
                 }
@@ -380,7 +381,7 @@ pub(super) async fn resolve(addr: &str, config: &TransportConfig) -> Result<Vec<
         None => config.resolutions.resolve(addr, socket::resolve(addr.to_owned())).await,
     };
     let mut targets = resolved.map_err(|error| unresolved(addr, error))?;
-    if config.secret.is_none() {
+    if config.secret.is_default() {
         targets.retain(|target| target.ip().to_canonical().is_loopback());
         if targets.is_empty() {
             return Err(ConnectError::SecretRequired { addr: addr.to_owned() });

@@ -5,6 +5,7 @@
 //! A peer without the secret gets no further than the handshake (`steps.rs`, `noise.rs`; decision 0004).
 
 pub(crate) mod admission;
+mod default_secret;
 pub(crate) mod hello;
 pub(crate) mod noise;
 pub(crate) mod refusal;

@@ -61,5 +61,14 @@ fn builder<'a>(secret: &'a Secret, prologue: &'a [u8]) -> Result<Builder<'a>, sn
 }
 
 fn protection(state: HandshakeState) -> Result<Protection, snow::Error> {
-    Ok(Protection::Noise(Arc::new(RwLock::new(state.into_stateless_transport_mode()?))))
+    Ok(Protection(Arc::new(RwLock::new(state.into_stateless_transport_mode()?))))
+}
+
+/// The keys of both ends of a new connection: the dialer's, and the listener's.
+#[cfg(any(test, feature = "test-hooks"))]
+pub(crate) fn key_pair() -> (Protection, Protection) {
+    let secret = Secret::generate().expect("the system has random numbers");
+    let (dialer, message) = offer(&secret, b"").expect("the pattern is valid");
+    let (message, listener) = answer(&secret, b"", &message).expect("the secret is the same");
+    (dialer.conclude(&message).expect("the answer is genuine"), listener)
 }

@@ -115,6 +115,12 @@ pub enum Refusal {
         /// The id of the dialing node.
         node: u64,
     },
+    /// Neither side was given a secret, and their default secrets differ.
+    #[error(
+        "the two sides have different default secrets; run both as the same user with the same HOME and TMPDIR, or give \
+         both a file of `store-admin secret new`"
+    )]
+    OtherUser,
 }
 
 impl Refusal {
@@ -135,6 +141,7 @@ impl Refusal {
             Self::NotReady { .. } => "not ready",
             Self::Other(_) => "other",
             Self::Outdated { .. } => "outdated",
+            Self::OtherUser => "other user",
         }
     }
 }

@@ -16,6 +16,7 @@ use tabularaft_store::os::system::private_file;
 use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
 
+use super::default_secret;
 use crate::base::text::hex;
 use crate::base::{logging, system};
 
@@ -38,7 +39,7 @@ pub struct Secret {
     former: Option<Box<Secret>>,
 }
 
-/// The secret that one side of connections has at present. Clones share it.
+/// The secret that one side of connections has at present: a given secret, or else the default secret of the user. Clones share it.
 #[derive(Clone, Default)]
 pub struct SharedSecret(Arc<ArcSwapOption<Secret>>);
 
@@ -47,11 +48,13 @@ impl SharedSecret {
         Self(Arc::new(ArcSwapOption::from_pointee(secret)))
     }
 
-    pub(crate) fn get(&self) -> Option<Arc<Secret>> {
-        self.0.load_full()
+    /// The first use of the default secret blocks, because it reads or creates a file.
+    pub fn get(&self) -> Arc<Secret> {
+        self.0.load_full().unwrap_or_else(default_secret::of_this_user)
     }
 
-    pub fn is_none(&self) -> bool {
+    /// The default secret works on loopback only.
+    pub fn is_default(&self) -> bool {
         self.0.load().is_none()
     }
 
@@ -61,14 +64,12 @@ impl SharedSecret {
 
     /// See [`Secret::fingerprints`].
     pub fn fingerprints(&self) -> Vec<String> {
-        self.get().map(|secret| secret.fingerprints()).unwrap_or_default()
+        self.get().fingerprints()
     }
 
-    /// A keyed hash of `purpose` for each secret, the oldest first: all nodes have that one until a rotation ends. Without a
-    /// secret the key is all zeros.
+    /// A keyed hash of `purpose` for each secret, the oldest first: all nodes have that one until a rotation ends.
     pub fn derived_keys(&self, purpose: &str) -> Vec<[u8; 32]> {
-        let Some(secret) = self.get() else { return vec![derived_key(&[0; SECRET_BYTES], purpose)] };
-        secret.each().rev().map(|one| derived_key(&one.bytes, purpose)).collect()
+        self.get().each().rev().map(|one| derived_key(&one.bytes, purpose)).collect()
     }
 }
 
@@ -162,9 +163,13 @@ impl Secret {
     /// The file cannot be read, is open to other users, or holds something else.
     pub fn load(path: impl AsRef<Path>) -> Result<Self, SecretError> {
         let path = path.as_ref();
-        let unreadable = |error| SecretError::Read { path: path.to_owned(), error };
-        let file = File::open(path).map_err(unreadable)?;
+        let file = File::open(path).map_err(|error| SecretError::Read { path: path.to_owned(), error })?;
         check_private(path, &file)?;
+        Self::read(path, file)
+    }
+
+    pub(super) fn read(path: &Path, file: File) -> Result<Self, SecretError> {
+        let unreadable = |error| SecretError::Read { path: path.to_owned(), error };
         let mut bytes = Zeroizing::new(Vec::with_capacity(2 * FILE_BYTES_MAX as usize));
         file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
         let text = text_file::decode(&bytes, FILE_BYTES_MAX).map_err(|error| error.to_string());

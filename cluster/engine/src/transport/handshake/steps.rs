@@ -2,9 +2,9 @@
 //!
 //! ```text
 //! dialer                      listener
-//!   | preamble  ------------->  |   plain: magic, version, has a secret?
+//!   | preamble  ------------->  |   plain: magic, version, was a secret given?
 //!   |  <-------------  preamble |
-//!   | step: key offer  ------>  |   only with a secret
+//!   | step: key offer  ------>  |
 //!   |  <------ step: key answer |   or: step: refusal
 //!   | Hello frame  ---------->  |   in records from here on
 //!   |  <--------  Accepted frame|   or: Refused frame
@@ -78,7 +78,7 @@ pub(crate) struct Arrival {
     pub(crate) hello: Hello,
     pub(crate) accepted: Accepted,
     /// The fingerprint of the secret that it has proven.
-    pub(crate) proven: Option<String>,
+    pub(crate) proven: String,
     pub(crate) seat: Seat,
 }
 
@@ -87,18 +87,16 @@ pub(crate) async fn dial(
     addr: &str,
     mut stream: Stream,
     hello: &Hello,
-    secret: Option<&Secret>,
+    secret: &Secret,
     config: &TransportConfig,
 ) -> Result<(Halves, Accepted), ConnectError> {
     let at = Dialed(addr);
-    let protection = at.secure(&mut stream, secret).await?;
+    let protection = at.secure(&mut stream, secret, preamble(config)).await?;
     let mut halves = Halves::new(stream, protection, config.stall_timeout);
     let greeting = with_recollection(hello, config, hello.role, (addr, None));
     // If this fails, the listener has closed the socket, and the refusal that it sent before says more.
     let _ = halves.writer.send(&Frame::control(FrameKind::Hello, greeting)).await;
-    if secret.is_none() {
-        at.check_preamble(&mut halves.reader.source, Preamble::ours(false)).await?;
-    }
+
     let answer = halves.reader.next().await.map_err(|why| at.broken(why))?;
     match answer.kind {
         FrameKind::Accepted => {
@@ -144,15 +142,16 @@ impl Dialed<'_> {
         mismatch(ours, theirs).map_or(Ok(()), |refusal| Err(self.refused(refusal)))
     }
 
-    /// Without a secret, the listener's preamble stays unread.
-    async fn secure(&self, stream: &mut Stream, secret: Option<&Secret>) -> Result<Protection, ConnectError> {
-        let ours = Preamble::ours(secret.is_some());
+    async fn secure(
+        &self,
+        stream: &mut Stream,
+        secret: &Secret,
+        ours: Preamble,
+    ) -> Result<Protection, ConnectError> {
         let _ = stream.write_all(&ours.encode()).await;
-        let Some(secret) = secret else { return Ok(Protection::Checksum) };
 
-        // Only a listener with the same preamble is accepted, so the prologue is known.
         let noise_failed = |_| self.broken(Closed::Damaged { what: "the key agreement cannot be started" });
-        let (offer, message) = noise::offer(secret, &prologue(ours, ours)).map_err(noise_failed)?;
+        let (offer, message) = noise::offer(secret, &prologue()).map_err(noise_failed)?;
         let _ = stream.write_all(&step(STEP_KEY, &message)).await;
 
         self.check_preamble(stream, ours).await?;
@@ -213,10 +212,10 @@ async fn secure(
     stream: &mut Stream,
     config: &TransportConfig,
     slot: &Slot,
-) -> Result<(Protection, Option<String>), HandshakeError> {
+) -> Result<(Protection, String), HandshakeError> {
     let secret = config.secret.get();
     let after = config.proof_timeout;
-    let ours = Preamble::ours(secret.is_some());
+    let ours = preamble(config);
     let first = runtime::within(after, Preamble::read(stream)).await;
     let theirs = first.ok_or(HandshakeError::TimedOut { after })?.map_err(broken)?;
     // Sent even to a peer of another protocol. A node of another version needs it to report both versions.
@@ -226,22 +225,21 @@ async fn secure(
         return Err(HandshakeError::Refused(refusal));
     }
     slot.has_reached(Stage::Speaking);
-    let Some(secret) = secret else {
-        return Ok((Protection::Checksum, None));
-    };
+
     let step_taken = runtime::within(after, read_step(stream)).await;
     let (tag, body) = step_taken.ok_or(HandshakeError::TimedOut { after })?.map_err(broken)?;
     let offer = noise::Message::try_from(body.as_slice())
         .ok()
         .filter(|_| tag == STEP_KEY)
         .ok_or(HandshakeError::Refused(Refusal::NotOurProtocol))?;
-    let answer =
-        |one: &Secret| Some((noise::answer(one, &prologue(theirs, ours), &offer).ok()?, one.fingerprint()));
-    let ((message, protection), proven) =
-        secret.each().find_map(answer).ok_or(HandshakeError::Refused(Refusal::WrongSecret))?;
+    let answer = |one: &Secret| Some((noise::answer(one, &prologue(), &offer).ok()?, one.fingerprint()));
+    let ((message, protection), proven) = secret
+        .each()
+        .find_map(answer)
+        .ok_or_else(|| HandshakeError::Refused(why_secrets_differ(theirs, ours)))?;
     slot.has_reached(Stage::Proven);
     stream.write_all(&step(STEP_KEY, &message)).await.map_err(broken)?;
-    Ok((protection, Some(proven)))
+    Ok((protection, proven))
 }
 
 /// Whether the dialer that sent `first` is admitted.
@@ -300,18 +298,26 @@ fn hear(
 
 /// Why two sides with these preambles cannot talk; `None` if they can.
 fn mismatch(dialer: Preamble, acceptor: Preamble) -> Option<Refusal> {
-    if dialer.version != acceptor.version {
-        return Some(Refusal::ProtocolVersion { acceptor: acceptor.version, dialer: dialer.version });
-    }
+    (dialer.version != acceptor.version)
+        .then_some(Refusal::ProtocolVersion { acceptor: acceptor.version, dialer: dialer.version })
+}
+
+fn why_secrets_differ(dialer: Preamble, acceptor: Preamble) -> Refusal {
     match (dialer.has_secret, acceptor.has_secret) {
-        (true, false) => Some(Refusal::NoSecretHere),
-        (false, true) => Some(Refusal::SecretRequired),
-        (true, true) | (false, false) => None,
+        (true, true) => Refusal::WrongSecret,
+        (true, false) => Refusal::NoSecretHere,
+        (false, true) => Refusal::SecretRequired,
+        (false, false) => Refusal::OtherUser,
     }
 }
 
-fn prologue(dialer: Preamble, acceptor: Preamble) -> Vec<u8> {
-    [dialer.encode(), acceptor.encode()].concat()
+fn preamble(config: &TransportConfig) -> Preamble {
+    Preamble::ours(!config.secret.is_default())
+}
+
+/// Binds the keys to the protocol version. The flag only chooses the words of a refusal, so a side may be given the other's default secret.
+pub(crate) fn prologue() -> Vec<u8> {
+    Preamble::ours(true).encode().repeat(2)
 }
 
 fn broken(error: io::Error) -> HandshakeError {

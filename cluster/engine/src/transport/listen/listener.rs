@@ -264,12 +264,12 @@ fn report(rejected: &FaultLog, remote: SocketAddr, why: &HandshakeError) {
 async fn admitted_no_more(
     shared: &Shared,
     hello: &Hello,
-    proven: Option<String>,
+    proven: String,
     mut orders: watch::Receiver<Orders>,
 ) {
     while orders.changed().await.is_ok() {
-        let is_withdrawn = |proven| !shared.config.secret.fingerprints().contains(proven);
-        if proven.as_ref().is_some_and(is_withdrawn) || shared.admission.admit(hello).is_err() {
+        let is_withdrawn = !shared.config.secret.fingerprints().contains(&proven);
+        if is_withdrawn || shared.admission.admit(hello).is_err() {
             return;
         }
     }

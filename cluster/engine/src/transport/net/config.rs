@@ -24,10 +24,10 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = PAYLOAD_BYTES_MAX + (1 << 20);
 
 /// Limits and timeouts of connections, the same for both sides of one.
 ///
-/// The default has no secret, and so works on loopback only.
+/// The default has the user's default secret, and so works on loopback only.
 #[derive(Clone)]
 pub struct TransportConfig {
-    /// The cluster's secret. Without one, only loopback addresses may be listened on or dialed. Default: none.
+    /// The cluster's secret. With the default secret, only loopback addresses may be listened on or dialed.
     pub secret: SharedSecret,
     /// The newest feature level that this side understands. Default: that of this build.
     pub feature_level: u8,

@@ -82,7 +82,7 @@ pub(crate) async fn listen(addr: &str, config: &TransportConfig) -> Result<Accep
         io::ErrorKind::AddrInUse => TransportError::AddressInUse { listen: addr.to_owned() },
         _ => TransportError::Bind { listen: addr.to_owned(), error },
     };
-    let loopback_only = config.secret.is_none();
+    let loopback_only = config.secret.is_default();
     let targets = resolve(addr.to_owned()).await.map_err(refused)?;
     if let Some(listen) =
         targets.iter().find(|target| loopback_only && !target.ip().to_canonical().is_loopback())

@@ -7,11 +7,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, copy};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
+use crate::transport::SharedSecret;
+use crate::transport::handshake::{noise, steps::prologue};
 use crate::transport::wire::frame::{Frame, FrameKind};
 use crate::transport::wire::preamble::Preamble;
-use crate::transport::wire::record::{Protection, Sealer};
+use crate::transport::wire::record::Sealer;
 
-/// A dialer without a secret that can send any bytes once it is admitted.
+/// A dialer that can send any bytes once it is admitted.
 struct RawDialer {
     stream: TcpStream,
     sealer: Sealer,
@@ -20,15 +22,20 @@ struct RawDialer {
 impl RawDialer {
     async fn connect(addr: &str) -> Self {
         let mut stream = TcpStream::connect(addr).await.unwrap();
-        stream.write_all(&Preamble::ours(false).encode()).await.unwrap();
-        let mut dialer = Self { stream, sealer: Sealer::new(Protection::Checksum) };
+        let (offer, message) = noise::offer(&SharedSecret::default().get(), &prologue()).unwrap();
+        let step = [1, message.len() as u8, 0];
+        stream
+            .write_all(&[Preamble::ours(false).encode().as_slice(), &step, &message].concat())
+            .await
+            .unwrap();
+        let mut answer = vec![0; 12 + step.len() + message.len()];
+        soon("the key", stream.read_exact(&mut answer)).await.unwrap();
+        let keys = offer.conclude(&answer[15..].try_into().unwrap()).unwrap();
+
+        let mut dialer = Self { stream, sealer: Sealer::new(keys) };
         let frame = Frame::control(FrameKind::Hello, postcard::to_stdvec(&hello()).unwrap());
         dialer.send(&[frame.header().as_slice(), &frame.payload].concat()).await;
-        // Its preamble and at least the start of the acceptance.
-        let mut answer = BytesMut::new();
-        while answer.len() <= 12 {
-            soon("the acceptance", dialer.stream.read_buf(&mut answer)).await.unwrap();
-        }
+        soon("the acceptance", dialer.stream.read_buf(&mut BytesMut::new())).await.unwrap();
         dialer
     }
 

@@ -4,9 +4,10 @@ use bytes::BytesMut;
 use proptest::prelude::*;
 
 use super::*;
+use crate::transport::handshake::noise::key_pair;
 use crate::transport::wire::frame::{Frame, FrameDecoder, FrameKind, HEADER_BYTES};
 use crate::transport::wire::preamble::Preamble;
-use crate::transport::wire::record::{Opener, Protection, Sealer};
+use crate::transport::wire::record::{Opener, Sealer};
 
 #[test]
 fn the_preamble_keeps_its_bytes() {
@@ -22,8 +23,12 @@ fn a_frame_and_a_record_keep_their_bytes() {
     let bytes = [frame.header().as_slice(), &frame.payload].concat();
     assert_eq!(bytes, b"\x03\0\0\0\x04\x02\x01\0\0\0\0\0\0abc");
     let mut record = Vec::new();
-    Sealer::new(Protection::Checksum).seal(b"123456789", &mut record);
-    assert_eq!(record, b"\x0d\x00123456789\x83\x92\x06\xe3", "CRC-32C of the standard check string");
+    Sealer::new(key_pair().0).seal(b"123456789", &mut record);
+    assert_eq!(
+        (&record[..2], record.len()),
+        (b"\x19\x00".as_slice(), 27),
+        "the length covers the text and a tag"
+    );
     let kinds = [
         FrameKind::Hello,
         FrameKind::Accepted,
@@ -117,11 +122,12 @@ proptest! {
             .map(|(id, payload)| Frame { kind: FrameKind::Reply, id, payload: payload.into() })
             .collect();
         let mut sealed = Vec::new();
-        let mut sealer = Sealer::new(Protection::Checksum);
+        let (dialer, listener) = key_pair();
+        let mut sealer = Sealer::new(dialer);
         let plain: Vec<u8> =
             frames.iter().flat_map(|frame| [&frame.header()[..], &frame.payload].concat()).collect();
         plain.chunks(77).for_each(|record| sealer.seal(record, &mut sealed));
-        let (mut opener, mut decoder) = (Opener::new(Protection::Checksum), FrameDecoder::new(LIMIT));
+        let (mut opener, mut decoder) = (Opener::new(listener), FrameDecoder::new(LIMIT));
         let (mut waiting, mut got) = (BytesMut::new(), Vec::new());
         for chunk in sealed.chunks(cut) {
             waiting.extend_from_slice(chunk);
@@ -136,9 +142,7 @@ proptest! {
 
     #[test]
     fn the_record_decoders_take_any_bytes_without_panic(bytes in prop::collection::vec(any::<u8>(), 0..500)) {
-        for mut opener in [Opener::new(Protection::Checksum), Opener::new(keys())] {
-            let _ = opener.open(&mut BytesMut::from(bytes.as_slice()), &mut BytesMut::new());
-        }
+        let _ = Opener::new(key_pair().1).open(&mut BytesMut::from(bytes.as_slice()), &mut BytesMut::new());
     }
 
     #[test]
@@ -150,11 +154,4 @@ proptest! {
         let _ = postcard::from_bytes::<Refusal>(&bytes);
         let _ = postcard::from_bytes::<CallRefusal>(&bytes);
     }
-}
-
-/// The keys of some connection.
-fn keys() -> Protection {
-    let secret = Secret::generate().unwrap();
-    let (_, offer) = crate::transport::handshake::noise::offer(&secret, b"").unwrap();
-    crate::transport::handshake::noise::answer(&secret, b"", &offer).unwrap().1
 }

@@ -4,7 +4,7 @@
 //! Persistent: the layout never changes.
 //!
 //! ```text
-//! magic "TABRAFT\n" (8) | protocol version u16 LE | flags u16 LE (bit 0: has a secret; others: sent 0, ignored)
+//! magic "TABRAFT\n" (8) | protocol version u16 LE | flags u16 LE (bit 0: was given a secret; others: sent 0, ignored)
 //! ```
 
 use std::io;

@@ -1,9 +1,9 @@
-//! Records: how plain bytes are sent, encrypted when there is a secret and with a checksum when there is none.
+//! Records: how plain bytes are sent, encrypted and authenticated.
 //!
 //! Persistent: the layout belongs to the protocol version.
 //!
 //! ```text
-//! body length u16 LE | body: Noise ciphertext and tag, or plain bytes and their CRC-32C (u32 LE)
+//! body length u16 LE | body: Noise ciphertext and tag
 //! ```
 //!
 //! Records and frames have separate boundaries: a record may hold many small frames, and a frame may continue in
@@ -21,30 +21,15 @@ use crate::transport::Closed;
 const BODY_BYTES_MAX: usize = 65_535;
 const LENGTH_BYTES: usize = 2;
 const NOISE_TAG_BYTES: usize = 16;
-const CHECKSUM_BYTES: usize = 4;
+
 /// After this many records a direction gets its next key, by Noise's `Rekey`. That is at most 256 MiB; TLS allows an
 /// AES-GCM key about 360 GiB (RFC 8446, 5.5).
 const RECORDS_PER_KEY: u64 = 4_096;
 const NOT_POISONED: &str = "replacing a key does not panic";
 
-/// What keeps the bytes of a connection from being read or changed.
+/// The keys that only this connection has. One sealer and one opener share them, and each replaces the key of its own direction.
 #[derive(Clone)]
-pub(crate) enum Protection {
-    /// Encryption and authentication with keys that only this connection has. One sealer and one opener share
-    /// them, and each replaces the key of its own direction.
-    Noise(Arc<RwLock<StatelessTransportState>>),
-    /// Detects accidental damage, not attacks; on loopback only.
-    Checksum,
-}
-
-impl Protection {
-    fn overhead(&self) -> usize {
-        match self {
-            Self::Noise(_) => NOISE_TAG_BYTES,
-            Self::Checksum => CHECKSUM_BYTES,
-        }
-    }
-}
+pub(crate) struct Protection(pub(crate) Arc<RwLock<StatelessTransportState>>);
 
 /// Turns plain bytes into records.
 pub(crate) struct Sealer {
@@ -60,33 +45,27 @@ impl Sealer {
 
     /// How many plain bytes fit into one record.
     pub(crate) fn capacity(&self) -> usize {
-        BODY_BYTES_MAX - self.protection.overhead()
+        BODY_BYTES_MAX - NOISE_TAG_BYTES
     }
 
     /// Appends one record with `plain` (at most [`Self::capacity`] bytes) to `out`.
     pub(crate) fn seal(&mut self, plain: &[u8], out: &mut Vec<u8>) {
-        let body_bytes = plain.len() + self.protection.overhead();
+        let body_bytes = plain.len() + NOISE_TAG_BYTES;
         let length = u16::try_from(body_bytes).expect("callers seal at most `capacity` bytes");
         out.extend_from_slice(&length.to_le_bytes());
-        match &self.protection {
-            Protection::Noise(noise) => {
-                let start = out.len();
-                out.resize(start + body_bytes, 0);
-                let (_, body) = out.split_at_mut(start);
-                noise
-                    .read()
-                    .expect(NOT_POISONED)
-                    .write_message(self.number, plain, body)
-                    .expect("the record has its size, and u64 numbers suffice");
-                if is_last_of_key(self.number) {
-                    noise.write().expect(NOT_POISONED).rekey_outgoing();
-                }
-            }
-            Protection::Checksum => {
-                out.extend_from_slice(plain);
-                out.extend_from_slice(&crc32c::crc32c(plain).to_le_bytes());
-            }
+        let noise = &self.protection.0;
+        let start = out.len();
+        out.resize(start + body_bytes, 0);
+        let (_, body) = out.split_at_mut(start);
+        noise
+            .read()
+            .expect(NOT_POISONED)
+            .write_message(self.number, plain, body)
+            .expect("the record has its size, and u64 numbers suffice");
+        if is_last_of_key(self.number) {
+            noise.write().expect(NOT_POISONED).rekey_outgoing();
         }
+
         self.number += 1;
     }
 }
@@ -122,32 +101,23 @@ impl Opener {
     fn open_one(&mut self, body: &[u8], plain: &mut BytesMut) -> Result<(), Closed> {
         let plain_bytes = body
             .len()
-            .checked_sub(self.protection.overhead())
-            .ok_or(Closed::Damaged { what: "a record is shorter than its own checksum" })?;
-        match &self.protection {
-            Protection::Noise(noise) => {
-                let start = plain.len();
-                // Without room for the tag snow allocates a buffer, and copies once more.
-                plain.resize(start + body.len(), 0);
-                let (_, into) = plain.split_at_mut(start);
-                noise
-                    .read()
-                    .expect(NOT_POISONED)
-                    .read_message(self.number, body, into)
-                    .map_err(|_| Closed::Damaged { what: "a record does not decrypt" })?;
-                plain.truncate(start + plain_bytes);
-                if is_last_of_key(self.number) {
-                    noise.write().expect(NOT_POISONED).rekey_incoming();
-                }
-            }
-            Protection::Checksum => {
-                let (content, checksum) = body.split_at(plain_bytes);
-                if crc32c::crc32c(content).to_le_bytes() != checksum {
-                    return Err(Closed::Damaged { what: "the checksum of a record is wrong" });
-                }
-                plain.extend_from_slice(content);
-            }
+            .checked_sub(NOISE_TAG_BYTES)
+            .ok_or(Closed::Damaged { what: "a record is shorter than its own tag" })?;
+        let noise = &self.protection.0;
+        let start = plain.len();
+        // Without room for the tag snow allocates a buffer, and copies once more.
+        plain.resize(start + body.len(), 0);
+        let (_, into) = plain.split_at_mut(start);
+        noise
+            .read()
+            .expect(NOT_POISONED)
+            .read_message(self.number, body, into)
+            .map_err(|_| Closed::Damaged { what: "a record does not decrypt" })?;
+        plain.truncate(start + plain_bytes);
+        if is_last_of_key(self.number) {
+            noise.write().expect(NOT_POISONED).rekey_incoming();
         }
+
         self.number += 1;
         Ok(())
     }

@@ -14,9 +14,9 @@ impl Restore<'_> {
     pub(super) fn outcome(&self) -> RestoreOutcome {
         let Self { destination, header, .. } = self;
         let settings = self.task.settings;
-        let counters = self.overview.counters.as_ref();
+
         let mut warnings = Vec::from_iter(warnings::of_cluster(destination));
-        warnings.extend(warnings::of_sequences(counters, settings.skip_ids, destination.is_origin));
+
         warnings.extend(self.slot_warnings.iter().cloned());
         for table in self.new_tables.values() {
             warnings.extend(warnings::of_table(table, destination));
@@ -74,8 +74,7 @@ impl Restore<'_> {
             How::DefinitionOnly { exists: true } | How::KeepOwnership | How::KeepSurvivor => Restored::Kept,
         };
         let has_records = !matches!(outcome, Restored::DefinitionOnly | Restored::Kept);
-        let is_as_saved =
-            planned.how.loads() || (outcome == Restored::Created && self.task.settings.skip_ids == 0);
+        let is_as_saved = planned.how.loads() || (outcome == Restored::Created && self.skipped_ids == 0);
         let content = self.summaries.get(&planned.position).map(|summary| summary.content);
         let saved_records = content.filter(|_| has_records).map_or(0, |content| content.records);
         let written = self.received.get(&planned.def.name).filter(|_| outcome == Restored::Completed);

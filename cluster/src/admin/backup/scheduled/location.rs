@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use litemap::LiteMap;
 use tabularaft_engine::base::debug::impl_debug;
+use tabularaft_engine::base::runtime;
 use tabularaft_store::os::files::FileSystem;
 
 use super::contents::BackupContents;
@@ -150,6 +151,12 @@ impl BackupLocation {
         let settings = history.iter().rev().find_map(|entry| entry.contents.retention)?;
         let kept = Retention::of(&history, settings).backups.into_iter();
         kept.map(|(place, reasons)| Some((history.get(place)?.backup.name.clone(), reasons))).collect()
+    }
+
+    /// Whether the location is a folder that does not exist.
+    pub(crate) async fn is_missing_folder(&self) -> bool {
+        let Ok(Place::Folder(path)) = Place::parse(&self.text) else { return false };
+        matches!(runtime::blocking(move || path.try_exists()).await, Ok(Ok(false)))
     }
 
     /// The folder that has this file.

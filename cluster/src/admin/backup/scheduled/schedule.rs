@@ -36,9 +36,9 @@ pub struct BackupSchedule {
     /// At most this many older backups are kept because a table became empty after them. Default 10.
     #[serde(default = "emptied_max")]
     pub keep_emptied: u32,
-    /// A new node forms no cluster by itself while the location has backups of this cluster's name, is missing, or cannot be
-    /// listed. So a cluster that has lost all its disks waits for an operator, and does not serve empty tables. For a first
-    /// deployment, create the folder empty. Default false.
+    /// A new node never forms a cluster by itself while the location has backups of this cluster's name, or cannot be listed. With
+    /// this setting, the node also waits while the folder is missing, as one that is not mounted yet. For a first deployment, create
+    /// the folder empty then. Default false.
     #[serde(default)]
     pub guard_forming: bool,
 }

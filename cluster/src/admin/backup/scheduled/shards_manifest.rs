@@ -8,6 +8,7 @@ use tabularaft_store::{BackupError, BackupHeader, LogIndex};
 
 use super::contents::BackupContents;
 use crate::admin::backup::BackupFailure;
+use crate::admin::backup::counters::Counters;
 
 /// Persistent: the number of slots of every set of shards.
 const SLOTS: u16 = 1_024;
@@ -33,6 +34,12 @@ pub struct ShardsManifest {
     /// Orders the scheduled backups of one home cluster.
     #[serde(default)]
     pub home_log_index: u64,
+    /// The home's sequences, as they were after the last file was taken.
+    #[serde(default, skip_serializing_if = "Counters::is_empty")]
+    pub counters: Counters,
+    /// The id of the cluster that has those sequences, in hexadecimal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counters_cluster: Option<String>,
 }
 
 /// What one file contributes to a backup of all shards.

@@ -12,6 +12,7 @@
 //! - The files of a node that yields are kept, and the node rejoins by itself only if it has accepted no write (`yielding.rs`).
 
 pub(crate) mod comparison;
+pub(crate) mod lost_data;
 pub(crate) mod other_leader;
 pub(crate) mod other_side;
 pub(crate) mod summary;

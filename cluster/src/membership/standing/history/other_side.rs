@@ -24,6 +24,12 @@ impl OtherSide {
         answer
     }
 
+    /// The peer's address first, and then those of the members that it knows, except for this one.
+    pub(super) fn addresses_without(&self, own: &NodeName) -> Vec<&String> {
+        let others = self.history.nodes.iter().filter(|other| other.name != *own);
+        std::iter::once(&self.address).chain(others.flat_map(|other| &other.address)).collect()
+    }
+
     /// `None`: no node answers at the address, or another node than the `expected` node.
     pub(super) async fn ask(peers: &Peers, address: &str, expected: Option<NodeId>) -> Option<Self> {
         let connection = peers.connect(address, Lane::Calls, expected).await.ok()?;

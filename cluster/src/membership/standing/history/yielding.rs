@@ -73,14 +73,7 @@ impl OtherSide {
 
     /// Tries until this node or an operator has made the node a member.
     async fn rejoin(&self, node: &Arc<NodeShared>) {
-        let mut members = vec![&self.address];
-        members.extend(
-            self.history
-                .nodes
-                .iter()
-                .filter(|other| other.name != node.name)
-                .flat_map(|other| &other.address),
-        );
+        let members = self.addresses_without(&node.name);
 
         let mut backoff = Backoff::new(REJOIN_PAUSE_MIN, REJOIN_PAUSE_MAX);
         while !node.is_stopping() && NodeStanding::of(node).is_stopped_for_old_files() {

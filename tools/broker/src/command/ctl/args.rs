@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum, value_parser};
-use store_admin::toolkit::{ClusterCommand, DiscoveryCommand, Failure, GlobalArgs, Outcome};
+use store_admin::toolkit::{ClusterCommand, DiscoveryCommand, Failure, GlobalArgs, Outcome, YesFlag};
 use tabularaft::NodeName;
 
 use crate::control::listing::ROWS_MAX;
@@ -146,6 +146,8 @@ pub(super) enum Cluster {
         /// The name of the node to remove, as `cluster status` shows it
         #[arg(value_name = "NAME@HOST")]
         name: NodeName,
+        #[command(flatten)]
+        confirmed: YesFlag,
     },
     /// Shows and controls how a broker finds its cluster
     #[command(subcommand)]

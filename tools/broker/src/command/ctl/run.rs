@@ -8,7 +8,7 @@ use std::time::Duration;
 use clap::Subcommand;
 use serde_json::json;
 use store_admin::toolkit::{
-    self, ClusterCommand, Failure, GlobalArgs, Outcome, RemoveArgs, print, print_json,
+    self, ClusterCommand, Failure, GlobalArgs, Outcome, RemoveArgs, YesFlag, print, print_json,
 };
 use tabularaft::discovery::DiscoveryPhase;
 
@@ -68,17 +68,18 @@ async fn list_or<C: Subcommand>(
 
 async fn cluster(global: &GlobalArgs, command: Cluster) -> Outcome {
     let command = match command {
-        Cluster::Store(ClusterCommand::Leave) => return leave(global).await,
+        Cluster::Store(ClusterCommand::Leave(confirmed)) => return leave(global, confirmed).await,
         Cluster::Store(command) => command,
-        Cluster::ForceLeave { name } => ClusterCommand::Remove(RemoveArgs { name, live: true, force: false }),
+        Cluster::ForceLeave { name, confirmed } => {
+            ClusterCommand::Remove(RemoveArgs { name, live: true, force: false, confirmed })
+        }
         Cluster::Discovery(command) => return toolkit::discovery(global, command).await,
     };
     toolkit::cluster(global, command).await
 }
 
-async fn leave(global: &GlobalArgs) -> Outcome {
-    let admin = toolkit::connect(global).await?;
-    admin.leave(|_| {}).await?;
+async fn leave(global: &GlobalArgs, confirmed: YesFlag) -> Outcome {
+    let admin = toolkit::leave(global, confirmed).await?;
     print(&format!("the broker at {} left its cluster, and takes no clients\n", global.node))?;
     match admin.discovery_status().await?.phase {
         DiscoveryPhase::Off => Ok(()),

@@ -32,7 +32,7 @@ pub(super) async fn run(args: &DemoArgs) -> Outcome {
         failure = interrupted => Err(failure),
     };
     match result {
-        Ok(()) if args.keep => nodes.keep(),
+        Ok(()) if args.keep => nodes.keep().await,
         Ok(()) if args.shards => {
             nodes.stop(&mut steps, "no write has failed or is lost, all nodes stopped").await
         }

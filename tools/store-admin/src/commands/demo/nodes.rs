@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use tabularaft::admin::AdminClient;
+use tabularaft::admin::{AdminClient, TokenRole};
 use tabularaft::schema::NodeName;
 use tempfile::TempDir;
 
@@ -128,7 +128,8 @@ impl Nodes {
     }
 
     /// Leaves all nodes running and prints commands to try.
-    pub(super) fn keep(mut self) -> Outcome {
+    pub(super) async fn keep(mut self) -> Outcome {
+        let token = self.client(0).await?.create_token("demo-console", TokenRole::Read).await?;
         let mut pids = Vec::new();
         for node in &mut self.nodes {
             if let Some(process) = &mut node.process {
@@ -137,10 +138,11 @@ impl Nodes {
             }
         }
         self.dir.disable_cleanup(true);
-        output::print(&self.commands_to_try(&pids)?)
+        output::print(&self.commands_to_try(&pids, &token)?)
     }
 
-    fn commands_to_try(&self, pids: &[String]) -> Outcome<String> {
+    /// The token follows a `#`, which a browser keeps to itself.
+    fn commands_to_try(&self, pids: &[String], token: &str) -> Outcome<String> {
         let (first, last) = (self.address(0)?, self.address(self.count() - 1)?);
         let dir = self.dir();
         let http = self.node(0)?.http.as_deref().unwrap_or_default();
@@ -148,14 +150,14 @@ impl Nodes {
             (system::line_to_export("STORE_NODE", &first), system::line_to_clean_up(pids, &dir));
         Ok(format!(
             "\nall copies are equal; the nodes are left running, their data and logs are in {dir}\n\
-             the console is at {http}/console/\n\n\
+             the console is at {http}/console/#token={token}\n\n\
              {export}\n\
              store-admin cluster status\n\
              store-admin table list\n\
              store-admin get account 7\n\
              store-admin scan account --from 10 --to 13\n\
              store-admin put account '{{\"id\":7,\"owner\":\"you\",\"balance\":-1}}'\n\
-             store-admin get account 7 --node {last} --read linearizable\n\
+             store-admin get account 7 --node {last} \n\
              store-admin dump session\n\
              store-admin verify\n\n\
              {clean_up}    # to end it\n"
