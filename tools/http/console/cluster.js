@@ -1,7 +1,7 @@
 // The screens about the cluster. Each names the documents that it needs, and draws them with the overview.
 
 import { empty, facts, h, heading, matches, muted, progress, prose, search, state, svg, table, tag } from "./dom.js";
-import { NONE, age, bytes, count, moment, plural, seconds, sentence, span } from "./format.js";
+import { NONE, age, bytes, count, moment, plural, seconds, sentence, shellWord, span } from "./format.js";
 import { plots } from "./plots.js";
 import { isSystem, tableLink } from "./tables.js";
 
@@ -18,13 +18,24 @@ const best = (nodes, field, sign) =>
 function notes(status, short) {
   const troubled = status.nodes.filter((node) => node.state !== "joining" && (node.state !== "running" || node.fsync_pending_ms));
   const lines = [
-    ...(status.next_step ? ["`store-admin cluster status` names the next step."] : []),
     ...status.warnings.map(sentence),
     ...troubled.map((node) => `${node.name} is ${node.state}${node.note ? `: ${node.note}` : ""}.`),
     ...status.nodes.filter((node) => node.oldest_view).map((node) => `${node.name} has held a view for ${seconds(node.oldest_view.held_ms / 1000)}.`),
   ];
   const more = lines.length > NOTES_MAX && h("li", {}, h("a", { href: "#/members" }, `${lines.length - NOTES_MAX} more`));
   return h("ul", { class: "notes warn" }, lines.slice(0, NOTES_MAX).map((line) => h("li", {}, prose(short(line)))), more);
+}
+
+/** The names of the members stay whole, as the commands have them. */
+function nextStep(step) {
+  const command = (words) => words?.length > 0 && h("code", { class: "command" }, ["store-admin", ...words.map(shellWord)].join(" "));
+  const list = (actions) => actions.length > 0 && h("ol", { class: "card steps" }, actions.map((action) => h("li", {}, prose(sentence(action.text)), command(action.command))));
+  const risk = step?.tables_at_risk.length > 0 && `This may lose records of these tables: ${step.tables_at_risk.join(", ")}.`;
+  return h("section", { id: "next-step" }, step && [
+    heading("h2", "Next step"),
+    list(step.actions),
+    step.last_resort_if && [heading("h2", `Only if ${step.last_resort_if}`, risk), list(step.last_resort)],
+  ]);
 }
 
 function copies(status, short) {
@@ -43,6 +54,7 @@ export const overview = {
     return [
       h("div", { class: `verdict ${level}` }, h("div", {}, h("h1", { tabindex: -1 }, short(verdict)), h("p", {}, prose(short(detail))))),
       notes(status, short),
+      nextStep(status.next_step),
       facts([
         ["Leader", short(status.leader) ?? "none", `term ${count(status.term)}`, "#/events"],
         ["Members", count(status.nodes.length), plural(voters, "voter"), "#/members"],
@@ -174,9 +186,10 @@ export const events = {
       ["By", (row) => row.who && [row.who, h("small", {}, `from ${row.from}`)]],
       ["Node", (row) => muted(short(row.node ?? status.node))],
     ];
-    const isWanted = (row) => matches([row.kind, row.what, row.who, row.from].join(" "), view.filter);
+    const texts = (row) => [row.kind, row.what, short(row.what), row.error && `Failed: ${row.error}`, row.who, row.from, row.node ?? status.node];
+    const isWanted = (row) => matches(texts(row).join(" "), view.filter);
     return [
-      heading("h1", "Events", "What this node has seen since its start, and the administrative changes on each member that answers.", search("filter", "Filter", view)),
+      heading("h1", "Events", "What this node has seen, and the administrative changes on each member, since the start of each.", search("filter", "Filter", view)),
       all.problem ? empty(all.problem) : table("Events", columns, all.filter(isWanted).reverse(), "No events."),
     ];
   },

@@ -51,9 +51,12 @@ export const search = (name, label, view) =>
 export const matches = (text, typed) => text.toLowerCase().includes((typed ?? "").trim().toLowerCase());
 
 export const progress = ({ records, records_total: total }) => [
-  h("progress", { max: Math.max(total, records, 1), value: records, "aria-label": "Records copied" }),
+  h("progress", { max: Math.max(total, records, 1), value: records, "aria-label": "Records done" }),
   muted(`${count(records)} of ${count(total)}`),
 ];
+
+/** What a copy or an index is doing, with a bar if the node has figures. */
+export const work = (text, done) => [state("busy", text), " ", done?.records_total > 0 && progress(done)];
 
 /** Each column is its title, the function that makes a cell, and an optional class. */
 export function table(label, columns, rows, none) {

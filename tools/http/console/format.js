@@ -40,4 +40,8 @@ export function moment(unixMs) {
 
 export const plural = (number, noun) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
 
-export const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`;
+/** The name of a member keeps its spelling. */
+export const sentence = (text) => `${/^\S*@/.test(text) ? text[0] : text[0].toUpperCase()}${text.slice(1)}.`;
+
+/** The word as a shell reads it back. */
+export const shellWord = (word) => (/^[\w.,:/@=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);

@@ -1,7 +1,7 @@
 // Chooses the screen, fetches its documents, and repeats that while the page is visible.
 
 import { coordination, events, members, overview } from "./cluster.js";
-import { h, patch } from "./dom.js";
+import { h, patch, prose } from "./dom.js";
 import { moment, sentence } from "./format.js";
 import { shortener } from "./names.js";
 import { pointerOf } from "./plots.js";
@@ -10,6 +10,7 @@ import { oneTable, tables } from "./tables.js";
 const REFRESH_MS = 2000;
 const TIMEOUT_MS = 10_000;
 const TYPING_MS = 250;
+const OVERVIEW = "overview.json";
 const SCREENS = new Map(Object.entries({ "": overview, members, tables, coordination, events }));
 
 const [main, banner, source] = ["screen", "banner", "source"].map((id) => document.getElementById(id));
@@ -22,9 +23,9 @@ let round = 0;
 
 class Unauthorized extends Error {}
 
-/** In records and fencing tokens an integer beyond 2^53 keeps its digits, where the browser can do that. */
+/** In records and fencing tokens, `-0.0` and an integer beyond 2^53 keep their digits, where the browser can do that. */
 const exact = (_, value, context) =>
-  Number.isInteger(value) && !Number.isSafeInteger(value) && context ? JSON.rawJSON(context.source) : value;
+  (Object.is(value, -0) || (Number.isInteger(value) && !Number.isSafeInteger(value))) && context ? JSON.rawJSON(context.source) : value;
 
 /** The document, or `{ problem }` if the node refuses it. */
 async function load(path) {
@@ -32,20 +33,24 @@ async function load(path) {
   const headers = token ? { Authorization: `Bearer ${token}` } : {};
   const response = await fetch(path, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
   const body = JSON.parse(await response.text(), /\/(records|locks)\?/.test(path) ? exact : undefined);
-  if (response.status === 401 || response.status === 429) throw new Unauthorized(token ? sentence(body.error.message) : "");
+  // Every screen needs the overview, which a token for some tables or for the metrics may not read.
+  const isRefused = [401, 429].includes(response.status) || (response.status === 403 && path === OVERVIEW);
+  if (isRefused) throw new Unauthorized(token ? sentence(body.error.message) : "");
   return response.ok ? body : { problem: sentence(body.error.message) };
 }
 
 function announce(tone, text) {
-  patch(banner, text ? [h("div", { class: `banner ${tone}` }, h("div", { class: "inner" }, text))] : []);
+  patch(banner, text ? [h("div", { class: `banner ${tone}` }, h("div", { class: "inner" }, prose(text)))] : []);
 }
 
 function draw() {
-  const { screen, view, cluster, documents } = current;
+  const { screen, view, cluster, documents, problem } = current;
+  main.classList.toggle("stale", Boolean(problem));
+  if (problem) announce("bad", `${problem}${current.at ? ` What you see is from ${moment(current.at)}.` : ""}`);
+  if (!cluster) return;
   const short = shortener(cluster.status);
   patch(main, screen.draw({ ...cluster, short }, documents, view).flat(Infinity));
-  main.classList.remove("stale");
-  announce(cluster.level, screen !== overview && cluster.level !== "good" && short(cluster.sentence));
+  if (!problem) announce(cluster.level, screen !== overview && cluster.level !== "good" && short(cluster.sentence));
   source.textContent = `${short(cluster.status.node)} · ${cluster.status.version}`;
   document.title = `${current.title} · ${cluster.status.cluster}`;
   if (current.takesFocus) main.querySelector("h1").focus({ preventScroll: true });
@@ -69,53 +74,68 @@ function askForToken(problem) {
 
 async function refresh() {
   clearTimeout(timer);
-  const own = ++round;
-  const needs = Object.entries({ cluster: "overview.json", ...current.screen.needs(current.view) });
+  const [own, { view }] = [++round, current];
+  const { page } = view;
+  // A reload finds the filter, the key and the page again.
+  history.replaceState({ ...view, pointer: undefined }, "");
+  const needs = Object.entries({ cluster: OVERVIEW, ...current.screen.needs(view) });
   const loaded = await Promise.all(needs.map(async ([name, path]) => [name, await load(path)])).catch((error) => error);
   if (own !== round) return;
   if (loaded instanceof Unauthorized) return askForToken(loaded.message);
   if (!document.hidden) timer = setTimeout(refresh, REFRESH_MS);
   const { cluster, ...documents } = loaded instanceof Error ? { cluster: { problem: "This node does not answer." } } : Object.fromEntries(loaded);
-  if (cluster.problem) {
-    main.classList.add("stale");
-    return announce("bad", `${cluster.problem}${current.at ? ` What you see is from ${moment(current.at)}.` : ""}`);
+  current.problem = cluster.problem;
+  if (!cluster.problem) {
+    Object.assign(current, { cluster, documents, at: Date.now() });
+    view.drawnPage = page;
+    view.cursors = [...view.cursors.slice(0, page), documents.page?.next].filter(Boolean);
   }
-  Object.assign(current, { cluster, documents, at: Date.now() });
   draw();
 }
 
+/** Takes the token of an address such as that of `demo --keep`. A browser sends nothing of what follows the `#`. */
+function takeToken() {
+  const token = new URLSearchParams(location.hash.slice(1)).get("token");
+  if (!token) return;
+  sessionStorage.setItem("token", token);
+  history.replaceState(null, "", "#/");
+}
+
 function navigate(event) {
+  takeToken();
   const [first = "", name] = location.hash.split("/").slice(1);
   const section = SCREENS.has(first) ? first : "";
   const links = [...document.querySelectorAll("nav a")];
   const link = links.find((each) => each.hash === `#/${section}`);
   links.forEach((each) => (each.ariaCurrent = each === link ? "page" : null));
   const screen = section === "tables" && name ? oneTable : SCREENS.get(section);
-  current = { screen, title: link.textContent, view: { name }, takesFocus: Boolean(event) };
+  current = { screen, title: link.textContent, view: { page: 0, cursors: [], ...history.state, name }, takesFocus: Boolean(event) };
   main.replaceChildren();
   refresh();
 }
 
 main.addEventListener("input", ({ target }) => {
   if (!current.cluster) return;
-  Object.assign(current.view, { [target.id]: target.value, cursors: [] });
+  Object.assign(current.view, { [target.id]: target.value, page: 0, cursors: [] });
   draw();
+  // An answer that is on its way is for the former text.
+  round++;
   clearTimeout(timer);
   timer = setTimeout(refresh, TYPING_MS);
 });
 
 main.addEventListener("click", ({ target }) => {
   if (target.ariaDisabled !== "false") return;
-  const cursors = current.view.cursors ?? [];
-  if (target.id === "next" && cursors.at(-1) === target.dataset.cursor) return;
-  current.view.cursors = target.id === "next" ? [...cursors, target.dataset.cursor] : cursors.slice(0, -1);
+  // `cursors[n]` leads from page n to the next page. The count starts at the wanted page, which may not be drawn yet.
+  const page = current.view.page + (target.id === "next" ? 1 : -1);
+  if (page < 0 || page > current.view.cursors.length) return;
+  current.view.page = page;
   refresh();
 });
 
 function point(event) {
   const pointer = pointerOf(event);
-  // Drawing would hide that the node does not answer.
-  if (!current.cluster || pointer === current.view.pointer || main.classList.contains("stale")) return;
+  if (!current.cluster || pointer === current.view.pointer) return;
   current.view.pointer = pointer;
   draw();
 }
