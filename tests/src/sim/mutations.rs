@@ -36,7 +36,8 @@ pub const MUTATIONS: [(Mutation, Option<u64>); 18] = [
 ];
 
 /// The bugs that only runs with an operator find.
-pub(super) const OPERATOR_MUTATIONS: [Mutation; 6] = [
+pub(super) const OPERATOR_MUTATIONS: [Mutation; 7] = [
+    Mutation::EmptyFounderServes,
     Mutation::VoteWithoutTables,
     Mutation::DisksNotAwaited,
     Mutation::DeadEngineUnnoticed,

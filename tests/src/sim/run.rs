@@ -3,6 +3,7 @@
 mod forming;
 mod last_resort;
 mod long_absence;
+mod lost_founder;
 mod lost_quorum;
 mod operated;
 mod outside_clients;

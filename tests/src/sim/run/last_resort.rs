@@ -108,7 +108,7 @@ impl Run {
         Ok(())
     }
 
-    fn node(&self, host: Host) -> Option<&Node> {
+    pub(super) fn node(&self, host: Host) -> Option<&Node> {
         self.stage.world.machines().get(host)?.node()
     }
 

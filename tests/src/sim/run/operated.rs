@@ -1,7 +1,7 @@
 //! The phases of a run that has an operator.
 //!
 //! ```text
-//! forming -> faults and requests -> the faults stay, and the status is put to the test -> healing -> restart -> checks
+//! forming -> faults and requests -> the faults stay, and the status is put to the test -> healing -> restart -> lost disk -> checks
 //! ```
 
 use std::sync::atomic::Ordering;
@@ -58,6 +58,7 @@ impl Run {
         if swarm.diskless().is_none() && (random.once_in(3) || self.only_disks_of_a_table().is_some()) {
             self.restart_unevenly(&mut random)?;
         }
+        self.maybe_restart_founder_without_disk()?;
         self.end_with_operator()
     }
 
