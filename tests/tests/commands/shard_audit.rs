@@ -16,7 +16,7 @@ fn each_change_of_the_shards_has_an_audit_event() {
         ),
         ("shards drain a".to_owned(), " moves=[{", "table create item.part"),
         ("shards remove a".to_owned(), "shards delete shards.holding", " is_importing=true"),
-        ("shards drop-table item".to_owned(), r#" dropped={"item":1}"#, "table drop item.part"),
+        ("shards drop-table item --yes".to_owned(), r#" dropped={"item":1}"#, "table drop item.part"),
     ] {
         let before = home.done("cluster events").matches(in_home).count();
         home.done(&command);

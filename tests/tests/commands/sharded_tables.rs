@@ -16,8 +16,7 @@ fn start() -> [NodeProcess; 2] {
     home.done("load user.sharded users");
 
     assert_says(&home.done("table list"), &["user.sharded", "sharded: a, b"]);
-    let dropped = home.admin("table drop user");
-    assert_says(&String::from_utf8_lossy(&dropped.stderr), &["not on the sharded table user.sharded"]);
+    home.done("table drop user --yes");
     [home, second]
 }
 
@@ -33,8 +32,8 @@ fn each_change_reaches_every_shard_and_completes_a_change_that_only_one_shard_ha
     assert_says(&home.done("table info user"), &["partition key id", "in a, b:"]);
     assert_says(&home.done("table info user --definition"), &[r#""name": "user","#]);
 
-    assert_says(&home.refused("table set user --ttl 1h"), &["holds 40 records"]);
-    home.done("table set user.part --copy ram");
+    assert_says(&home.refused("table set user --ttl 1h"), &["--yes"]);
+    home.done("table set user.part --copy ram --yes");
     let plan = home.done("table set user --copy ram --dry-run");
     assert_says(&plan, &["in shard a drops nothing", "in shard b sets copy to ram"]);
     assert_says(&home.done("table info user"), &["in a:", "in b:"]);
@@ -59,15 +58,15 @@ fn each_change_reaches_every_shard_and_completes_a_change_that_only_one_shard_ha
     assert_says(&home.refused("table contract user"), &["`Shards::contract`"]);
 
     second.done("table set user.part --read-only on");
-    assert_says(&home.refused("table clear user"), &["shard b", "read-only"]);
+    assert_says(&home.refused("table clear user.sharded --yes"), &["shard b", "read-only"]);
     home.done("table set user --read-only off");
-    assert_eq!(home.done("table clear user"), "deleted 40 records of user\n");
+    assert_eq!(home.done("table clear user.sharded --yes"), "deleted 40 records of user.sharded\n");
 
     assert_says(&home.refused("table rename user person"), &["shards create-table person --like user"]);
     home.done("shards create-table person --like user --partition-key id");
-    second.done("table drop user.part");
-    assert_says(&home.refused("table clear user"), &["lacks table user"]);
-    home.done("table drop user");
+    second.done("table drop user.part --yes");
+    assert_says(&home.refused("table clear user.sharded --yes"), &["lacks table user"]);
+    home.done("table drop user.sharded --yes");
     assert_says(&home.refused("table info user"), &["there is no table user"]);
     assert_says(&home.refused("table info user.part"), &["there is no table user.part"]);
 }
@@ -95,10 +94,39 @@ fn a_refusal_of_one_shard_changes_no_other_and_other_commands_say_that_the_table
     second.lose_disk();
     second.restart(&[]);
     second.until_done("table create user.part --kind set --copy ram --field id:u64 --key id");
-    for command in ["table set user --read-only on", "table drop user"] {
+    for command in ["table set user --read-only on", "table drop user.sharded --yes"] {
         assert_says(&home.refused(&format!("--timeout 4 {command}")), &["shard b", "no shard was changed"]);
     }
     assert_eq!(part_at(&home), before);
     assert!(!second.done("table info user.part").contains("read-only"));
     assert_says(&home.done("--timeout 4 table list"), &["user ordered-set disc - - sharded: a"]);
+}
+
+#[test]
+fn a_command_reaches_a_sharded_table_or_a_part_only_if_it_says_so() {
+    let [home, second] = start();
+    for line in ["table drop user --yes", "table clear user --yes"] {
+        assert_says(&home.refused(line), &["nothing was changed", "user.sharded"]);
+    }
+    assert_says(&home.refused("table create user --field id:u64 --key id"), &["belongs to a sharded table"]);
+    for line in [r#"put user.part {"id":99,"city":"Ulm"}"#, "delete user.part --where city=Ulm --yes"] {
+        assert_says(&second.refused(line), &["part of a sharded table"]);
+    }
+    home.done("table set user --read-only on");
+    assert_says(&home.refused("shards drop-table user --yes"), &["read-only"]);
+    assert_eq!(home.done("scan user --count"), format!("{USERS}\n"));
+}
+
+#[test]
+fn a_backup_of_everything_at_a_home_or_a_shard_says_that_it_means_this_cluster_alone() {
+    for mut node in start() {
+        for line in ["backup all.backup", "backup -", "dump --all"] {
+            assert_says(&node.refused(line), &["--this-cluster-only", "shards backup"]);
+            assert!(node.admin(&format!("{line} --this-cluster-only")).status.success(), "{line}");
+        }
+        node.done("backup part.backup --table user.part");
+        node.done("backup local.backup --read local");
+        node.stop();
+        node.done("backup stopped.backup --data-dir data");
+    }
 }

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use serde::{Deserialize, Serialize};
 use tabularaft::admin::protocol::ReadMode;
+use tabularaft::admin::{AdminClient, TokenRole};
 use tabularaft::internal::gateway::{Integers, KeyRange, RecordQuery, Session};
 use tabularaft::remote::{Client, RemoteQuery};
 use tabularaft::{Cursor, Node, Page, Record};
@@ -116,7 +117,12 @@ impl PagedRead {
             read: ReadMode::Local,
             integers: Integers::default(),
         };
-        let session = Session::anonymous(node, "a test".to_owned());
+        let client = AdminClient::connect(&node.listen_address().to_string(), None, PATIENCE).await.unwrap();
+        let token = client
+            .create_token(&format!("reader-{}", TOKENS.fetch_add(1, Ordering::Relaxed)), TokenRole::Read)
+            .await
+            .unwrap();
+        let session = Session::of_token(node, &token, "a test".to_owned()).unwrap().unwrap();
         let (page, _) = session.read(&"tagged".parse().unwrap(), query).await.unwrap();
         let records: Vec<serde_json::Value> = serde_json::from_str(&format!("[{}]", page.records)).unwrap();
         self.items.extend(records.iter().map(|it| it["record"]["item"].as_u64().unwrap()));
@@ -124,6 +130,9 @@ impl PagedRead {
         self.http_cursor.is_some()
     }
 }
+
+/// Numbers the tokens of the readers.
+static TOKENS: AtomicU32 = AtomicU32::new(0);
 
 /// The record version of the bag, and whether the node may have records of an earlier version.
 fn shape_state(node: &Node) -> (u32, bool) {

@@ -161,7 +161,7 @@ impl Session {
         poll("the application is removed", || {
             first.admin("cluster remove app@fleet").status.success().then_some(()).ok_or_else(String::new)
         });
-        self.done(first, "table drop t", "");
+        self.done(first, "table drop t --yes", "");
         self.done(first, "cluster prepare-shutdown", "");
     }
 

@@ -71,7 +71,7 @@ impl Contestant for OperatedNode {
             Job::Backup => "backup account.backup --table account --json".to_owned(),
             Job::Restore => "restore account.backup --replace".to_owned(),
             Job::Index => "index add account email".to_owned(),
-            Job::Transformation => "table transform account --drop spare --now".to_owned(),
+            Job::Transformation => "table transform account --drop spare --now --yes".to_owned(),
             Job::Deletion => "delete account --where part=1 --yes".to_owned(),
             Job::Expiry => "table set account --ttl 100ms --yes".to_owned(),
         });

@@ -22,14 +22,14 @@ fn command(http: &Http, token: Option<&str>, line: &str) -> (i32, String) {
 }
 
 const WRITES: [&str; 3] =
-    [r#"put disc_word {"key":"b","word":"w"}"#, "delete disc_word a", "delete disc_word --prefix a"];
+    [r#"put disc_word {"key":"b","word":"w"}"#, "delete disc_word a", "delete disc_word --prefix a --yes"];
 const FOR_ADMINISTRATORS: [&str; 16] = [
     "table create other --kind set --copy ram --field id:u64 --key id",
-    "table drop disc_word",
-    "table clear disc_word",
+    "table drop disc_word --yes",
+    "table clear disc_word --yes",
     "table rename disc_word other",
     "table set disc_word --records-max 1",
-    "copy-table disc_word --to n1@localhost --copy ram",
+    "copy-table disc_word --to n1@localhost --copy ram --yes",
     "index drop disc_word none",
     "cluster leave",
     "cluster remove n2@localhost",
@@ -56,24 +56,25 @@ async fn no_route_lets_a_caller_do_more_than_its_role() {
     })
     .await;
     let (before, description) = (node.applied(), open.get("/api/v1/openapi.json").ok());
-    for (http, token) in [(open.clone(), None), (open.token(&reader), Some(reader.as_str()))] {
-        for (_, path, _) in operations(&description) {
-            for method in ["PUT", "DELETE", "PATCH"] {
-                let status = http.send(method, &path, r#"{"key":"a","word":"after"}"#).status;
-                assert!([403, 405].contains(&status), "{method} {path}: {status}");
-            }
+    let (http, token) = (open.token(&reader), Some(reader.as_str()));
+    for (_, path, _) in operations(&description) {
+        for method in ["PUT", "DELETE", "PATCH"] {
+            let statuses = [&open, &http]
+                .map(|caller| caller.send(method, &path, r#"{"key":"a","word":"after"}"#).status);
+            assert!(matches!(statuses, [401 | 405, 403 | 405]), "{method} {path}: {statuses:?}");
         }
-        for line in WRITES.iter().chain(&FOR_ADMINISTRATORS) {
-            let (code, said) = command(&http, token, line);
-            assert!(code == 1 && said.contains("this needs the role"), "{line}: {said}");
-        }
-        assert_eq!(
-            command(&http, token, "get disc_word a"),
-            (0, "{\"key\":\"a\",\"word\":\"before\"}\n".to_owned())
-        );
-        http.get("/api/v1/tables/tabularaft_token/records").refused(403);
-        http.get("/api/v1/tables/tabularaft_token/watch").refused(403);
     }
+    for line in WRITES.iter().chain(&FOR_ADMINISTRATORS) {
+        let (code, said) = command(&http, token, line);
+        assert!(code == 1 && said.contains("this needs the role"), "{line}: {said}");
+    }
+    assert_eq!(
+        command(&http, token, "get disc_word a"),
+        (0, "{\"key\":\"a\",\"word\":\"before\"}\n".to_owned())
+    );
+    assert!(command(&open, None, "get disc_word a").1.contains("token"));
+    http.get("/api/v1/tables/tabularaft_token/records").refused(403);
+    http.get("/api/v1/tables/tabularaft_token/watch").refused(403);
     for line in FOR_ADMINISTRATORS {
         assert!(command(&open, Some(&second_writer), line).1.contains("this needs the role admin"), "{line}");
     }
@@ -125,7 +126,7 @@ async fn each_node_shows_who_has_changed_what_on_any_member() {
         other.events().await.unwrap().into_iter().find(is_created).ok_or("not yet")
     })
     .await;
-    assert_eq!(command(&http, Some(&root), "table drop disc_word").0, 0);
+    assert_eq!(command(&http, Some(&root), "table drop disc_word --yes").0, 0);
     let audits = retry("the failure and the drop are recorded", PATIENCE, async || {
         let events = other.events().await.unwrap();
         let is_seen = events.iter().any(|event| event.what == "table disc_word was dropped");
@@ -138,7 +139,10 @@ async fn each_node_shows_who_has_changed_what_on_any_member() {
     let copy = "copy-table disc_word --to n9@localhost --copy ram";
     let by_token = [(copy, false), (copy, true), ("table drop disc_word", false)]
         .map(|(what, failed)| ("token admin", what, failed));
-    assert_eq!(shown, [&[("anonymous", "token create admin --role admin", false)], &by_token[..]].concat());
+    assert_eq!(
+        shown,
+        [&[("default secret", "token create admin --role admin", false)], &by_token[..]].concat()
+    );
     for audit in audits {
         assert!(
             audit.from.unwrap().starts_with("127.0.0.1:") && audit.node.as_ref() == Some(nodes[0].name())

@@ -73,7 +73,9 @@ async fn a_scan_and_a_watch_continue_on_another_node() {
     let cluster = TestCluster::builder(2).diskless().start().await;
     cluster.create::<RamWord>().await;
     let nodes = cluster.handles();
-    let https = [Http::serving(&nodes[0], |_| {}).await, Http::serving(&nodes[1], |_| {}).await];
+    let reader = token(&nodes[0], TokenRole::Read).await;
+    let https = [Http::serving(&nodes[0], |_| {}).await, Http::serving(&nodes[1], |_| {}).await]
+        .map(|http| http.token(&reader));
     let mut watch = https[0].watch("/api/v1/tables/ram_word/watch?prefix=k");
     watch.next("position");
     let (words, all) =
@@ -143,7 +145,8 @@ async fn the_routes_work_under_a_path_of_the_application() {
 #[test]
 fn a_prefix_of_an_index_may_be_an_array_and_no_watch_resumes_across_a_restore() {
     let node = tabularaft_processes::NodeProcess::launch("n1@localhost", &["--http", "0"]);
-    let http = Http::at(node.first_line().rsplit_once("http=").unwrap().1);
+    let reader = node.done("token create reader --role read");
+    let http = Http::at(node.first_line().rsplit_once("http=").unwrap().1).token(reader.trim());
     node.done("table create t --kind set --copy ram --field a:string --field b:string --key a");
     node.done("index add t both --on a,b");
     node.done(r#"put t {"a":"x","b":"y"}"#);

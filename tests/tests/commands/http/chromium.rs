@@ -74,15 +74,30 @@ impl Chromium {
         self.call("Page.navigate", json!({ "url": url }));
     }
 
+    /// Opens the address that `demo --keep` prints.
+    pub(super) fn sign_in(&mut self, url: &str, token: &str) {
+        self.open(&format!("{url}/console/#token={token}"));
+        self.shows("Write latency");
+    }
+
     /// Waits until the page has this text.
     pub(super) fn shows(&mut self, text: &str) {
+        self.wait_for(text, true);
+    }
+
+    /// Waits until the page no longer has this text.
+    pub(super) fn lacks(&mut self, text: &str) {
+        self.wait_for(text, false);
+    }
+
+    fn wait_for(&mut self, text: &str, is_there: bool) {
         let mut page = String::new();
         let waited = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             wait_for_blocking(text, PATIENCE, || {
                 std::thread::sleep(std::time::Duration::from_millis(40));
                 page =
                     self.evaluate("document.body?.innerText ?? ''").as_str().unwrap_or_default().to_owned();
-                page.contains(text)
+                page.contains(text) == is_there
             });
         }));
         assert!(waited.is_ok(), "the page has:\n{page:.2000}\n{:#?}", self.complaints);

@@ -59,8 +59,8 @@ async fn each_screen_of_the_console_shows_each_state_of_the_cluster_without_an_e
     node.serve(MARKUP, Service::builder().build()).await.unwrap().keep();
     let _guard = node.lock("export").acquire(PATIENCE).await.unwrap();
     let _singleton = node.singleton("planner", async |_| std::future::pending().await).unwrap();
-    token(&node, TokenRole::Read).await;
     let (http, mut browser) = (Http::serving(&node, |_| {}).await, Chromium::start());
+    browser.sign_in(&http.url(), &token(&node, TokenRole::Read).await);
     visit_all(&mut browser, &http, "well", "All 3 members serve, and one voter may fail.");
 
     // Each record is a chunk of its own, and a delay on each chunk keeps a fourth node copying for 80 s.
@@ -131,7 +131,7 @@ async fn the_console_works_by_keyboard_with_a_token_500_tables_and_100_members()
     create_many(&node, 500).await;
     let words: Vec<_> = (0..60).map(|key| DiscWord::new(format!("key{key:02}"), "w")).collect();
     node.table::<DiscWord>().unwrap().insert_many(&words).await.unwrap();
-    let (http, mut browser) = (Http::serving(&node, |it| it.require_token = true).await, Chromium::start());
+    let (http, mut browser) = (Http::serving(&node, |_| {}).await, Chromium::start());
     browser.call("Page.addScriptToEvaluateOnNewDocument", json!({ "source": HUNDRED_MEMBERS }));
     browser.open(&http.url());
     browser.shows("This node needs a token");
@@ -180,10 +180,8 @@ async fn the_console_shows_a_hung_disk_beside_the_long_names_of_a_stateful_set()
     }
     cluster.create::<DiscWord>().await;
     let node = cluster.handles().remove(0);
-    token(&node, TokenRole::Read).await;
-    let http = Http::serving(&node, |_| {}).await;
-    let mut browser = Chromium::start();
-    browser.open(&http.url());
+    let (http, mut browser) = (Http::serving(&node, |_| {}).await, Chromium::start());
+    browser.sign_in(&http.url(), &token(&node, TokenRole::Read).await);
     browser.shows("one voter may fail");
     let _held = cluster[2].disk().hold_syncs();
     let long = format!("{}\n  the end", "word ".repeat(200));

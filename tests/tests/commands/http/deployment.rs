@@ -94,7 +94,10 @@ fn a_node_notifies_systemd_in_order_and_logs_its_audit_events_as_json() {
     let log = String::from_utf8(node.wait_with_output().unwrap().stderr).unwrap();
     let lines: Vec<Value> = log.lines().map(|line| line.parse().expect(line)).collect();
     let audit = lines.iter().rfind(|line| line["target"] == "tabularaft::audit").expect(&log);
-    assert_eq!((&audit["who"], &audit["what"]), (&json!("anonymous"), &json!("token create ci --role read")));
+    assert_eq!(
+        (&audit["who"], &audit["what"]),
+        (&json!("default secret"), &json!("token create ci --role read"))
+    );
     assert!(!log.contains(String::from_utf8(created.stdout).unwrap().trim()));
 }
 

@@ -46,6 +46,7 @@ impl Fleet {
             "table create note --kind ordered-set --copy disc --field id:u64 --field text:string --key id",
         );
         fleet.token = fleet.admin("token create writer --role write").trim().to_owned();
+        fleet.https = fleet.https.iter().map(|http| http.token(&fleet.token)).collect();
         wait_for_blocking("all three vote", PATIENCE, || {
             fleet.https[0].get("/api/v1/status").ok()["may_fail"] == 1
         });

@@ -3,32 +3,33 @@
 use std::process::Command;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use tabularaft::admin::TokenRole;
 use tabularaft_http::{Server, Settings};
 use tabularaft_processes::has_program;
 use tabularaft_tests::binary::store_admin;
 use tabularaft_tests::{PATIENCE, wait_for_blocking};
 
-use super::support::{Events, Http, WORDS, one_node, put_word, succeeds};
+use super::support::{Events, Http, WORDS, one_node, put_word, succeeds, token};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn another_site_a_proxy_and_wrong_tokens_get_only_the_health_checks() {
     let (node, writer) = one_node().await;
     let open = Http::at(&writer.url());
-    for http in [open.with("host", "evil.example:7180"), writer.with("host", "127.0.0.1.evil.example")] {
-        assert!(http.get(WORDS).refused(403).contains("localhost"));
-        assert_eq!((http.get("/console/").status, http.get("/readyz").status), (403, 200));
+    for host in ["evil.example:7180", "127.0.0.1.evil.example"] {
+        open.with("host", host).get("/metrics").refused(401);
+        assert_eq!(open.with("host", host).get("/readyz").status, 200);
     }
     for origin in ["https://evil.example", "null", "http://127.0.0.1:1"] {
         assert!(put_word(&writer.with("origin", origin), "a", "w").refused(403).contains("origin"));
     }
     put_word(&writer.with("origin", &writer.url()), "a", "<script>alert(1)</script>").ok();
-    let read = open.with("host", "localhost:80").get(WORDS);
+    let read = writer.with("host", "localhost:80").get(WORDS);
     assert!(
         read.head.contains("nosniff")
             && read.head.contains("default-src 'self'")
             && read.head.contains("application/json")
     );
-    open.with("x-forwarded-for", "192.0.2.1").get(WORDS).refused(401);
+    open.with("x-forwarded-for", "192.0.2.1").get("/metrics").refused(401);
 
     let statuses: Vec<_> = (0..12).map(|_| open.token("trt1.write.wrong").get(WORDS).status).collect();
     assert_eq!(statuses, [[401; 10].as_slice(), &[429; 2]].concat());
@@ -46,10 +47,14 @@ async fn another_site_a_proxy_and_wrong_tokens_get_only_the_health_checks() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_body_or_a_query_past_its_limit_is_refused_before_it_is_read() {
-    let (_node, writer) = one_node().await;
+    let (node, writer) = one_node().await;
     let announced = writer.with("content-length", "16777217").send("PUT", &format!("{WORDS}/a"), "");
     assert!(announced.refused(413).contains("16777216"));
-    Http::at(&writer.url()).with("content-length", "65537").send("POST", "/api/v1/admin", "").refused(413);
+    writer
+        .token(&token(&node, TokenRole::Read).await)
+        .with("content-length", "65537")
+        .send("POST", "/api/v1/admin", "")
+        .refused(413);
     assert!(writer.get(&format!("{WORDS}?prefix={}", "x".repeat(17_000))).refused(414).contains("16384"));
     assert!(put_word(&writer, "a", &"x".repeat(1 << 20)).refused(409).contains("1048576"));
     put_word(&writer, "a", &"x".repeat(1_000_000)).ok();

@@ -71,14 +71,14 @@ async fn the_changed_rules_of_a_dropped_table_are_withheld_with_the_drop_as_the_
     set_ttl(&node, "session", Some(HOUR_MS)).await;
     let saved = Saved::of(&node).await;
     set_ttl(&node, "session", Some(2 * HOUR_MS)).await;
-    admin.line("table drop ticket");
+    admin.line("table drop ticket --yes");
     admin.line(&format!("restore {} --table ticket", saved.file.display()));
     assert!(!def_of(&node, "ticket").indexes.is_empty(), "the unchanged rule returns with its index");
 
-    admin.line("table drop ticket");
+    admin.line("table drop ticket --yes");
     admin.line(&format!("table create ticket {create}"));
-    admin.line("table drop ticket");
-    admin.line("table drop session");
+    admin.line("table drop ticket --yes");
+    admin.line("table drop session --yes");
 
     let warnings = replace(&node, &saved).await.warnings.join("\n");
     let reason = "does not return, because the table was dropped, and the cluster cannot tell";

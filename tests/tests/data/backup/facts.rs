@@ -31,7 +31,7 @@ async fn a_dropped_table_returns_with_its_ttl_until_that_ttl_is_removed() {
     let restore = format!("restore {} --json", saved.file.display());
 
     for _ in 0..2 {
-        admin.line("table drop code");
+        admin.line("table drop code --yes");
         says(admin.line(&restore), &["the dropped table had the backup's ttl"]);
         assert_eq!(def_of(&node, "code").options.ttl_ms, Some(3_600_000));
     }
@@ -41,7 +41,7 @@ async fn a_dropped_table_returns_with_its_ttl_until_that_ttl_is_removed() {
     admin.line(&restore);
     assert_eq!(def_of(&node, "code").options.ttl_ms, None);
 
-    admin.line("table drop code");
+    admin.line("table drop code --yes");
     admin.line(&restore);
     assert_eq!(def_of(&node, "code").options.ttl_ms, None);
 }
@@ -66,7 +66,7 @@ async fn no_expiry_holds_against_a_running_program_and_is_refused_for_a_merge() 
         assert_eq!((copy.len(), copy.def().options.ttl_ms, copy.layout().expires()), (1, None, None));
     }
 
-    Admin::of(&node).line("table contract licence --yes");
+    Admin::of(&node).line("table contract licence --yes --yes");
     assert_eq!(
         node.store_view().unwrap().table_named(&name("licence")).unwrap().layout().expires(),
         Some("ends")
@@ -141,7 +141,7 @@ async fn a_taken_unique_value_keeps_only_its_own_record_absent() {
     admin.line("index add user mail --on mail --unique");
     (0..5).for_each(|id| drop(admin.line(&format!(r#"put user {{"id":{id},"mail":{id}}}"#))));
     let saved = Saved::of(&node).await;
-    admin.line("table clear user --yes");
+    admin.line("table clear user --yes --yes");
     admin.line(r#"put user {"id":9,"mail":2}"#);
 
     let outcome = node.restore_with(&saved.file, &only_absent().into()).await.unwrap();

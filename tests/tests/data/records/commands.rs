@@ -79,7 +79,7 @@ async fn a_definition_keeps_its_logical_types_through_a_file() {
     admin.line("table transform visit --add id:uuid?");
     let definition = admin.line("table info visit --definition");
     fs::write(&file, &definition).unwrap();
-    admin.line("table drop visit");
+    admin.line("table drop visit --yes");
     admin.done(&["table", "create", "--from-json", file.to_str().unwrap()]);
     assert_eq!(admin.line("table info visit --definition"), definition);
     says(admin.line("table info visit"), &["enum<link,search>", "uuid?", "timestamp"]);
@@ -136,7 +136,7 @@ async fn commands_that_delete_data_ask_on_a_terminal() {
             admin.line(r#"put t {"a":1,"b":2}"#);
             assert_eq!(on_terminal(&admin, &format!("{line}{flag}"), answer), is_done, "{line}{flag}");
             assert_eq!(admin.run(&["scan", "t"]).stdout != b"{\"a\":1,\"b\":2}\n", is_done, "{line}{flag}");
-            admin.run(&["table", "drop", "t"]);
+            admin.run(&["table", "drop", "t", "--yes"]);
         }
     }
 }

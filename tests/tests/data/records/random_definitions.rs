@@ -98,18 +98,18 @@ fn check(node: &tabularaft::Node, (key, indexed, others): &(Typed, Typed, Vec<Ty
         assert_eq!(sorted(admin.records(&["scan", "t", "--where", &condition])), equal, "{stage}: index");
         for format in ["ndjson", "csv"] {
             admin.done(&["dump", "t", &file("t"), "--overwrite", "--format", format]);
-            admin.line("table clear t");
+            admin.line("table clear t --yes");
             admin.done(&["load", "t", &file("t")]);
             assert_eq!(scan(), records, "{stage}: {format}");
         }
         for (save, read) in [(&["backup"][..], &["restore"][..]), (&["dump", "--all"], &["load", "--all"])] {
             admin.done(&[save, &[&file("all"), "--overwrite"]].concat());
-            admin.line("table drop t");
+            admin.line("table drop t --yes");
             admin.done(&[read, &[&file("all")]].concat());
             assert_eq!(scan(), records, "{stage}: {save:?}");
         }
         if stage == "written" {
-            admin.line("table transform t --drop f2 --add late:uuid?");
+            admin.line("table transform t --drop f2 --add late:uuid? --yes");
             for record in records.iter_mut().map(|record| record.as_object_mut().unwrap()) {
                 record.shift_remove("f2");
                 record.insert("late".into(), Value::Null);

@@ -106,7 +106,7 @@ fn three_processes_go_to_the_next_version_and_back_and_forth_and_contract_under_
         }
     }
     assert!(processes[0].admin.line("scan message --limit 1").contains(r#""client":"web""#));
-    processes[0].admin.line("table contract message");
+    processes[0].admin.line("table contract message --yes");
     let_work(&mut processes, false);
 
     rounds += processes[2].stop();

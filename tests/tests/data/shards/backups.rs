@@ -7,6 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tabularaft::backup::{BackupLocation, StoredBackup};
 use tabularaft::{BackupSchedule, Node, NodeConfig, Record};
+use tabularaft_shards::ShardsRestoreOptions;
 use tabularaft_shards::{ReconcileOptions, RefillOptions, Shards, ShardsBackup, run_mover};
 use tabularaft_tests::{PATIENCE, eventually, retry};
 
@@ -246,4 +247,26 @@ async fn a_scheduled_backup_of_format_2_is_restored_and_counts_only_with_all_its
         .unwrap();
     assert!(!location.of_shards().unwrap().list().await.unwrap()[0].verified);
     says(ShardsBackup::scheduled(&location, None, None).await, ".b.backup");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_sequences_of_the_home_return_at_another_home_only_with_a_gap() {
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/shards-backup-v2-sequence");
+    let origin = Site::filled().await;
+    origin.home.sequence("item").await.unwrap().reserve(1_000).await.unwrap();
+    only_backup_after(&origin.schedule(origin.dir.path()).of_shards().unwrap(), 0).await;
+    origin.home.shutdown().await;
+    if std::env::var_os("TABULARAFT_WRITE_FIXTURES").is_some() && !fixture.is_dir() {
+        copy_shard_backups(origin.dir.path(), &fixture);
+    }
+
+    for location in [origin.dir.path(), &fixture] {
+        let (site, mut options) = (Site::empty().await, ShardsRestoreOptions::default());
+        let backup = ShardsBackup::scheduled(&location_of(location), None, None).await.unwrap();
+        says(site.shards.restore_with(&backup, &options, |_| ()).await, "--skip-ids");
+
+        options.skip_ids = Some(500);
+        site.shards.restore_with(&backup, &options, |_| ()).await.unwrap();
+        assert_eq!(site.home.sequence("item").await.unwrap().next().await.unwrap(), 1_501);
+    }
 }

@@ -2,7 +2,9 @@
 
 use rustix::process::Signal;
 use serde_json::Value;
-use tabularaft_processes::{NodeProcess, assert_says, await_one_cluster, join_cluster};
+use tabularaft_processes::{
+    NodeProcess, QUICK, assert_says, await_one_cluster, join_cluster, start_cluster, static_seeds,
+};
 
 use crate::recovery_guards::copy_folder;
 
@@ -93,16 +95,20 @@ fn nobody_warns_of_a_member_that_has_left() {
 }
 
 #[test]
-fn a_founder_without_its_disk_is_told_to_join_only_a_cluster_that_has_a_leader() {
-    for (count, has_leader) in [(3, true), (2, false)] {
-        let mut nodes = join_cluster(count);
-        nodes[0].lose_disk();
-        nodes[0].restart(&[]);
+fn a_drill_with_productions_discovery_gets_no_advice_against_production() {
+    let production = start_cluster(3, QUICK);
+    let mut drill = staging_of(&production[0]);
+    drill.config = QUICK.to_owned();
+    drill.restart(&[&static_seeds(&production)]);
 
-        let advises_join =
-            |status: &Value| other_cluster_warnings(status).iter().any(|text| text.contains("cluster join"));
-        nodes[0].await_json("cluster status", |status: &Value| {
-            !other_cluster_warnings(status).is_empty() && advises_join(status) == has_leader
-        });
+    let status: Value =
+        drill.await_json("cluster status", |status| !other_cluster_warnings(status).is_empty());
+    assert_says(other_cluster_warnings(&status)[0], &["has a leader", "drill"]);
+    for node in production.iter().chain([&drill]) {
+        let status = node.done("cluster status");
+        assert!(
+            !["--from-cluster", "rebuild", "stop it"].iter().any(|word| status.contains(word)),
+            "{status}"
+        );
     }
 }

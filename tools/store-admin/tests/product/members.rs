@@ -2,9 +2,10 @@
 
 use serde_json::{Value, json};
 use tabularaft::MemberStatus;
+use tabularaft::admin::ClusterStatus;
 use tabularaft::membership::Membership;
 use tabularaft_processes::{
-    NodeProcess, OwnedChild, assert_says, await_one_cluster, create_table, poll, start_cluster,
+    NodeProcess, OwnedChild, assert_says, await_one_cluster, create_table, join_cluster, poll, start_cluster,
 };
 
 /// AK-17, AK-18
@@ -152,4 +153,19 @@ fn a_node_with_only_an_owned_table_joins_a_named_peer_and_gets_a_copy_in_the_mod
     first.done("copy-table word --to n2@fleet --copy ram");
     assert_says(&first.done("copy-table word --to n2@fleet"), &["n2@fleet holds word as disc-only"]);
     assert_says(&first.refused("copy-table nosuch --to n2@fleet"), &["there is no table nosuch"]);
+}
+
+#[test]
+fn diskless_nodes_get_a_majority_of_the_votes_only_from_an_operator() {
+    let disk = join_cluster(1).remove(0);
+    let _diskless = ["n2@127.0.0.1", "n3@127.0.0.1"].map(|name| {
+        let node = NodeProcess::launch(name, &["--diskless", "--join", &disk.address]);
+        node.await_line("ready name=");
+        node
+    });
+
+    disk.await_text("cluster status", "add a node with a disk");
+    assert_eq!(disk.json::<ClusterStatus>("cluster status").may_fail, Some(0));
+    disk.done("cluster promote n2@127.0.0.1");
+    disk.await_json("cluster status", |status: &ClusterStatus| status.may_fail == Some(1));
 }

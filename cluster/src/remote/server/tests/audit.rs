@@ -17,7 +17,7 @@ async fn each_change_of_a_table_has_an_audit_event_through_both_ports() {
     let fixture = Fixture::start().await;
     let admin = Route::Tunnel(fixture.token("ops", TokenRole::Admin, &[]).await);
     let mut expected = Vec::new();
-    for (route, who) in [(&Route::OwnPort, "anonymous"), (&admin, "token ops")] {
+    for (route, who) in [(&Route::OwnPort, "default secret"), (&admin, "token ops")] {
         let clear = Op::Clear { table: fixture.known("mine").id };
         let changes = [
             (Ask::Declare { name: name("new"), own: shape::<Item>("new") }, "table create new", false),
