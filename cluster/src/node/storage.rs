@@ -388,6 +388,13 @@ impl NodeStorage {
         self.change(|identity| identity.left = false);
     }
 
+    /// Notes that no other cluster's member list shows that this node has lost its data. A node that was stopped stays so.
+    pub(crate) fn forget_unasked_founding(&self) {
+        if self.identity().is_some_and(|identity| identity.founded_unasked && identity.removed.is_none()) {
+            self.change(|identity| identity.founded_unasked = false);
+        }
+    }
+
     pub(crate) fn mark_removed(&self, reason: String) {
         let removal = Removal { at_unix_ms: runtime::unix_ms(), reason };
         self.change(|identity| identity.removed = Some(removal));

@@ -188,7 +188,10 @@ impl Admission for PeerAdmission {
             });
         }
         node.membership.formation.dial_backs.note(hello);
-        let Some(replica) = node.replica() else { return Ok(()) };
+        let Some(replica) = node.replica() else {
+            lost_data::note_dialer(&node, hello);
+            return Ok(());
+        };
         let view = replica.store.view();
         let system = view.system();
         if let (Some(ours), Some(theirs)) = (&system.cluster, hello.cluster_id)

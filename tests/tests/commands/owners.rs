@@ -36,6 +36,16 @@ fn service_node(number: usize) -> Option<NodeProcess> {
     Some(node)
 }
 
+/// A running node of root. Programs of two users need a given secret.
+fn peer_of(node: &mut NodeProcess) -> NodeProcess {
+    let (mut peer, secret) = (NodeProcess::new(1), node.dir().join("secret"));
+    peer.done(&format!("secret new {}", secret.display()));
+    chown(&secret, Some(SERVICE), Some(GROUP)).unwrap();
+    (node.secret_file, peer.secret_file) = (Some(secret.clone()), Some(secret));
+    start(&mut peer);
+    peer
+}
+
 /// Chooses the user of the node's next start, and of the commands.
 fn act_as(node: &mut NodeProcess, user: u32) {
     let group = if user == ROOT { ROOT } else { GROUP };
@@ -100,7 +110,7 @@ fn a_node_starts_after_root_has_saved_and_recovered_its_directory() {
 #[test]
 fn a_node_starts_after_root_has_rebuilt_it_also_if_its_directory_was_lost() {
     let Some(mut node) = service_node(2) else { return };
-    let peer = NodeProcess::launch("n1@fleet", &[]);
+    let peer = peer_of(&mut node);
     create_table(&peer);
     peer.done(r#"put item {"id":7}"#);
     node.start_with(&["--join", &peer.address], "voter = false");
@@ -125,7 +135,7 @@ fn a_node_starts_after_root_has_rebuilt_it_also_if_its_directory_was_lost() {
 #[test]
 fn a_node_that_root_runs_leaves_its_exports_and_local_tables_to_the_service_user() {
     let Some(mut node) = service_node(2) else { return };
-    let peer = NodeProcess::launch("n1@fleet", &[]);
+    let peer = peer_of(&mut node);
     create_table(&peer);
     peer.done(r#"put item {"id":7}"#);
     peer.done("table create own --kind set --copy disc --local-content --field id:u64 --key id");

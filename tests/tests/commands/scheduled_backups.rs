@@ -11,6 +11,8 @@ fn a_new_cluster_leaves_the_backups_that_restore_it_and_a_failure_is_in_the_stat
     let start = || {
         let mut node = NodeProcess::new(1);
         node.start_with(&[], &format!("[backup]\nto = '{folder}'\nevery = '1s'\nkeep = 2\n"));
+        node.await_line("waiting for a cluster");
+        node.done("cluster form");
         node.await_line("ready name=");
         node
     };

@@ -45,7 +45,7 @@ fn the_schedule_of_a_home_covers_the_shards_and_its_other_backups_say_that_they_
     assert!(!stderr_of("backup plain").contains("other shards"));
     shard_two_tables(&home);
     for line in ["backup all", "backup -", "dump --all -"] {
-        assert!(stderr_of(line).contains("omit the records of the other shards"), "{line}");
+        assert!(stderr_of(line).contains("lack the records of the other shards"), "{line}");
     }
     assert!(!stderr_of("backup one --table item").contains("other shards"));
 

@@ -29,7 +29,7 @@ fn a_restore_converts_the_records_and_leaves_the_definition() {
     let [a, _b] = two_shards("disc", "x", &[]);
     a.done("index add t once --on k --on v --unique");
     a.done("shards backup all");
-    for line in ["index drop t once", "table transform t --add note:string?", "table clear t --yes"] {
+    for line in ["index drop t once", "table transform t --add note:string?", "table clear t.sharded --yes"] {
         a.done(line);
     }
     a.done(r#"put t {"k":1,"n":1,"v":"new"}"#);
@@ -63,7 +63,7 @@ fn a_backup_of_differing_shards_fits_one_shard_and_a_ttl_returns_only_unchanged(
 
     for (ttl, expected) in [("1h", Value::from(3_600_000)), ("none", Value::Null)] {
         a.done(&format!("table set t --ttl {ttl} --yes"));
-        a.done("table drop t --yes");
+        a.done("table drop t.sharded --yes");
         assert!(warnings_of(&a, "shards restore all").contains("ttl"));
         assert_eq!(b.json::<Value>("table info t.part")["def"]["options"]["ttl_ms"], expected);
     }
@@ -72,7 +72,7 @@ fn a_backup_of_differing_shards_fits_one_shard_and_a_ttl_returns_only_unchanged(
 #[test]
 fn a_reconciled_shard_keeps_its_fields_until_the_operator_repeats_the_change() {
     let [a, mut b] = two_shards("disc", "x", &[]);
-    b.done("backup b.backup");
+    b.done("backup b.backup --this-cluster-only");
     a.done("table transform t --drop v --yes");
     b.stop();
     let again = NodeProcess::launch("again@localhost", &[]);

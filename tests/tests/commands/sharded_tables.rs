@@ -112,6 +112,17 @@ fn a_command_reaches_a_sharded_table_or_a_part_only_if_it_says_so() {
     for line in [r#"put user.part {"id":99,"city":"Ulm"}"#, "delete user.part --where city=Ulm --yes"] {
         assert_says(&second.refused(line), &["part of a sharded table"]);
     }
+    assert_says(&second.refused("table rename user.part other"), &["by its name"]);
+    home.done("backup home.backup --this-cluster-only");
+    let saved = home.dir().join("home.backup").display().to_string();
+    for (node, flags, why) in [
+        (&home, "--into user.part=user", "belongs to a sharded table"),
+        (&second, "--into user.part=other.part", "part of a sharded table"),
+        (&second, "--table user.part --merge", "does not hold"),
+    ] {
+        assert_says(&node.refused(&format!("restore {saved} {flags}")), &[why]);
+    }
+    home.done("restore home.backup --table user.part --only-absent");
     home.done("table set user --read-only on");
     assert_says(&home.refused("shards drop-table user --yes"), &["read-only"]);
     assert_eq!(home.done("scan user --count"), format!("{USERS}\n"));

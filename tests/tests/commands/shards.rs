@@ -34,7 +34,10 @@ fn a_table_is_loaded_into_shards_moved_backed_up_and_restored_into_other_shards(
         .count();
     second.done("table transform item.part --add note:string?");
     assert_eq!(home.done("scan item.sharded --where note=n").lines().count(), written);
-    second.done(&format!("load item.part {}/items", home.dir().display()));
+    // Only a replacement can bring the records of another shard's slots, and warns of those.
+    second.done("table clear item.part --yes");
+    home.done("backup home.backup --this-cluster-only");
+    second.done(&format!("restore {}/home.backup --table item.part --replace", home.dir().display()));
     assert!(home.refused("shards verify").contains("in slots that it does not hold"));
     drop(second);
     assert!(home.refused("shards status --require-ready").contains("shards remove b --force"));

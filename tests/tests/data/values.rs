@@ -273,13 +273,13 @@ impl Ways {
         self.from.done(&["backup", &backup]);
         self.to.done(&["restore", &backup, "--replace"]);
         same("backup and restore", &self.to.done(&["dump", "any"]));
-        self.to.done(&["table", "drop", "any"]);
+        self.to.done(&["table", "drop", "any", "--yes"]);
         let _ = std::fs::remove_file(&text);
         self.from.done(&["dump", "--all", &text]);
         self.to.done(&["load", "--all", &text]);
         same("dump --all and load --all", &self.to.done(&["dump", "any"]));
-        self.to.done(&["table", "drop", "any"]);
-        self.from.done(&["table", "drop", "any"]);
+        self.to.done(&["table", "drop", "any", "--yes"]);
+        self.from.done(&["table", "drop", "any", "--yes"]);
     }
 }
 

@@ -153,7 +153,6 @@ impl Broker {
             client: Some(subscriber),
             user: None,
             address: address(subscriber),
-            topic: Some(&message.topic),
             publisher: Some(&message.publisher),
             publisher_address: address(&message.publisher),
         };

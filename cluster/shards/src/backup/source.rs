@@ -6,6 +6,7 @@ use std::path::Path;
 use bytes::Bytes;
 use tabularaft::Record as _;
 use tabularaft::backup::{BackupLocation, ChosenBackup};
+use tabularaft::internal::Counters;
 use tabularaft::internal::raw::SLOTS;
 use tabularaft::internal::store::BackupItem;
 use tabularaft::internal::{ShardFileReader, ShardFiles, ShardsManifest};
@@ -137,7 +138,10 @@ impl ShardsBackup {
         if self.manifest.shards.get(key) != Some(&summary.header.log_index.0) {
             return refused(format!("{name} is of another backup than the manifest beside it"));
         }
-        if let Some(table) = summary.others.values().find(|table| *table != Holding::TABLE) {
+        // A file has its own cluster's counters, as each backup has. Those of the manifest count.
+        if let Some(table) =
+            summary.others.values().find(|table| ![Holding::TABLE, Counters::TABLE].contains(&table.as_str()))
+        {
             return refused(format!("the manifest does not list table {table} of {name}"));
         }
         Ok(summary)

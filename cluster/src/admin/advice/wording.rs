@@ -214,7 +214,7 @@ impl RollCall<'_> {
             ),
         };
         format!(
-            "{start}; if {name} has a discovery, then run `store-admin cluster form` there; the new cluster has no access \
+            "{start}; if {name} has a discovery or a backup schedule, then run `store-admin cluster form` there; the new cluster has no access \
              tokens, and no records in tables with local content"
         )
     }
@@ -399,7 +399,7 @@ impl RollCall<'_> {
 fn old_files_text(name: &str) -> String {
     format!(
         "let {name} join the cluster's history; if the peer in this command has no quorum, first follow the next step of \
-         its status; {name} keeps its old files, and exports their records; to keep the history of {name} instead, follow its error"
+         its status; {name} keeps its old files, and exports their records; without a data directory, or to keep the history of {name}, follow its error"
     )
 }
 

@@ -108,7 +108,7 @@ impl Caller {
 }
 
 /// The counters of sequences and the tables of shards. A write to them can repeat ids or hide records of other tables.
-fn is_written_by_store(node: &NodeShared, table: &TableName) -> bool {
+pub(crate) fn is_written_by_store(node: &NodeShared, table: &TableName) -> bool {
     *table == Counter::TABLE
         || node.replica().is_some_and(|replica| is_of_shards(replica.store.read().schema(), table))
 }

@@ -33,7 +33,8 @@ impl Node {
         let what = format!("secret set to {}", joined(&next, " and "));
         let error = checked.as_ref().err().map(|error| error.kind.text());
         node.lifecycle.journal.audit("the node's process", "this machine", &what, error);
-        checked?;
+        // At SIGHUP no caller gets the error.
+        checked.inspect_err(|error| tracing::warn!(%error, "the new secret is refused"))?;
         node.transport.secret.set(secret);
         node.check_admissions();
         Ok(())

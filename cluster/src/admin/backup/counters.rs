@@ -25,6 +25,8 @@ use crate::data::ddl::sequence::Counter;
 pub struct Counters(Vec<(String, u64)>);
 
 impl Counters {
+    /// The table that has the counters.
+    pub const TABLE: &str = Counter::TABLE;
     /// Whether this is the table of the counters.
     pub(super) fn is_table(def: &TableDef) -> bool {
         def.name == Counter::TABLE && Counter::fits(def) && !simulation::has(Mutation::SequenceRewound)

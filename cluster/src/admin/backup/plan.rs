@@ -336,7 +336,7 @@ mod tests {
         assert_eq!(refused.to_string(), "there is no table x in the backup; it holds a, b");
 
         let into = BTreeMap::from([(name("a"), name("b"))]);
-        let options = RestoreOptions { into, ..RestoreOptions::default() };
+        let options = RestoreOptions { into, tables: vec![name("b")], ..RestoreOptions::default() };
         let refused = plan(&backed_up(&["a", "b"]), &LiteMap::new(), &BTreeMap::new(), &options).unwrap_err();
         assert!(matches!(refused, BackupFailure::SameName { table } if table == name("b")));
     }

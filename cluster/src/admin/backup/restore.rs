@@ -152,6 +152,7 @@ impl<'a> Restore<'a> {
         let destination = Destination::read(task.client, &header, &saved, &settings.options).await?;
 
         let mut planned = plan(&saved, &layouts, &destination.tables, &settings.options)?;
+        shard_parts::check_names(&planned, &settings.options, &destination.survey)?;
         if settings.if_restarted {
             restarted_tables::keep_survivors(&mut planned, &destination, &header);
         }

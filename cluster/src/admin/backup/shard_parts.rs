@@ -9,11 +9,13 @@ use tabularaft_schema::{Record, TableName};
 use tabularaft_store::BackupReader;
 
 use super::error::BackupFailure;
-use super::options::BackupOptions;
+use super::options::{BackupOptions, RestoreOptions};
 use super::plan::{How, Planned};
 use super::take::take;
 use crate::admin::protocol::ReadMode;
+use crate::admin::protocol::restore_request::Survey;
 use crate::admin::{AdminClient, AdminError, TableSummary};
+use crate::data::ddl::sharded::why_part_is_closed;
 
 /// The slots of a shard, as the crate `tabularaft-shards` stores them.
 // Persistent: the order of the fields is the format.
@@ -77,14 +79,38 @@ impl ShardHolding {
     }
 }
 
+/// Refuses a table that would take the name of a sharded table, or become a part although it was none.
+pub(super) fn check_names(
+    planned: &[Planned],
+    options: &RestoreOptions,
+    survey: &Survey,
+) -> Result<(), AdminError> {
+    if let Some(table) =
+        planned.iter().map(|planned| &planned.def.name).find(|name| survey.sharded.contains(name))
+    {
+        return Err(AdminError::refused(format!(
+            "the name {table} belongs to a sharded table, and an ordinary table would take it over; choose another name with \
+             --into, or name the other tables with --table"
+        )));
+    }
+    match options
+        .into
+        .iter()
+        .find(|(saved, new)| survey.is_shard && saved != new && new.ends_with(PART_SUFFIX))
+    {
+        Some((_, part)) => Err(AdminError::refused(format!("table {part}: {}", why_part_is_closed(part)))),
+        None => Ok(()),
+    }
+}
+
 /// Refuses to replace a part that has records, if the shard has got slots since the backup. Returns the warnings.
 pub(super) async fn check(
     client: &AdminClient,
     planned: &[Planned],
     saved: Option<&ShardHolding>,
 ) -> Result<Vec<String>, BackupFailure> {
-    let replacing = planned.iter().filter(|planned| planned.how.replaces().is_some());
-    let parts: Vec<&Planned> = replacing.filter(|planned| planned.def.name.ends_with(PART_SUFFIX)).collect();
+    let writing = planned.iter().filter(|planned| planned.how.replaces().is_some() || is_merged(planned));
+    let parts: Vec<&Planned> = writing.filter(|planned| planned.def.name.ends_with(PART_SUFFIX)).collect();
     if parts.is_empty() {
         return Ok(Vec::new());
     }
@@ -103,6 +129,15 @@ pub(super) async fn check(
     let tables = client.tables().await?;
     // An empty part, such as a ram table after a recovery, has nothing to lose.
     let endangered = parts.iter().find(|planned| loses_records(planned, &tables));
+    // A merge adds the records of foreign slots, which no client would find.
+    let merged = parts.iter().find(|planned| is_merged(planned));
+    let has_foreign_slots = saved.is_none_or(|saved| saved.held().any(|slot| live.epoch(slot) == 0));
+    if let Some(part) = merged.filter(|_| has_foreign_slots) {
+        return Err(foreign_slots(shard, &part.def.name).into());
+    }
+    if parts.iter().all(|planned| is_merged(planned)) {
+        return Ok(Vec::new());
+    }
     let Some(saved) = saved else {
         if let Some(part) = endangered.filter(|_| live.held().next().is_some()) {
             return Err(unknown_slots(shard, &part.def.name).into());
@@ -134,6 +169,18 @@ pub(super) async fn check(
     Ok(warnings)
 }
 
+fn is_merged(planned: &Planned) -> bool {
+    matches!(planned.how, How::Merge { .. })
+}
+
+fn foreign_slots(shard: &str, part: &TableName) -> AdminError {
+    let table = part.strip_suffix(PART_SUFFIX).unwrap_or(part);
+    AdminError::refused(format!(
+        "the backup may have records of slots that shard {shard} does not hold, where no client would find them; restore the \
+         table with `--into {part}=NEW`, and load a dump of NEW into {table}.sharded at the home"
+    ))
+}
+
 fn loses_records(planned: &Planned, tables: &[TableSummary]) -> bool {
     let is_empty = tables.iter().any(|live| live.name == planned.def.name && live.records == Some(0));
     matches!(planned.how, How::Load { .. }) && !is_empty
@@ -142,7 +189,7 @@ fn loses_records(planned: &Planned, tables: &[TableSummary]) -> bool {
 fn unknown_slots(shard: &str, part: &TableName) -> AdminError {
     AdminError::refused(format!(
         "the backup has no table {HOLDING}, so its slots are unknown, and replacing table {part} would lose the records of \
-         any slot that shard {shard} has got since; use a backup of the whole shard, or `--merge`, or restore the table \
+         any slot that shard {shard} has got since; use a backup of the whole shard, or restore the table \
          under another name with `--into {part}=NEW`"
     ))
 }

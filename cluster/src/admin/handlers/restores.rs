@@ -14,6 +14,7 @@ use tabularaft_engine::rpc::error::PeerError;
 use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::system::table_facts::{DroppedExpiry, DroppedTable, RestartedTable};
 use tabularaft_engine::write::{Op, Request};
+use tabularaft_schema::__private::shard_tables::HOLDING;
 use tabularaft_schema::__private::{LayoutChange, LeanSort};
 use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableId, TableName, TableOption};
 use tabularaft_store::{MemberStatus, SystemState, View};
@@ -33,6 +34,7 @@ use crate::data::ddl::holders::await_holders;
 use crate::data::ddl::renewal;
 use crate::data::ddl::resolved_table::ResolvedTable;
 use crate::data::ddl::sequence::{Counter, raise_counters};
+use crate::data::ddl::sharded::is_taken_by_sharded;
 use crate::membership::recover::epoch;
 use crate::node::shared::NodeShared;
 
@@ -175,6 +177,8 @@ fn survey(node: &NodeShared, tables: Vec<TableName>) -> Boxed<'_, Result<Survey,
             silent,
             facts: facts_in(&view, &tables),
             restarts,
+            sharded: tables.iter().filter(|name| is_taken_by_sharded(&view, name)).cloned().collect(),
+            is_shard: view.schema().table(HOLDING).is_some(),
             voters: voters_of(&view)
                 .keys()
                 .filter_map(|id| Some(system.members.get(id)?.name.clone()))

@@ -55,6 +55,7 @@ pub(crate) fn answer<'a>(
             Ask::TableDrop { table } => table_changes::drop_table(node, &table).await,
             Ask::TableClear { table } => table_changes::clear(node, &table).await,
             Ask::TableRename { table, to } => {
+                table_changes::check_renaming(node, [&table, &to])?;
                 changed(node, SchemaChange::RenameTable { from: table, to }).await
             }
             Ask::TableCopyMode { table, mode } => table_changes::set_copy_mode(node, table, mode),

@@ -7,6 +7,7 @@ use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableDef, TableName};
 
 use super::response::{no_table, replica, start_operation, written};
 use crate::admin::AdminError;
+use crate::admin::auth::caller::is_written_by_store;
 use crate::admin::protocol::{AdminReply, AdminResult, Outcome};
 use crate::data::ddl::copies::{self, CopyOrder};
 use crate::data::ddl::dropping;
@@ -85,4 +86,15 @@ pub(crate) fn former_shapes(node: &NodeShared, table: &TableName) -> AdminResult
     let view = replica(node)?.store.view();
     let found = view.schema().table(table.as_str()).ok_or_else(|| no_table(table))?;
     Ok(AdminReply::FormerShapes(found.former.clone()))
+}
+
+/// The store finds the counters of sequences and the tables of shards by their names.
+pub(super) fn check_renaming(node: &NodeShared, names: [&TableName; 2]) -> Result<(), AdminError> {
+    match names.into_iter().find(|name| is_written_by_store(node, name)) {
+        Some(name) => Err(AdminError::refused(format!(
+            "sequences or shards find the table {name} by its name, so no table loses or takes that name; for a copy, restore \
+             a backup with --into"
+        ))),
+        None => Ok(()),
+    }
 }

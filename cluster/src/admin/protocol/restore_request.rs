@@ -129,6 +129,12 @@ pub(crate) struct Survey {
     /// The latest of the members' [`Program::restarts`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) restarts: BTreeMap<TableName, u64>,
+    /// The names that a new table would take from a sharded table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) sharded: Vec<TableName>,
+    /// Whether the tables `NAME.part` are parts of sharded tables.
+    #[serde(default)]
+    pub(crate) is_shard: bool,
 }
 
 /// The answer to [`RestoreRequest::Facts`], for one name. Not public API.

@@ -19,7 +19,13 @@ pub(crate) fn is_sharded(view: &View, name: &TableName) -> bool {
     }
 
     let has_part = schema.table(HOLDING).is_some() && schema.table(&part_name(name)).is_some();
-    has_part || catalog(view).is_some_and(|catalog| is_listed(&catalog, plain_name(name)))
+    has_part || is_taken_by_sharded(view, name)
+}
+
+/// Whether this cluster is the home of a sharded table of that name, and has no ordinary table of that name.
+pub(crate) fn is_taken_by_sharded(view: &View, name: &TableName) -> bool {
+    view.schema().table(name.as_str()).is_none()
+        && catalog(view).is_some_and(|catalog| is_listed(&catalog, plain_name(name)))
 }
 
 /// Whether the table is a shard's part of a sharded table.

@@ -154,7 +154,7 @@ pub(crate) fn found(node: &Arc<NodeShared>, cause: FoundingCause) -> Boxed<'_, R
     runtime::boxed(async move {
         let left_at =
             if let FoundingCause::Leave { feature_level } = cause { Some(feature_level) } else { None };
-        node.membership.formation.has_left_since_start.fetch_or(left_at.is_some(), Ordering::Relaxed);
+
         let level = left_at.unwrap_or(node.transport.feature_level);
         let cluster_id = node.storage.begin_founding(FIRST_NODE, node.advertise(), cause, level)?;
         let replica = start_replica(node, None).await?;

@@ -42,6 +42,8 @@ pub(super) async fn give_up(node: &NodeShared, local_data: LocalData) -> Result<
     // The pause comes before the look, so that no acknowledged write escapes. A stop would close the disc-only tables.
     replica.pause().await;
     let tables = check(node, local_data)?;
+    // If this join fails, the other cluster may list the node, although the node has lost no data.
+    node.storage.forget_unasked_founding();
     let view = replica.store.view();
     let has_records_on_disk = tables
         .iter()

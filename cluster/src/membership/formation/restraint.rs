@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 pub(crate) type FormingGuard = Arc<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 /// The two commands with which an operator ends the wait.
-pub(crate) const WAYS_TO_FORM: &str = "`store-admin cluster form --from LOCATION` forms the cluster from a backup, and \
+pub(crate) const WAYS_TO_FORM: &str = "if a node of the cluster still has its data, run `store-admin cluster join ADDRESS`; \
+    otherwise `store-admin cluster form --from LOCATION` forms the cluster from a backup, and \
     `store-admin cluster form` forms an empty cluster";
 
 /// A founding from a backup at this node.

@@ -35,8 +35,7 @@ pub(crate) struct Formation {
     pub(super) control: Mutex<Control>,
     /// Whether the node is past its formation: it has been a member, or becomes one as part of its start.
     pub(crate) has_served: AtomicBool,
-    /// Whether the node has left a cluster in this process.
-    pub(crate) has_left_since_start: AtomicBool,
+
     /// Whether a probe has met a leader of a cluster from which this one was recovered.
     pub(super) has_former_cluster_led: AtomicBool,
     /// Ends the pause between two attempts.
@@ -103,7 +102,7 @@ impl Formation {
             wake: Arc::default(),
             rollbacks: AtomicU32::new(0),
             has_served: AtomicBool::new(true),
-            has_left_since_start: AtomicBool::new(false),
+
             has_former_cluster_led: AtomicBool::new(false),
             interrupt: Notify::new(),
             attempt: RwLock::new(()),

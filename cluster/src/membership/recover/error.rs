@@ -77,6 +77,12 @@ pub enum RecoverError {
          --skip-ids N (`Survivor::skip_ids` in a program) with more ids than the application can have used, or 0"
     )]
     Sequences,
+    /// The node holds no copy of the counters, so no gap can be added to them.
+    #[error(
+        "this node holds no copy of the sequences, which would begin at 1 again; recover from a voter, or give --skip-ids 0, \
+     and restore the counters from a backup before the application starts"
+    )]
+    NoCounters,
     /// The cluster's state does not allow a recovery.
     #[error("the cluster cannot be recovered from this node: {0}")]
     State(MemberError),

@@ -139,11 +139,7 @@ impl fmt::Display for Plan {
             writeln!(f, "  - the writes from log index {} to {}", self.committed + 1, self.last)?;
         }
         writeln!(f, "what may happen again, if writes are lost:")?;
-        writeln!(
-            f,
-            "  - sequences hand out the same ids: raise their counters in table tabularaft.sequence before the \
-             application starts"
-        )?;
+        writeln!(f, "  - sequences hand out the same ids, unless --skip-ids covers those ids")?;
         writeln!(f, "  - periodic jobs repeat their runs, and messages are delivered again")?;
         writeln!(f, "  - deleted records and revoked access tokens return")
     }

@@ -4,7 +4,7 @@ use std::io;
 
 use tabularaft_engine::raft;
 use tabularaft_schema::__private::LayoutChange;
-use tabularaft_schema::{Record, SchemaChange};
+use tabularaft_schema::{NodeName, Record, SchemaChange};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Effect, Store, View};
 
@@ -22,6 +22,11 @@ pub(super) fn exist(store: &Store, log: &RaftLog) -> io::Result<bool> {
         };
     })?;
     Ok(exist)
+}
+
+/// Whether the cluster has counters, and this node has no copy of them.
+pub(super) fn are_not_held(view: &View, node: &NodeName) -> bool {
+    view.schema().table(Counter::TABLE).is_some_and(|table| table.mode_on(node).is_none())
 }
 
 /// The effects that advance each counter of the view.

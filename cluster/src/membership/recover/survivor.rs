@@ -271,6 +271,9 @@ impl Survivor {
             || sequences::exist(&self.opened.store, &self.opened.log).map_err(RecoverError::Log);
         match self.skipped_ids {
             None if has_sequences()? => Err(RecoverError::Sequences),
+            Some(1..) if sequences::are_not_held(&self.opened.store.view(), &self.identity.node) => {
+                Err(RecoverError::NoCounters)
+            }
             chosen => Ok(chosen.unwrap_or(0)),
         }
     }

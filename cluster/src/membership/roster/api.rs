@@ -1,7 +1,7 @@
 //! The methods of a node that read and change members.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+
 use std::time::Duration;
 
 use futures::future::BoxFuture;
@@ -105,14 +105,9 @@ impl Node {
     /// Whether this node was removed from its cluster, or has left and is still alone. Its tables are then not the
     /// cluster's, so a service should send its clients to a member. It needs no network.
     ///
-    /// That lasts through restarts, with one exception: a node without a discovery that is started after a leave is
-    /// meant to run alone.
+    /// That lasts through restarts, until the node joins a cluster or [forms one](Self::form_cluster).
     pub fn is_outside_cluster(&self) -> bool {
-        let Some(identity) = self.inner.storage.identity() else { return false };
-        let formation = &self.inner.membership.formation;
-        let is_meant_to_return =
-            formation.has_discovery() || formation.has_left_since_start.load(Ordering::Relaxed);
-        identity.removed.is_some() || (identity.left && is_meant_to_return)
+        self.inner.has_left()
     }
 
     /// Waits for a condition on the log or the lifecycle.

@@ -420,7 +420,7 @@ mod tests {
             let all: Vec<_> = (1..=voters).map(voter).chain([candidate]).chain(learners).collect();
             why_no_vote(&candidate, &all, max)
         };
-        assert!(why(diskless(learner(2)), 1, 2, 5).contains("no disk"));
+        assert!(why(diskless(learner(2)), 1, 2, 5).contains("without a disk"));
         assert!(why(diskless(learner(2)), 1, 3, 5).contains("about to"));
         assert!(why(Candidate { may_vote: false, ..learner(4) }, 3, 3, 5).contains("may not vote"));
         assert!(why(learner(4), 3, 4, 5).contains("when one more node joins"));

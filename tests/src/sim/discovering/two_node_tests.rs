@@ -24,6 +24,13 @@ fn formed(have_disks: &[bool]) -> Fleet {
     fleet
 }
 
+/// Only an operator gives diskless nodes a majority of the votes.
+fn promote(fleet: &mut Fleet, host: Host) {
+    let name = fleet.world.machine(host).name.clone();
+    fleet.pass(2_000);
+    fleet.run(0, async move |node| node.promote(&name).await).unwrap();
+}
+
 fn until_sole_voter(fleet: &mut Fleet, host: Host) {
     let id = fleet.member(host, host).id;
     fleet.until("it votes alone", |fleet| fleet.node(host).voters().into_iter().eq([id]));
@@ -55,7 +62,7 @@ fn a_diskless_node_beside_a_node_with_a_disk_has_no_vote_in_either_order_of_join
         let name = fleet.world.machine(diskless).name.clone();
         fleet.run(with_disk, async move |node| node.promote(&name).await).unwrap();
         until_sole_voter(&mut fleet, with_disk);
-        assert!(note(&mut fleet, with_disk, diskless).contains("it has no disk"));
+        assert!(note(&mut fleet, with_disk, diskless).contains("without a disk"));
 
         fleet.world.machine(diskless).kill();
         fleet.write(with_disk, "without it");
@@ -72,6 +79,7 @@ fn a_third_voter_that_goes_leaves_the_only_vote_to_the_node_with_the_disk() {
     for leader in 0..3 {
         for way in ["leave", "demote", "remove", "stop"] {
             let mut fleet = formed(&[true, false, way != "stop"]);
+            promote(&mut fleet, third);
             make_leader(&mut fleet, leader);
             let name = fleet.world.machine(third).name.clone();
             match way {
@@ -151,6 +159,7 @@ fn a_disk_that_is_down_does_not_stand_in_for_the_last_disk() {
 #[test]
 fn the_last_disk_keeps_its_vote_and_its_membership_while_it_is_down() {
     let mut fleet = formed(&[true, false, false, false]);
+    promote(&mut fleet, 1);
     fleet.pass(5_000);
     let voters = fleet.node(1).voters();
     let name = fleet.world.machine(0).name.clone();
@@ -167,6 +176,10 @@ fn the_last_disk_keeps_its_vote_and_its_membership_while_it_is_down() {
 #[test]
 fn diskless_voters_lose_their_votes_first() {
     let mut fleet = formed(&[true, false, false, false, true]);
+    fleet.pass(5_000);
+    let voters = fleet.node(0).voters();
+    let learner = (1..4).find(|host| !voters.contains(&fleet.member(0, *host).id)).unwrap();
+    promote(&mut fleet, learner);
     fleet.until("all vote", |fleet| fleet.node(0).voters().len() == 5);
     fleet.run(0, async |node| node.leave().await).unwrap();
 

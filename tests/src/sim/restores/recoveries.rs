@@ -76,7 +76,8 @@ impl Operator {
 pub(in crate::sim) fn recover_offline(machine: &Machine) -> Result<(), RecoverError> {
     let is_alive = Arc::new(AtomicBool::new(true));
     let disk = Arc::new(machine.disk.mount(Arc::clone(&is_alive)));
-    let survivor = Survivor::open_on(Path::new("/data"), disk, Arc::new(OsThreads), machine.boot_id())?;
+    let survivor =
+        Survivor::open_on(Path::new("/data"), disk, Arc::new(OsThreads), machine.boot_id())?.skip_ids(0);
     let plan = survivor.plan(std::slice::from_ref(&machine.name))?;
     survivor.recover(&plan)?;
     is_alive.store(false, Ordering::Relaxed);

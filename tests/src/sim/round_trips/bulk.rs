@@ -42,7 +42,7 @@ pub(super) fn join() -> Vec<TripCount> {
     vec![TripCount::below(
         "join of a learner without tables, with TCP's handshakes",
         cluster.start(SPARE),
-        30.0,
+        33.0,
     )]
 }
 

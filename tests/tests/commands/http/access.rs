@@ -175,8 +175,9 @@ async fn abandoned_scans_of_readers_leave_room_for_the_administrator() {
     for key in ["a", "b"] {
         put_word(&http, key, "w").ok();
     }
+    let text = token(&node, TokenRole::Read).await;
     let (reader, root) =
-        (tabularaft_http::toolkit::client(&http.url(), None, PATIENCE).unwrap(), admin(&node).await);
+        (tabularaft_http::toolkit::client(&http.url(), Some(&text), PATIENCE).unwrap(), admin(&node).await);
     let name = "disc_word".parse().unwrap();
     let table = TableRef { id: root.table(&name).await.unwrap().id, name };
     let (scan, mut begun) =

@@ -94,8 +94,10 @@ impl Fleet {
         assert!(self.admin("cluster status").contains("the secret is being rotated"));
         // Too early: the first node would lose the others.
         self.admin("secret end-rotation cluster.secret");
-        assert!(self.reload(0).unwrap().contains("n1@localhost, n2@localhost"));
-        assert!(self.reload(1).unwrap().contains("nothing in common"));
+        for (at, why) in [(0, "n1@localhost, n2@localhost"), (1, "nothing in common")] {
+            assert!(self.reload(at).is_some());
+            self.nodes[at].await_line(why);
+        }
         fs::copy(self.file("both.secret"), self.file("cluster.secret")).unwrap();
         assert_eq!([1, 2].map(|at| self.reload(at)), [None, None]);
         self.admin("secret end-rotation cluster.secret");

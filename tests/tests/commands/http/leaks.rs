@@ -47,7 +47,9 @@ fn no_failed_request_puts_a_key_a_value_or_a_token_into_the_log() {
     let mut node = NodeProcess::new(1);
     node.variables = vec![("RUST_LOG", "trace".to_owned())];
     node.restart(&["--http", "0"]);
-    node.done("table create t --field id:string --field mail:string --field n:u8? --key id --unique mail");
+    node.done(
+        "table create t --field id:string --field mail:string --field n:u8? --key id --unique-index mail",
+    );
     let open =
         Http::at(node.first_line().rsplit_once("http=").unwrap().1).with("content-type", "application/json");
     let tokens = ["write", "read", "metrics"]

@@ -123,6 +123,7 @@ async fn beyond_loopback_it_needs_tls_whose_files_are_checked() {
     let files = [Some(dir.path().join("valid.pem")), Some(dir.path().join("key.pem"))];
     let http = Http::serving(&node, |settings| [settings.certificate_file, settings.key_file] = files).await;
     let mut list = Command::new(store_admin());
+    list.env("STORE_TOKEN", token(&node, TokenRole::Read).await);
     list.args(["table", "list", "--node", &format!("https://{}", http.address)]);
     assert!(String::from_utf8(list.output().unwrap().stderr).unwrap().contains("SSL_CERT_FILE"));
     assert!(succeeds(list.env("SSL_CERT_FILE", dir.path().join("valid.pem"))).contains("disc_word"));

@@ -106,7 +106,7 @@ async fn each_operation_takes_its_parameters_and_answers_as_described() {
         let refusal = http.token("wrong").send(&method, &path, "");
         assert_eq!(
             refusal.status == 200,
-            operation["security"].is_array(),
+            operation["security"] == Value::Array(Vec::new()),
             "{method} {path} is open exactly if it says so"
         );
         if refusal.status != 200 {

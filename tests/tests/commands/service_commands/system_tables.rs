@@ -27,12 +27,12 @@ async fn a_system_table_can_be_read_and_watched_but_not_changed() {
         "table drop T --yes",
         "table rename T mine",
         "table set T --read-only off",
-        "table set T --copy ram",
+        "table set T --copy ram --yes",
         "table transform T --add note:string?",
         "index add T token",
         "copy-table T --to n2@localhost --copy disc-only",
         "move-copy T --from n1@localhost --to n2@localhost",
-        "del-copy T --on n2@localhost",
+        "del-copy T --on n2@localhost --yes",
     ] {
         operator.refused(&change.replace('T', "tabularaft_lock"), "can only be read").await;
     }

@@ -94,14 +94,17 @@ async fn a_ttl_in_force_is_named_and_an_earlier_copy_does_not_bring_it_back() {
     let saved = Saved::of(&node).await;
     let admin = Admin::of(&node);
     let restore = format!("restore {} --json", saved.file.display());
-    for flags in ["--replace --dry-run", "--replace", "--merge", "--into disc_word=beside"] {
+    for flags in ["--replace --dry-run", "--replace", "--merge"] {
         says(admin.line(&format!("{restore} {flags}")), &["ttl deletes each record 1h after"]);
     }
 
     for ttl_ms in [Some(2 * HOUR_MS), None] {
         set_ttl(&node, "disc_word", ttl_ms).await;
-        says(admin.line(&format!("{restore} --into disc_word=beside --replace")), &["does not return"]);
-        assert_eq!(def_of(&node, "beside").options.ttl_ms, ttl_ms);
+        says(
+            admin.line(&format!("{restore} --into disc_word=beside --replace")),
+            &["does not apply to a copy"],
+        );
+        assert_eq!(def_of(&node, "beside").options.ttl_ms, None);
     }
 }
 

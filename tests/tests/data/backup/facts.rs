@@ -66,7 +66,7 @@ async fn no_expiry_holds_against_a_running_program_and_is_refused_for_a_merge() 
         assert_eq!((copy.len(), copy.def().options.ttl_ms, copy.layout().expires()), (1, None, None));
     }
 
-    Admin::of(&node).line("table contract licence --yes --yes");
+    Admin::of(&node).line("table contract licence --yes");
     assert_eq!(
         node.store_view().unwrap().table_named(&name("licence")).unwrap().layout().expires(),
         Some("ends")
@@ -141,7 +141,7 @@ async fn a_taken_unique_value_keeps_only_its_own_record_absent() {
     admin.line("index add user mail --on mail --unique");
     (0..5).for_each(|id| drop(admin.line(&format!(r#"put user {{"id":{id},"mail":{id}}}"#))));
     let saved = Saved::of(&node).await;
-    admin.line("table clear user --yes --yes");
+    admin.line("table clear user --yes");
     admin.line(r#"put user {"id":9,"mail":2}"#);
 
     let outcome = node.restore_with(&saved.file, &only_absent().into()).await.unwrap();

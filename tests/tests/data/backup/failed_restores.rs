@@ -138,7 +138,7 @@ async fn without_a_quorum_the_status_and_a_refused_backup_name_the_backup_that_s
 
     let node = cluster[0].node();
     let newest = BackupOptions { read: tabularaft::admin::protocol::ReadMode::Linearizable, ..all() };
-    says(node.backup_to(Vec::new(), &newest).await.unwrap_err(), &["--read local"]);
+    says(node.backup_to(Vec::new(), &newest).await.unwrap_err(), &["a local read is still possible"]);
     let client = tabularaft::admin::AdminClient::connect(&node.listen_address().to_string(), None, PATIENCE)
         .await
         .unwrap();

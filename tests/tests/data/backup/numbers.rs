@@ -50,7 +50,7 @@ async fn one_table_of_another_cluster_raises_sequences_and_versions_by_every_com
     Admin::of(&source).line(&format!("dump --all {file}.ndjson"));
 
     for (command, id, epoch) in [
-        (format!("restore {file} --table disc_word"), 11, 1),
+        (format!("restore {file} --table disc_word --skip-ids 0"), 11, 1),
         (format!("restore {file} --skip-ids 100 --epoch 7"), 111, 7),
         (format!("load --all {file}.ndjson --skip-ids 5 --epoch 2"), 16, 2),
         (format!("import disc_word --from {}", source.listen_address()), 11, 1),
@@ -74,9 +74,10 @@ async fn the_epoch_rises_above_that_of_later_backups_of_the_lost_cluster() {
     let node = node().await;
     let mut settings = RestoreSettings::default();
     settings.highest_backup_epoch = 4;
-    let outcome = node.restore_with(&saved.file, &settings).await.unwrap();
+    says(node.restore_with(&saved.file, &settings).await.unwrap_err(), &["--skip-ids"]);
+    settings.skip_ids = 0;
+    node.restore_with(&saved.file, &settings).await.unwrap();
     assert_eq!(node.epoch().unwrap(), 5);
-    says(outcome.warnings.join("\n"), &["may come again", "--skip-ids"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -84,11 +85,11 @@ async fn a_text_dump_carries_the_epoch() {
     let saved = Saved::of(&shop().await).await;
     let file = saved.file.display();
     let source = node().await;
-    Admin::of(&source).line(&format!("restore {file} --epoch 3"));
+    Admin::of(&source).line(&format!("restore {file} --epoch 3 --skip-ids 0"));
     Admin::of(&source).line(&format!("dump --all {file}.ndjson"));
 
     let node = node().await;
-    Admin::of(&node).line(&format!("load --all {file}.ndjson"));
+    Admin::of(&node).line(&format!("load --all {file}.ndjson --skip-ids 0"));
     assert_eq!(node.epoch().unwrap(), 3);
     assert!(version(&node) > version(&source));
 }

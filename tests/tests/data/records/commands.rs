@@ -54,8 +54,7 @@ async fn a_spreadsheet_is_loaded_searched_deleted_from_and_dumped() {
     says(admin.refused(&["scan", "visit", "--fields", "form"]), &["`form`", "from"]);
 
     let all = admin.line("scan visit");
-    let unasked = admin.run(&["dump", "visit", &file("lines.csv")]);
-    says(String::from_utf8_lossy(&unasked.stderr), &["--format csv"]);
+    admin.done(&["dump", "visit", &file("lines.csv"), "--format", "ndjson"]);
     assert_eq!(fs::read_to_string(file("lines.csv")).unwrap(), all);
     for (name, format) in [("out.csv", "csv"), ("out.json", "json")] {
         admin.done(&["dump", "visit", &file(name), "--format", format]);
@@ -92,23 +91,22 @@ async fn a_transformation_warns_with_the_members_whose_programs_it_breaks() {
     node.create_table::<User>().await.unwrap();
     let admin = Admin::of(&node);
     says(admin.line("table info user"), &["version 1 on n1@localhost"]);
-    let transformed = admin.run(&["table", "transform", "user", "--drop", "fax"]);
+    let transformed = admin.run(&["table", "transform", "user", "--drop", "fax", "--yes"]);
     assert!(transformed.status.success());
     says(String::from_utf8_lossy(&transformed.stderr), &["warning", "n1@localhost"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_transformation_warns_of_a_field_that_keeps_its_type() {
+async fn a_transformation_widens_numbers_and_keeps_their_values() {
     let node = node().await;
     let admin = Admin::of(&node);
     admin.line("table create item --field id:u64 --field price:f32 --field stock:u8 --key id");
 
-    let line = "table transform item --field id:u64 --field price:f64 --field stock:u16";
-    let transformed = admin.run(&line.split(' ').collect::<Vec<_>>());
-    let warnings = String::from_utf8_lossy(&transformed.stderr);
-    assert!(transformed.status.success() && warnings.lines().count() == 1, "{warnings}");
-    says(warnings, &["price keeps the type f32"]);
-    says(admin.line("table info item"), &["f32", "u16"]);
+    admin.line(r#"put item {"id":1,"price":1.5,"stock":255}"#);
+
+    admin.line("table transform item --field id:u64 --field price:f64 --field stock:u16");
+    says(admin.line("table info item"), &["f64", "u16"]);
+    says(admin.line("get item 1"), &[r#"{"id":1,"price":1.5,"stock":255}"#]);
 }
 
 /// Runs a command on a terminal, on which the answer is typed. Returns whether it has succeeded.

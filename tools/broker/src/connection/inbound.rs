@@ -11,7 +11,7 @@ use crate::access::acl::Action;
 use crate::bugs::Bug;
 use crate::chunks::CHUNK_BYTES;
 use crate::clients::quota_breaches::ReturningClient;
-use crate::metrics::{Incident, Party};
+use crate::metrics::Incident;
 use crate::mqtt::message::Message;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing, Version};
 use crate::mqtt::reason::Reason;
@@ -104,8 +104,7 @@ impl Inbound {
             (!broker.allows(&of.client, Action::Publish, &message.topic)).then_some(Reason::NotAuthorized);
         if let Some(reason) = refusal {
             broker.counters.messages_dropped.add(reason, 1);
-            let party = Party { topic: Some(&message.topic), ..of.client.party() };
-            broker.incidents.log(Incident::PublishRefused, reason, &party);
+            broker.incidents.log(Incident::PublishRefused, reason, &of.client.party());
         }
         message.publisher = Arc::clone(&of.client.id);
         let session = of.durable.filter(|_| message.qos == 2);

@@ -6,7 +6,7 @@ use super::attachment::Attachment;
 use super::stale_ids::StaleIds;
 use super::wire::Wire;
 use crate::clients::jobs::{Job, Loan};
-use crate::metrics::{Incident, Party};
+use crate::metrics::Incident;
 use crate::mqtt::message::Delivery;
 use crate::mqtt::packet::{Ack, ID_NOT_FOUND, Outgoing};
 use crate::mqtt::reason::Reason;
@@ -223,8 +223,7 @@ fn transmit(of: &Attachment<'_>, wire: &mut Wire<'_>, id: u16, dup: bool, delive
         Err(reason) => of.broker.counters.messages_dropped.add(reason, 1),
     }
     if sent == Err(Reason::PacketTooLarge) {
-        let party = Party { topic: Some(&delivery.message.topic), ..of.client.party() };
-        of.broker.incidents.log(Incident::NotDelivered, Reason::PacketTooLarge, &party);
+        of.broker.incidents.log(Incident::NotDelivered, Reason::PacketTooLarge, &of.client.party());
     }
     sent.is_ok()
 }

@@ -8,7 +8,7 @@ use tabularaft::ReadError;
 use super::attachment::Attachment;
 use super::left_jobs::LeftJobs;
 use crate::clients::mailbox::Letter;
-use crate::metrics::{Incident, Party};
+use crate::metrics::Incident;
 use crate::mqtt::message::{Delivery, Message, Options, Terms, from_field, to_field};
 use crate::mqtt::packet::{SendRetained, SubscribeRequest};
 use crate::mqtt::reason::Reason;
@@ -114,8 +114,7 @@ impl Subscriptions {
             Ok(filter) => (filter, request.options),
             Err(reason) => {
                 of.broker.counters.subscribes_refused.add(reason, 1);
-                let party = Party { topic: Some(&request.filter), ..of.client.party() };
-                of.broker.incidents.log(Incident::SubscribeRefused, reason, &party);
+                of.broker.incidents.log(Incident::SubscribeRefused, reason, &of.client.party());
                 let is_hidden = reason == Reason::NotAuthorized && of.broker.config.acl.hide_subscribe_reason;
                 return if is_hidden { UNSPECIFIED_ERROR } else { reason.code() };
             }

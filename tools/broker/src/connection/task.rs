@@ -287,11 +287,10 @@ fn closes_without_disconnect(broker: &Broker, reason: Reason) -> bool {
 /// Counts the messages that a connection leaves in its socket. Those of an abandoned CONNECT are logged, since no client learns of them.
 fn report_unread(broker: &Broker, of: Option<&Attachment<'_>>, wire: &mut Wire<'_>, reason: Reason) {
     wire.read_ahead();
-    for message in wire.peek_messages() {
+    for _ in wire.peek_messages() {
         broker.counters.messages_dropped.add(reason, 1);
         if let Some(of) = of.filter(|_| reason == Reason::Abandoned) {
-            let party = Party { topic: Some(&message.topic), ..of.client.party() };
-            broker.incidents.log(Incident::PublishRefused, reason, &party);
+            broker.incidents.log(Incident::PublishRefused, reason, &of.client.party());
         }
     }
 }

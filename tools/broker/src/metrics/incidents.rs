@@ -24,13 +24,13 @@ pub(crate) enum Incident {
     NotDelivered,
 }
 
-/// Whom it concerns, as far as that is known.
+/// Whom it concerns, as far as that is known. A topic is the key of a record, so only a trace shows it.
 #[derive(Default)]
 pub(crate) struct Party<'a> {
     pub(crate) client: Option<&'a str>,
     pub(crate) user: Option<&'a str>,
     pub(crate) address: Option<SocketAddr>,
-    pub(crate) topic: Option<&'a str>,
+
     /// The client whose message was not delivered.
     pub(crate) publisher: Option<&'a str>,
     pub(crate) publisher_address: Option<SocketAddr>,
@@ -68,7 +68,7 @@ impl Incidents {
             client = party.client.map(shortened),
             user = party.user.map(shortened),
             address = party.address.map(tracing::field::display),
-            topic = party.topic.map(shortened),
+
             publisher = party.publisher.map(shortened),
             publisher_address = party.publisher_address.map(tracing::field::display),
             reason = %reason.name(),

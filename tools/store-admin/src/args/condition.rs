@@ -16,7 +16,7 @@ const COMPARISONS: [(&str, Relation); 5] = [
 ];
 
 /// The quotes of SQL and of word processors. Only double quotes delimit a value.
-const OTHER_QUOTES: [char; 7] = ['\'', '`', '‘', '’', '“', '”', '„'];
+const OTHER_QUOTES: [char; 9] = ['\'', '`', '‘', '’', '“', '”', '„', '«', '»'];
 
 /// A field, a comparison and a value; the value may contain further signs.
 #[derive(Clone, Debug)]
@@ -41,6 +41,8 @@ impl WhereArg {
             return Some("a --where has no value after its sign; write \"\" for the empty text".to_owned());
         } else if is_less && value.starts_with('>') {
             "write != instead of <>"
+        } else if value.ends_with('"') || value.ends_with(OTHER_QUOTES) {
+            "put double quotes on both sides of a value, or on neither"
         } else if value.starts_with('=') {
             "write a single = between the field and the value"
         } else if joins(" and ") || joins("&&") {

@@ -49,9 +49,17 @@ impl<'a> ChangedTable<'a> {
         let client = connect(global).await?;
         let repetition_flags = OnceLock::new();
         let Some(found) = sharded::named(global, &client, name).await? else {
-            let ordinary = Some(NamedTable::resolve(&client, name).await?);
+            let named = NamedTable::resolve(&client, name).await?;
+            named.check_exists(&client).await?;
             let part = Part { client, table: name.clone(), shard: None, is_spare: false };
-            return Ok(Self { global, name, parts: vec![part], sharded: None, ordinary, repetition_flags });
+            return Ok(Self {
+                global,
+                name,
+                parts: vec![part],
+                sharded: None,
+                ordinary: Some(named),
+                repetition_flags,
+            });
         };
 
         let (all, parts) = connect_parts(&found).await.map_err(unchanged)?;

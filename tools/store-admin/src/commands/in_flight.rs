@@ -8,6 +8,7 @@ use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use tabularaft::admin::{AdminError, AdminErrorKind};
+use tabularaft::internal::Counters;
 use tabularaft::internal::raw::{BulkWindow, Classified as _, Writes};
 use tabularaft::schema::{TableDef, TableKind};
 
@@ -110,7 +111,12 @@ fn lines(unit: &str, ranges: impl IntoIterator<Item = (u64, u64)>) -> String {
 type Arrived = (Batch, Result<(), AdminError>);
 
 async fn write(table: Arc<OpenTable>, batch: Batch) -> Arrived {
-    let written = table.write(Writes::Put(table.shape(), batch.records.clone())).await.map(drop);
+    let records = batch.records.clone();
+    // A file may be old, so it only raises the counters of sequences.
+    let written = match table.info.def.name == Counters::TABLE {
+        true => table.client.put_many(&table.reference, records).await.map(drop),
+        false => table.write(Writes::Put(table.shape(), records)).await.map(drop),
+    };
     (batch, written)
 }
 

@@ -21,6 +21,14 @@ impl NamedTable {
         Ok(Self { name: name.clone(), id })
     }
 
+    /// Comes before a question, so that nobody is asked about a table that is not there.
+    pub(super) async fn check_exists(&self, client: &AdminClient) -> Result<(), AdminError> {
+        if self.id.is_none() {
+            client.table(&self.name).await?;
+        }
+        Ok(())
+    }
+
     /// Comes right before each request that changes the table by its name.
     pub(super) async fn check(&self, client: &AdminClient) -> Result<(), AdminError> {
         let now = Self::resolve(client, &self.name).await?;

@@ -40,6 +40,7 @@ async fn drop_table(global: &GlobalArgs, args: &DestroyArgs, consent: Consent) -
     let client = connect(global).await?;
     let Some(sharded) = sharded::named(global, &client, table).await? else {
         let named = NamedTable::resolve(&client, table).await?;
+        named.check_exists(&client).await?;
         output::confirm(
             consent,
             &format!("The command drops table {table} with all its records, on every node."),

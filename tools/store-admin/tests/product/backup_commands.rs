@@ -179,7 +179,7 @@ fn all_tables_are_dumped_as_text_and_loaded_by_another_cluster() {
 
     let why = other.refused(&["load", "--all", file]);
     assert!(why.contains("table fruit exists with 3000 records"), "{why}");
-    other.done(&["table", "clear", "fruit"]);
+    other.done(&["table", "clear", "fruit", "--yes"]);
     other.done(&["table", "set", "fruit", "--records-max", "5000"]);
     let why = other.refused(&["load", "--all", file]);
     assert!(

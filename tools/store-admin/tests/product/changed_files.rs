@@ -87,7 +87,7 @@ fn a_sole_node_whose_directory_was_moved_is_replaced_without_a_loss() {
 
     let nodes = [NodeProcess::launch("n2@127.0.0.1", &["--join", &node.address]), node];
     await_one_cluster(&nodes);
-    nodes[1].done("cluster leave");
+    nodes[1].done("cluster leave --yes");
     nodes[0].until_done(r#"put item {"id":3}"#);
     nodes[0].done("get item 2");
 }

@@ -124,7 +124,7 @@ fn wrong_usage_is_named_with_how_it_is_written() {
             ("restore f --into a", &["T=NEW"]),
         ],
     );
-    node.fails(&["scan", "word", "--where", "rank = 2"], WRONG, &["without spaces"]);
+    node.fails(&["scan", "word", "--where", "the rank=2"], WRONG, &["FIELD=VALUE"]);
 }
 
 #[test]
@@ -228,7 +228,7 @@ fn json_is_read_exactly_or_refused() {
 #[test]
 fn what_would_destroy_something_is_refused_until_it_is_said() {
     let node = Node::start();
-    node.fails(&["table", "set", "word", "--ttl", "1d"], REFUSED, &["word holds 3 records", "--yes"]);
+    node.fails(&["table", "set", "word", "--ttl", "1d"], REFUSED, &["sets ttl to 1day", "--yes"]);
     assert_eq!(node.done("scan word").lines().count(), 3);
     node.done("table set word --ttl 1d --yes");
     node.done("table set word --ttl 2d");
@@ -307,7 +307,7 @@ fn a_write_on_a_removed_node_is_refused_at_once_with_the_reason() {
     let join = ["--join", node.process.address.as_str()];
     let other = NodeProcess::launch("n2@127.0.0.1", &join);
     node.done("cluster remove n2@127.0.0.1 --live");
-    let write = || other.refused(&["table", "clear", "word"]);
+    let write = || other.refused(&["table", "clear", "word", "--yes"]);
     wait_for_blocking("the node knows of its removal", PATIENCE, || write().contains("was removed"));
     let began = Instant::now();
     assert!(write().contains("`store-admin cluster join` makes it a member again"));

@@ -41,9 +41,9 @@ fn a_founder_without_its_disk_keeps_its_writes_for_the_operator_also_over_a_rest
         nodes[0].restart(&[]);
     }
 
+    assert!(nodes[0].data_dir.join("exports/item.ndjson").is_file());
     nodes[0].until_done(&format!("cluster join {} --on-local-data export", nodes[1].address));
     assert_eq!(nodes[0].done("scan item"), "{\"id\":7}\n");
-    assert!(nodes[0].data_dir.join("exports").read_dir().unwrap().next().is_some());
 }
 
 #[test]
@@ -83,6 +83,30 @@ fn a_node_forms_a_cluster_at_a_new_location_and_none_beside_its_clusters_backups
     assert_says(&node.await_text("cluster status", "has backups"), &["ready no", "cluster form --from"]);
     node.done("cluster form --from backups");
     node.until_done("get item 7");
+}
+
+#[test]
+fn a_founder_that_waits_beside_its_backups_rejoins_its_living_cluster() {
+    let mut nodes = cluster_with_a_record(3);
+    nodes[0].restart(&SCHEDULE);
+    nodes[0].await_text("backup-info backups --json", r#""records": 1"#);
+
+    nodes[0].lose_disk();
+    nodes[0].restart(&SCHEDULE);
+    nodes[0].until_done("get item 7");
+}
+
+#[test]
+fn a_learner_does_not_keep_a_founder_without_its_disk_serving() {
+    let mut nodes = cluster_with_a_record(3);
+    nodes[1..].iter().for_each(|peer| peer.process().pause());
+    nodes[0].lose_disk();
+    nodes[0].restart(&[]);
+    let learner = NodeProcess::launch("worker@127.0.0.1", &["--disposable", "--join", &nodes[0].address]);
+    learner.await_line("ready name=");
+
+    nodes[1..].iter().for_each(|peer| peer.process().signal(Signal::CONT));
+    nodes[0].until_done("get item 7");
 }
 
 #[test]

@@ -73,5 +73,5 @@ fn a_dump_into_a_csv_file_is_csv() {
 
     node.done("dump page page.csv");
     let text = std::fs::read_to_string(node.dir().join("page.csv")).unwrap();
-    assert_eq!(Vec::from_iter(text.lines()), ["id,n", "1,7"]);
+    assert_eq!(Vec::from_iter(text.trim_start_matches('\u{feff}').lines()), ["id,n", "1,7"]);
 }

@@ -136,7 +136,7 @@ fn a_table_has_the_defaults_of_the_derive_and_a_slip_in_a_condition_gets_a_hint(
     assert!(["set", "disc", "5400000 ms"].iter().all(|word| info.contains(word)), "{info}");
 
     for (condition, hint) in
-        [("name==Ada", "a single ="), ("name=\"Ada\"", "quotes"), ("name=Ada and a=3", "of its own")]
+        [("name==Ada", "a single ="), ("name=Ada\"", "quotes"), ("name=Ada and a=3", "of its own")]
     {
         let output = node.admin(&["scan", "user", "--where", condition]);
         assert!(
@@ -155,7 +155,7 @@ fn a_deletion_refuses_a_slip_that_would_match_every_record() {
         node.done(&["put", "user", &json!({ "role": role, "id": 1 }).to_string()]);
     }
 
-    for slip in ["role!=\"admin\"", "role!==admin", "role>'guest'", "role<>admin", "role!=admin and id=1"] {
+    for slip in ["role!=admin\"", "role!==admin", "role!=", "role<>admin", "role!=admin and id=1"] {
         assert!(node.refused(&["delete", "user", "--yes", "--where", slip]).contains("nothing was deleted"));
     }
     assert_eq!(node.done("scan user --count --prefix []"), "3\n");

@@ -70,3 +70,31 @@ fn a_recovery_needs_a_gap_if_there_is_a_sequence() {
     node.restart(&[]);
     assert_eq!(take_ids(&mut node, 1), last + 5_001);
 }
+
+#[test]
+fn neither_an_old_dump_nor_a_renaming_rewinds_a_sequence() {
+    let (mut node, _) = origin();
+    node.restart(&[]);
+    node.done("dump tabularaft.sequence counters.ndjson");
+    let last = take_ids(&mut node, 1_000);
+
+    node.restart(&[]);
+    node.done("load tabularaft.sequence counters.ndjson");
+    assert_says(&node.refused("table rename tabularaft.sequence other"), &["by its name"]);
+    assert_eq!(take_ids(&mut node, 1), last + 1);
+}
+
+#[test]
+fn a_backup_of_shards_is_restored_at_a_home_that_is_a_shard_and_has_a_sequence() {
+    let (mut home, last) = origin();
+    home.restart(&[]);
+    home.done(&format!("shards create a={}", home.address));
+    home.done("shards create-table item --partition-key id");
+    home.done(r#"put item.sharded {"id":1}"#);
+    home.done("shards backup saved");
+
+    home.done("delete item.sharded 1");
+    home.done("shards restore saved --only-absent");
+    home.done("get item.sharded 1");
+    assert_eq!(take_ids(&mut home, 1), last + 1);
+}

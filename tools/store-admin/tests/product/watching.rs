@@ -226,7 +226,7 @@ async fn a_watch_ends_with_its_table_and_says_when_changes_are_gone() {
     }
     // A watch that begins after the drop finds no table.
     eventually("both watchers print", PATIENCE, || one.count() > 0 && all.count() > 0).await;
-    node.done(&["table", "drop", "disc_word"]);
+    node.done(&["table", "drop", "disc_word", "--yes"]);
     let changes = |watcher: Watcher| {
         let (lines, status, stderr) = watcher.ended();
         assert!(status.success(), "{stderr}");

@@ -9,6 +9,7 @@ use snow::params::NoiseParams;
 use snow::resolvers::{DefaultResolver, FallbackResolver, RingResolver};
 use snow::{Builder, HandshakeState};
 
+use crate::base::simulation;
 use crate::transport::Secret;
 use crate::transport::wire::record::Protection;
 
@@ -57,7 +58,14 @@ pub(crate) fn answer(
 fn builder<'a>(secret: &'a Secret, prologue: &'a [u8]) -> Result<Builder<'a>, snow::Error> {
     let params: NoiseParams = PATTERN.parse()?;
     let resolver = FallbackResolver::new(Box::new(RingResolver), Box::new(DefaultResolver));
-    Builder::with_resolver(params, Box::new(resolver)).psk(0, secret.bytes())?.prologue(prologue)
+    let builder =
+        Builder::with_resolver(params, Box::new(resolver)).psk(0, secret.bytes())?.prologue(prologue)?;
+    // A simulated run must send the same bytes each time, and has no real socket.
+    Ok(if simulation::is_running() {
+        builder.fixed_ephemeral_key_for_testing_only(secret.bytes())
+    } else {
+        builder
+    })
 }
 
 fn protection(state: HandshakeState) -> Result<Protection, snow::Error> {

@@ -117,8 +117,8 @@ pub enum Refusal {
     },
     /// Neither side was given a secret, and their default secrets differ.
     #[error(
-        "the two sides have different default secrets; run both as the same user with the same HOME and TMPDIR, or give \
-         both a file of `store-admin secret new`"
+        "the two sides have different default secrets; run both as the same user with the same HOME and TMPDIR, restart a \
+         node whose secret file was deleted, or give both a file of `store-admin secret new`"
     )]
     OtherUser,
 }

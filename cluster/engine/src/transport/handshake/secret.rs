@@ -17,6 +17,7 @@ use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
 
 use super::default_secret;
+use crate::base::simulation;
 use crate::base::text::hex;
 use crate::base::{logging, system};
 
@@ -50,7 +51,11 @@ impl SharedSecret {
 
     /// The first use of the default secret blocks, because it reads or creates a file.
     pub fn get(&self) -> Arc<Secret> {
-        self.0.load_full().unwrap_or_else(default_secret::of_this_user)
+        self.0.load_full().unwrap_or_else(|| match simulation::is_running() {
+            // A simulated run depends on no file of its machine.
+            true => Arc::new(Secret { bytes: [1; SECRET_BYTES], former: None }),
+            false => default_secret::of_this_user(),
+        })
     }
 
     /// The default secret works on loopback only.

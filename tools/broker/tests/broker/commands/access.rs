@@ -100,7 +100,7 @@ async fn each_change_leaves_an_audit_event_without_a_password_or_its_hash() {
         ("users delete ann", "users delete \"ann\""),
         ("ban add user eve --for 1m", "ban add \"user:eve\" --for 60s"),
         ("ban delete user eve", "ban delete \"user:eve\""),
-        ("retained delete door", "retained delete \"door\""),
+        ("retained delete door", "retained delete"),
         ("kick phone", "kick \"phone\""),
         ("sessions discard phone", "sessions discard \"phone\""),
     ];

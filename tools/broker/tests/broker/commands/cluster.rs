@@ -145,6 +145,9 @@ async fn the_commands_under_cluster_take_the_url_of_the_section_http() {
     let console = broker.urls().pop().unwrap();
     let url = console.strip_prefix("console=").unwrap().trim_end_matches("/console/");
 
-    assert!(ctl(&broker, &format!("cluster status --node {url}")).await.done().contains(&broker.name));
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, ctl(&broker, "store token create ops --role read").await.done()).unwrap();
+    let status = format!("store cluster status --node {url} --token-file {}", file.path().display());
+    assert!(ctl(&broker, &status).await.done().contains(&broker.name));
     ctl(&broker, &format!("users --node {url}")).await.fails(1, "HOST:PORT");
 }

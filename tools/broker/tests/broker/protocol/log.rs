@@ -22,7 +22,7 @@ async fn each_kind_of_refusal_is_logged_with_client_address_and_reason() {
     let odd = r#"client="a\"b\u{202e}""#;
     for parts in [
         ["a connection is refused", "client=\"willing\"", "reason=not_authorized"],
-        ["a subscription is refused", odd, "topic=\"secret\""],
+        ["a subscription is refused", odd, "reason=not_authorized"],
         ["a message is refused", odd, "reason=not_authorized"],
         ["is dropped", "client=\"away\"", "reason=queue_full"],
         ["a client is disconnected", odd, "reason=packet_too_large"],

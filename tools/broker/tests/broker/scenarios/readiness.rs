@@ -55,7 +55,7 @@ async fn a_broker_that_has_left_takes_no_clients_after_a_restart_until_it_joins(
 }
 
 #[tokio::test]
-async fn a_broker_without_a_discovery_serves_alone_after_a_leave_only_once_it_is_restarted() {
+async fn a_broker_without_a_discovery_serves_alone_after_a_leave_only_once_a_cluster_is_formed_there() {
     let first = Broker::start("").await;
     let mut second = Broker::new(2, None);
     second.forget_discovery();
@@ -64,8 +64,7 @@ async fn a_broker_without_a_discovery_serves_alone_after_a_leave_only_once_it_is
     ctl(&second, "cluster leave").await.done();
     assert_refuses(&second, ConnectReturnCode::ServerMoved, "has left its cluster").await;
 
-    second.stop().await;
-    second.restart().await;
+    ctl(&second, "cluster form").await.done();
     assert_serves(&second, &second).await;
 }
 
