@@ -1,5 +1,7 @@
 //! Where a node keeps its data and its identity: in the data directory, or only in memory.
 
+mod identity_notes;
+
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -15,14 +17,13 @@ use tabularaft_store::log::{LogOptions, RaftLog};
 use tabularaft_store::os::files::{FileSystem, Opening, OsFiles};
 use tabularaft_store::os::threads::{OsThreads, Threads};
 use tabularaft_store::{
-    DataDir, DataDirError, Identity, IdentityError, Incarnation, LogIndex, Removal, RetainedTables, Retired,
-    Store, StoreOptions, feature_level,
+    DataDir, DataDirError, Identity, IdentityError, Incarnation, LogIndex, RetainedTables, Retired, Store,
+    StoreOptions, feature_level,
 };
 use tokio::sync::{oneshot, watch};
 
 use super::identity_cell::IdentityCell;
-use super::reason::FoundingCause;
-use super::reason::Reason;
+use super::reason::{FoundingCause, Reason};
 
 /// The file that tests whether the disk is writable.
 const PROBE: &str = "probe";
@@ -371,52 +372,6 @@ impl NodeStorage {
     /// Notes that the disk may have lost acknowledged entries: the node must rejoin as after a machine crash.
     pub(crate) fn note_possible_loss(&self) -> std::io::Result<()> {
         self.try_change(|identity| identity.crash_pending = true).map_err(std::io::Error::other)
-    }
-
-    /// Notes that the data of this node is an older copy, which lacks entries that the node acknowledged. The next
-    /// start gets a higher number than every start that the asked member knows of.
-    pub(crate) fn note_outdated(&self, newest_start: u64, term: u64) {
-        self.change(|identity| {
-            identity.start = identity.start.max(newest_start);
-            identity.crash_pending = true;
-            identity.outdated = identity.outdated.max(Some(term));
-        });
-    }
-
-    /// Notes that the cluster which this node founded when it left is meant to serve.
-    pub(crate) fn clear_left(&self) {
-        self.change(|identity| identity.left = false);
-    }
-
-    /// Notes that no other cluster's member list shows that this node has lost its data. A node that was stopped stays so.
-    pub(crate) fn forget_unasked_founding(&self) {
-        if self.identity().is_some_and(|identity| identity.founded_unasked && identity.removed.is_none()) {
-            self.change(|identity| identity.founded_unasked = false);
-        }
-    }
-
-    pub(crate) fn mark_removed(&self, reason: String) {
-        let removal = Removal { at_unix_ms: runtime::unix_ms(), reason };
-        self.change(|identity| identity.removed = Some(removal));
-    }
-
-    fn change(&self, change: impl FnOnce(&mut Identity)) {
-        if let Err(error) = self.try_change(change) {
-            tracing::error!(%error, "the identity file was not written");
-        }
-    }
-
-    /// Changes the identity on disk, if there is one, and only after that in memory.
-    fn try_change(&self, change: impl FnOnce(&mut Identity)) -> Result<(), IdentityError> {
-        let dir = self.dir();
-        self.identity.change(|identity| match (dir, identity) {
-            (Some(dir), Some(identity)) => identity.change(&dir, change),
-            (None, Some(identity)) if self.diskless => {
-                change(identity);
-                Ok(())
-            }
-            _ => Ok(()),
-        })
     }
 
     /// Moves the data away (see `Retired`); `None` without a disk. A rejoining node keeps tables with local data,

@@ -1,7 +1,6 @@
 //! A schedule for backups that a node knows before it starts, and the guard that keeps it from forming an empty cluster.
 
-use std::sync::Arc;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use tabularaft_engine::error::StartError;
 

@@ -17,8 +17,7 @@ use crate::membership::formation::DiscoveryPhase;
 use crate::membership::rules::starting::{JoinFlag, StartAction, StartFacts, StoredRole, start_action};
 use crate::membership::standing::node_standing::NodeStanding;
 use crate::node::readiness;
-use crate::node::reason::FoundingCause;
-use crate::node::reason::Reason;
+use crate::node::reason::{FoundingCause, Reason};
 use crate::node::running::on_disk;
 use crate::node::shared::NodeShared;
 

@@ -14,7 +14,6 @@ use tabularaft::internal::gateway::is_leaving;
 use tokio::sync::Semaphore;
 
 use crate::access::{self, Gate};
-
 use crate::monitoring::{probes, scrape};
 use crate::problem::Problem;
 use crate::shared::{Access, Shared};

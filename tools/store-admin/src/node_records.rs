@@ -4,9 +4,8 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use tabularaft::admin::AdminErrorKind;
 use tabularaft::admin::protocol::{Cursor, PAGE_RECORDS_MAX, ReadMode, ScanRequest, TableRef};
-use tabularaft::admin::{AdminClient, AdminError, ScanPlan, TableInfo};
+use tabularaft::admin::{AdminClient, AdminError, AdminErrorKind, ScanPlan, TableInfo};
 use tabularaft::internal::raw::{Row, Rows, Selection, Shape, UntypedTable, Writes};
 use tabularaft::internal::store::IndexBounds;
 use tabularaft::internal::wire::Slice;

@@ -14,7 +14,6 @@ use tabularaft_shards::{Parts, ShardError, ShardListing, Shards};
 
 use crate::args::GlobalArgs;
 use crate::failure::{Failure, Outcome};
-
 use crate::session::{connect, is_url, read_secret};
 
 /// Tells a sharded table from an ordinary table of the same name.

@@ -9,8 +9,7 @@ use bytes::Bytes;
 use litemap::LiteMap;
 use openraft::EntryPayload;
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::TableName;
-use tabularaft_schema::{NodeId, TableId};
+use tabularaft_schema::{NodeId, TableId, TableName};
 use tabularaft_store::log::RaftLog;
 use tabularaft_store::{Batch, Effect, LogIndex, Position, Store};
 

@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use tabularaft_schema::TableName;
-use tabularaft_schema::{SchemaChange, TableId, TableKind};
-use tabularaft_store::View;
+use tabularaft_schema::{SchemaChange, TableId, TableKind, TableName};
 use tabularaft_store::{
-    Effect, Incarnation, LogIndex, MemberChange, OpResult, TableView, bag_storage_key, feature_level,
+    Effect, Incarnation, LogIndex, MemberChange, OpResult, TableView, View, bag_storage_key, feature_level,
 };
 
 use super::bag_moves::make_room;

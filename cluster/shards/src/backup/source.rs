@@ -6,10 +6,9 @@ use std::path::Path;
 use bytes::Bytes;
 use tabularaft::Record as _;
 use tabularaft::backup::{BackupLocation, ChosenBackup};
-use tabularaft::internal::Counters;
 use tabularaft::internal::raw::SLOTS;
 use tabularaft::internal::store::BackupItem;
-use tabularaft::internal::{ShardFileReader, ShardFiles, ShardsManifest};
+use tabularaft::internal::{Counters, ShardFileReader, ShardFiles, ShardsManifest};
 
 use super::summary::{FileSummary, SavedPart};
 use crate::error::{ShardError, refused};

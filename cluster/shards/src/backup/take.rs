@@ -13,11 +13,10 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use tabularaft::admin::AdminClient;
-use tabularaft::internal::Counters;
 use tabularaft::internal::raw::{SLOTS, Shape, blocking};
 use tabularaft::internal::sharded_rules::table_facts;
 use tabularaft::internal::store::os::directory_sync::sync_dir;
-use tabularaft::internal::{FileShare, ShardFiles, ShardsManifest};
+use tabularaft::internal::{Counters, FileShare, ShardFiles, ShardsManifest};
 use tabularaft::table::Progress;
 use tabularaft::{Node, Record as _};
 

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use tabularaft_engine::base::text::joined;
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::Record;
-use tabularaft_schema::{NodeId, TableId, TableName};
+use tabularaft_schema::{NodeId, Record, TableId, TableName};
 
 use super::member_report::MemberReport;
 use super::roll_call::RollCall;

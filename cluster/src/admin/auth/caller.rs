@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::base::text::joined;
-use tabularaft_schema::Record;
-use tabularaft_schema::TableName;
+use tabularaft_schema::{Record, TableName};
 
 use crate::admin::protocol::TokenScope;
 use crate::admin::protocol::error::{AdminError, AdminErrorKind};

@@ -4,10 +4,8 @@ use std::io::Read;
 
 use serde::{Deserialize, Serialize};
 use tabularaft_engine::base::simulation::{self, Mutation};
-use tabularaft_schema::TableName;
-use tabularaft_schema::{Record, TableDef};
-use tabularaft_store::BackupReader;
-use tabularaft_store::View;
+use tabularaft_schema::{Record, TableDef, TableName};
+use tabularaft_store::{BackupReader, View};
 
 use super::error::BackupFailure;
 use super::load::ask_patiently;

@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use litemap::LiteMap;
 use tabularaft_engine::base::text::joined;
-use tabularaft_schema::__private::Fit;
-use tabularaft_schema::__private::shard_tables;
+use tabularaft_schema::__private::{Fit, shard_tables};
 use tabularaft_schema::{Layout, Record, TableDef, TableId, TableName};
 use tabularaft_store::{BackupRecord, BackupTable};
 

@@ -5,9 +5,6 @@ use tabularaft_schema::{RecordShape, TableId};
 use tabularaft_store::ContentDigest;
 
 use super::admin_client::{AdminClient, Written};
-use crate::admin::AdminError;
-
-use crate::admin::ClusterStatus;
 use crate::admin::protocol::coordination_request::{Listing, NeedsListing, ProviderStatus};
 use crate::admin::protocol::document::{IndexSummary, TableInfo, TableSummary};
 use crate::admin::protocol::error::reshaped;
@@ -16,6 +13,7 @@ use crate::admin::protocol::{
     AdminReply, AdminRequest, CoordinationReply, OperationId, OperationStatus, Page, PartialCount, ScanPlan,
     Slice, TableLayout, TokenInfo,
 };
+use crate::admin::{AdminError, ClusterStatus};
 use crate::coordination::locks::info::LockInfo;
 use crate::coordination::services::provider::Provider;
 use crate::coordination::singletons::placement::SingletonInfo;

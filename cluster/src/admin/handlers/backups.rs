@@ -14,8 +14,7 @@ use tabularaft_engine::rpc::message::{Answer, Call};
 use tabularaft_engine::transfer::stride::Stride;
 use tabularaft_engine::write::{Guard, Op, Request};
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::Record;
-use tabularaft_schema::{CopyMode, NodeName, SchemaChange, TableId, TableName};
+use tabularaft_schema::{CopyMode, NodeName, Record, SchemaChange, TableId, TableName};
 use tabularaft_store::{BackupError, BackupHeader, BackupPart, BackupSource, StoreError, View};
 
 use super::records;

@@ -1,9 +1,9 @@
 //! Records by administrative request: puts and deletes, and what reads have in common.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
-use std::time::Instant;
 use tabularaft_engine::base::runtime;
 use tabularaft_engine::error::WriteError;
 use tabularaft_engine::replica::Replica;

@@ -9,10 +9,8 @@ use tabularaft_engine::raft::Leadership;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::replica::reconcile::{Next, Reconcile};
 use tabularaft_schema::__private::LeanSort;
-use tabularaft_schema::TableName;
-use tabularaft_schema::{NodeId, Schema};
-use tabularaft_store::LogIndex;
-use tabularaft_store::{Member, SystemState};
+use tabularaft_schema::{NodeId, Schema, TableName};
+use tabularaft_store::{LogIndex, Member, SystemState};
 
 use crate::node::journal::{EventKind, Journal};
 use crate::node::shared::NodeShared;

@@ -11,8 +11,7 @@ use tabularaft_schema::NodeName;
 
 use super::health::{self, Health};
 use super::metrics::{self, Metrics};
-use crate::node::journal::Event;
-use crate::node::journal::EventKind;
+use crate::node::journal::{Event, EventKind};
 use crate::node::shared::NodeShared;
 
 /// How long a member may take to answer.

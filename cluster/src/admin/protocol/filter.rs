@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use tabularaft_schema::__private::FieldPath;
-use tabularaft_schema::__private::LogicalType;
+use tabularaft_schema::__private::{FieldPath, LogicalType};
 use tabularaft_schema::{
     Condition, Filter, IndexDef, IndexKeys, IndexOn, IndexValues, Layout, RecordError, Subject, TableDef,
     Value,

@@ -4,8 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::Value as Json;
 use tabularaft_schema::__private::shard_tables::{self, CATALOG, HOLDING, PART_SUFFIX};
-use tabularaft_schema::Schema;
-use tabularaft_schema::{TableDef, TableKind, TableName};
+use tabularaft_schema::{Schema, TableDef, TableKind, TableName};
 use tabularaft_store::View;
 
 /// Tells a sharded table from an ordinary table of the same name, on the command line.

@@ -26,8 +26,7 @@ use super::status::DiscoveryPhase;
 use crate::membership::changes;
 use crate::membership::changes::LocalData;
 use crate::membership::changes::address_exchange::is_connected;
-use crate::node::reason::FoundingCause;
-use crate::node::reason::{Reason, StopCause};
+use crate::node::reason::{FoundingCause, Reason, StopCause};
 use crate::node::shared::NodeShared;
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);

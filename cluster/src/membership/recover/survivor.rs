@@ -16,8 +16,7 @@ use tabularaft_store::{DataDir, Effect, Identity, MemberChange, Recovery, System
 
 use super::former_member::FormerMember;
 use super::plan::{Draft, Known};
-use super::sequences;
-use super::{Consequences, Plan, RecoverError, epoch};
+use super::{Consequences, Plan, RecoverError, epoch, sequences};
 use crate::membership::standing::ending::{Ending, EndingCause};
 use crate::node::storage::{NodeStorage, StorageSeams};
 

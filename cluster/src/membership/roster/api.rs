@@ -1,7 +1,6 @@
 //! The methods of a node that read and change members.
 
 use std::sync::Arc;
-
 use std::time::Duration;
 
 use futures::future::BoxFuture;

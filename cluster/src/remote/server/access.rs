@@ -10,8 +10,7 @@ use tabularaft_engine::error::RemoteError;
 use tabularaft_engine::replica::Replica;
 use tabularaft_engine::write::{Guard, Op, Rejection, Request};
 use tabularaft_schema::__private::LeanCollect;
-use tabularaft_schema::Record;
-use tabularaft_schema::{Schema, TableId, TableName};
+use tabularaft_schema::{Record, Schema, TableId, TableName};
 use tabularaft_store::View;
 
 use super::definitions::{DeclarationEffect, effect_of};

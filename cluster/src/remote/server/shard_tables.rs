@@ -6,7 +6,6 @@
 use serde_json::Value as Json;
 use tabularaft_engine::write::Op;
 use tabularaft_schema::__private::shard_tables::{CATALOG, HOLDING};
-
 use tabularaft_store::View;
 
 /// The text of the audit event, if the operation changes the shards. It has the start of each field that changes.

@@ -7,8 +7,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tabularaft::backup::{BackupLocation, StoredBackup};
 use tabularaft::{BackupSchedule, Node, NodeConfig, Record};
-use tabularaft_shards::ShardsRestoreOptions;
-use tabularaft_shards::{ReconcileOptions, RefillOptions, Shards, ShardsBackup, run_mover};
+use tabularaft_shards::{
+    ReconcileOptions, RefillOptions, Shards, ShardsBackup, ShardsRestoreOptions, run_mover,
+};
 use tabularaft_tests::{PATIENCE, eventually, retry};
 
 use super::seeds;

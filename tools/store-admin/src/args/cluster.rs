@@ -4,10 +4,9 @@ use clap::{Args, Subcommand, ValueEnum};
 use tabularaft::LocalData;
 use tabularaft::schema::NodeName;
 
-use super::JsonFlag;
-use super::YesFlag;
 use super::backup::{CredentialsFlag, NoExpiryFlag, NumberFlags};
 use super::values::{join_peer, seconds, until};
+use super::{JsonFlag, YesFlag};
 
 /// Shows and changes who belongs to the cluster
 #[derive(Debug, Subcommand)]

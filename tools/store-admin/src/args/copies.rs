@@ -3,8 +3,7 @@
 use clap::Args;
 use tabularaft::schema::{CopyMode, NodeName, TableName};
 
-use super::YesFlag;
-use super::{JsonFlag, values};
+use super::{JsonFlag, YesFlag, values};
 
 #[derive(Debug, Args)]
 pub(crate) struct CopyTableArgs {

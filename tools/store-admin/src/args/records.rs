@@ -4,14 +4,12 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, ValueEnum};
 use tabularaft::admin::protocol::ReadMode;
-
 use tabularaft::schema::TableName;
 use tabularaft::{RestoreOptions, RestoreSettings};
 
-use super::JsonFlag;
 use super::backup::{ExistingFlags, IntoArg, RestoreFlags, names};
 use super::values::number;
-use super::{ExtentFlag, WhereArg, YesFlag};
+use super::{ExtentFlag, JsonFlag, WhereArg, YesFlag};
 use crate::failure::Outcome;
 use crate::files::records::{Format, ReadOptions, WriteOptions};
 

@@ -8,18 +8,15 @@ use tabularaft::error::BackupFailure;
 use tabularaft::internal::gateway::StoppedNode;
 use tabularaft::internal::store::DataDirError;
 use tabularaft::recover::RecoverError;
-
 use tabularaft::{BackupOptions, BackupReader, TableName};
 
+use super::{reads, with_progress};
 use crate::args::{BackupArgs, BackupInfoArgs, BackupListArgs, GlobalArgs};
 use crate::failure::{Context as _, Failure, Outcome};
 use crate::files::backup_source::{BackupSource, is_url};
 use crate::files::output_file;
 use crate::output;
 use crate::session::connect;
-
-use super::reads;
-use super::with_progress;
 
 /// Writes a backup of the tables of the connected node, or of a stopped node, to a local file.
 pub(super) async fn take(global: &GlobalArgs, args: &BackupArgs) -> Outcome {

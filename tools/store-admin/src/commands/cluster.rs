@@ -1,20 +1,20 @@
 //! `cluster …`
 
+use tabularaft::admin::AdminClient;
+use tabularaft::admin::protocol::ControlRequest;
 use tabularaft::backup::FoundingOptions;
 use tabularaft::internal::gateway::CopyReview;
 use tabularaft::{RemoveOptions, RestoreOptions};
 
 use super::copy_table::{warn_of, warn_of_few_disks};
-use crate::args::{ClusterCommand, FormArgs, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs};
+use super::node::control;
+use super::{status_watch, with_bar};
+use crate::args::{
+    ClusterCommand, Consent, FormArgs, GlobalArgs, JoinArgs, MemberArgs, RemoveArgs, StatusArgs,
+};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::session::connect;
-use tabularaft::admin::AdminClient;
-use tabularaft::admin::protocol::ControlRequest;
-
-use super::node::control;
-use super::{status_watch, with_bar};
-use crate::args::Consent;
 
 /// Runs a `cluster` command.
 ///

@@ -7,8 +7,7 @@ use tabularaft::{CopyMode, NodeName, TableName};
 
 use super::named_table::NamedTable;
 use super::{warn_at_interrupt, with_bar, with_progress};
-use crate::args::Consent;
-use crate::args::{CopyFlags, CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
+use crate::args::{Consent, CopyFlags, CopyTableArgs, DelCopyArgs, GlobalArgs, MoveCopyArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 use crate::output::copies::{self, CopyDocument};

@@ -11,8 +11,7 @@ use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::TryRecvError;
 
 use super::pages::Pages;
-use super::reads;
-use super::with_progress;
+use super::{reads, with_progress};
 use crate::args::{DumpArgs, GlobalArgs};
 use crate::failure::{Failure, Outcome};
 use crate::files::output_file::OutputFile;

@@ -6,13 +6,12 @@ use tabularaft::RestoreSettings;
 use tabularaft::admin::AdminClient;
 use tabularaft::backup::RestoreOutcome;
 
+use super::with_progress;
 use crate::args::{GlobalArgs, ImportArgs, RestoreArgs};
 use crate::failure::{Failure, Outcome};
 use crate::files::backup_source::BackupSource;
 use crate::output;
 use crate::session::{connect, read_secret};
-
-use super::with_progress;
 
 /// Restores tables of a backup into the cluster of the connected node.
 pub(super) async fn run(global: &GlobalArgs, args: &RestoreArgs) -> Outcome {

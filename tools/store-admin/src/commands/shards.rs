@@ -6,11 +6,9 @@ use tabularaft::table::Progress;
 use tabularaft_shards::{ShardError, ShardStatus, Shards};
 
 use super::{shards_backup, shards_reconcile, shards_status, unless_interrupted};
-use crate::args::Consent;
-use crate::args::{GlobalArgs, OneShard, PlanArgs, ShardsCommand};
+use crate::args::{Consent, GlobalArgs, OneShard, PlanArgs, ShardsCommand};
 use crate::failure::{Failure, Outcome};
-use crate::output::Bar;
-use crate::output::{self, shards as text};
+use crate::output::{self, Bar, shards as text};
 use crate::session::OpenTable;
 use crate::sharded::home;
 

@@ -9,8 +9,9 @@ use super::changed_table::{ChangedTable, REPETITION, warn_at_interrupted_change}
 use super::named_table::NamedTable;
 use super::stored_indexes::{IndexStorage, no_effect_note};
 use super::{reshape, table_listings, transform};
-use crate::args::Consent;
-use crate::args::{CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, TableCommand, over_path};
+use crate::args::{
+    Consent, CreateArgs, Definition, DestroyArgs, FieldArg, GlobalArgs, TableCommand, over_path,
+};
 use crate::failure::{Context, Failure, Outcome};
 use crate::files::text_file;
 use crate::session::connect;

@@ -10,10 +10,8 @@ use tabularaft::schema::__private::{LogicalType, Loss, LossKind};
 use tabularaft::schema::{FieldDef, RecordShape};
 
 use super::changed_table::{ChangedTable, Part};
-use super::reshape::confirm_losses;
-use super::reshape::{DefinedPart, PartPlan, definitions, plans_text};
-use crate::args::Consent;
-use crate::args::{FieldArg, GlobalArgs, TransformArgs};
+use super::reshape::{DefinedPart, PartPlan, confirm_losses, definitions, plans_text};
+use crate::args::{Consent, FieldArg, GlobalArgs, TransformArgs};
 use crate::failure::{Failure, Outcome};
 use crate::output;
 

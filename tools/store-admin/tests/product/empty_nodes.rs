@@ -3,7 +3,6 @@
 use std::io::{Read as _, Write as _};
 
 use rustix::process::Signal;
-
 use tabularaft_processes::{NodeProcess, assert_says, await_one_cluster, create_table, join_cluster, poll};
 
 fn cluster_with_a_record(count: usize) -> Vec<NodeProcess> {

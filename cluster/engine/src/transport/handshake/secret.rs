@@ -17,9 +17,8 @@ use thiserror::Error;
 use zeroize::{Zeroize, Zeroizing};
 
 use super::default_secret;
-use crate::base::simulation;
 use crate::base::text::hex;
-use crate::base::{logging, system};
+use crate::base::{logging, simulation, system};
 
 /// The size of a secret in bytes.
 const SECRET_BYTES: usize = 32;

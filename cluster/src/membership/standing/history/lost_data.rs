@@ -20,7 +20,6 @@ use tabularaft_engine::transport::Hello;
 use tabularaft_store::Identity;
 
 use super::other_side::OtherSide;
-
 use crate::membership::changes::{LocalData, export_tables, join_cluster};
 use crate::membership::standing::ending::Ending;
 use crate::membership::standing::node_standing::NodeStanding;

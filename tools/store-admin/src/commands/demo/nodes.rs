@@ -7,11 +7,10 @@ use tabularaft::admin::{AdminClient, TokenRole};
 use tabularaft::schema::NodeName;
 use tempfile::TempDir;
 
-use crate::failure::{Context, Failure, Outcome};
-use crate::{output, system};
-
 use super::Steps;
 use super::process::{NodeProcess, Start, log_tail};
+use crate::failure::{Context, Failure, Outcome};
+use crate::{output, system};
 
 /// How long an answer may take. Generous, because a write waits for the next leader when one is killed.
 const TIMEOUT: Duration = Duration::from_secs(20);
