@@ -106,11 +106,8 @@ fn a_table_leaves_its_last_disk_only_by_a_named_mode() {
 
     let refusal = node.refused("copy-table session --to n1@127.0.0.1");
     let on_purpose = refusal.split('`').nth(1).unwrap().trim_start_matches("store-admin ");
-    assert!(node.refused(on_purpose).contains("--yes"));
-    assert!(
-        warnings_of(&node, &format!("{on_purpose} --yes"))
-            .contains("table session is now on the disk of no running member")
-    );
+    assert!(node.refused(on_purpose).contains("would be on the disk of no running member"));
+    node.done(&format!("{on_purpose} --yes"));
 }
 
 #[test]

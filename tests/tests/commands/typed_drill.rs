@@ -105,7 +105,7 @@ fn invoices(node: &NodeProcess) -> Vec<Invoice> {
 fn backed_up_ids(server: &S3Server) -> BTreeSet<u64> {
     let mut scratch = server.nodes(1).remove(0);
     scratch.restart(&[]);
-    scratch.done(&format!("restore {LOCATION}"));
+    scratch.done(&format!("restore {LOCATION} --skip-ids 0"));
 
     let in_euros = invoices(&scratch);
     assert!(in_euros.len() as u64 >= BACKED_UP_MIN);

@@ -220,7 +220,9 @@ async fn a_founder_that_restarts_alone_names_the_restore_that_fills_its_ram_tabl
     says(refused, &["empty ram tables", "restore LOCATION --table"]);
 
     let routes = RestoreOptions { tables: vec!["founded_route".parse().unwrap()], ..Default::default() };
-    restarted.restore(&options.location, &routes).await.unwrap();
+    let mut settings = RestoreSettings::from(routes);
+    settings.skip_ids = 0;
+    restarted.restore_with(&options.location, &settings).await.unwrap();
     assert!(restarted.table::<Route>().unwrap().contains(1).unwrap());
     restarted.shutdown().await;
 }

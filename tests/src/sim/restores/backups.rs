@@ -19,7 +19,7 @@ impl Operator {
     pub(super) fn back_up(&mut self) -> Result<(), String> {
         let number = self.backups.len();
         let file = self.backup_dir.path().join(self.site.world.now_ms().to_string());
-        // A backup reads the copy of its own node, which may lag behind the node of the last audit.
+        // The records that this node has now are the least that its backup has.
         self.audit_at(0)?;
         let before = self.seen.clone();
         let target = file.clone();

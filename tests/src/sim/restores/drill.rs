@@ -41,7 +41,7 @@ impl Operator {
 /// No client writes between the two audits, so records can only expire.
 async fn restore_and_compare(node: &Node, file: &Path, [before, after]: &[Seen; 2]) -> Checked {
     let mut settings = RestoreSettings::default();
-    settings.no_expiry = true;
+    (settings.no_expiry, settings.skip_ids) = (true, 0);
     let warnings = node.restore_with(file, &settings).await?.warnings;
 
     let copy = copy_at(node)?;

@@ -102,7 +102,7 @@ async fn a_ttl_in_force_is_named_and_an_earlier_copy_does_not_bring_it_back() {
         set_ttl(&node, "disc_word", ttl_ms).await;
         says(
             admin.line(&format!("{restore} --into disc_word=beside --replace")),
-            &["does not apply to a copy"],
+            &["the backup's ttl of 1h"],
         );
         assert_eq!(def_of(&node, "beside").options.ttl_ms, None);
     }

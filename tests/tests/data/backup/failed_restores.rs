@@ -137,13 +137,14 @@ async fn without_a_quorum_the_status_and_a_refused_backup_name_the_backup_that_s
     cluster.kill(2).await;
 
     let node = cluster[0].node();
-    let newest = BackupOptions { read: tabularaft::admin::protocol::ReadMode::Linearizable, ..all() };
-    says(node.backup_to(Vec::new(), &newest).await.unwrap_err(), &["a local read is still possible"]);
+
+    says(node.backup_to(Vec::new(), &all()).await.unwrap_err(), &["a local read is still possible"]);
     let client = tabularaft::admin::AdminClient::connect(&node.listen_address().to_string(), None, PATIENCE)
         .await
         .unwrap();
     let last_resort = client.status().await.unwrap().next_step.unwrap().last_resort;
     let codes: Vec<_> = last_resort.iter().map(|action| action.code.as_str()).collect();
     assert_eq!(codes, ["back-up", "stop", "recover", "start", "restore"]);
-    assert_eq!(node.backup_to(Vec::new(), &all()).await.unwrap().1.records, 1);
+    let local = BackupOptions { read: tabularaft::admin::protocol::ReadMode::Local, ..all() };
+    assert_eq!(node.backup_to(Vec::new(), &local).await.unwrap().1.records, 1);
 }

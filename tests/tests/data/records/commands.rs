@@ -59,10 +59,10 @@ async fn a_spreadsheet_is_loaded_searched_deleted_from_and_dumped() {
     for (name, format) in [("out.csv", "csv"), ("out.json", "json")] {
         admin.done(&["dump", "visit", &file(name), "--format", format]);
         assert_eq!(
-            admin.line(r#"delete visit --from ["shop","2026-03-01T12:00:00Z"]"#),
+            admin.line(r#"delete visit --from ["shop","2026-03-01T12:00:00Z"] --yes"#),
             "deleted 1 record\n"
         );
-        assert_eq!(admin.line("delete visit --prefix ="), "deleted 1 record\n");
+        assert_eq!(admin.line("delete visit --prefix = --yes"), "deleted 1 record\n");
         admin.done(&["load", "visit", &file(name)]);
         assert_eq!(admin.line("scan visit"), all);
     }

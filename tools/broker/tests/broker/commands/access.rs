@@ -116,7 +116,7 @@ async fn each_change_leaves_an_audit_event_without_a_password_or_its_hash() {
     let (refused, done) = audits.split_last().unwrap();
     let texts: Vec<_> = done.iter().map(|event| event["what"].as_str().unwrap()).collect();
     assert_eq!(texts, changes.map(|(_, text)| format!("broker {text}")));
-    assert!(refused["error"].as_str().unwrap().contains("no user"), "{refused}");
+    assert_eq!(refused["error"], "refused");
     assert!(
         done.iter()
             .all(|event| event["error"].is_null() && event["from"].as_str().unwrap().starts_with("127."))
