@@ -27,7 +27,7 @@ fn no_failed_command_puts_a_key_or_a_value_into_the_log_the_events_or_the_suppor
     node.restart(&[]);
     for line in [
         "table create user --copy disc --field name:string --field mail:string --field n:u8? --key name",
-        "table create one --field name:string --field mail:string --key name --unique-index mail ",
+        "table create one --field name:string --field mail:string --key name --unique-index mail",
         r#"put user {"name":"zqmark-1","mail":"zqmark-mail"}"#,
         r#"put user {"name":"zqmark-2","mail":"zqmark-mail"}"#,
         r#"put one {"name":"zqmark-1","mail":"zqmark-mail"}"#,
