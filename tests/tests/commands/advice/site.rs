@@ -55,6 +55,11 @@ impl Site {
         let mut site = Self { machines: Vec::new(), are_clients_stopped: false, records: 0 };
         kinds.chars().for_each(|kind| site.add(kind));
 
+        // Only an operator gives diskless nodes a majority of the votes.
+        if kinds == "dmm" {
+            site.asked().await_text("cluster status", "add a node with a disk");
+            site.asked().done("cluster promote n2@fleet");
+        }
         let voters = if kinds == "dm" { 1 } else { kinds.matches(['d', 'm']).count() };
         site.asked().await_json("cluster status", |status: &ClusterStatus| {
             status.nodes.iter().filter(|node| node.role == NodeRole::Voter).count() == voters

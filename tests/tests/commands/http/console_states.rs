@@ -9,8 +9,8 @@ use tabularaft::admin::protocol::TokenScope;
 use tabularaft::schema::{IndexDef, IndexOn, register_index_function};
 use tabularaft::{CopyMode, Node, Record as _};
 use tabularaft_processes::has_program;
-use tabularaft_tests::TestCluster;
 use tabularaft_tests::tables::DiscWord;
+use tabularaft_tests::{PATIENCE, TestCluster, eventually};
 
 use super::chromium::Chromium;
 use super::support::{Http, admin, one_node, token};
@@ -56,13 +56,14 @@ async fn an_index_is_shown_as_building_until_it_can_be_used() {
         return;
     }
     let (node, _) = one_node().await;
-    write_words(&node, 100).await;
+    // A small table is indexed at once.
+    write_words(&node, 2_000).await;
     let mut browser = console_of(&node, "tables/disc_word").await;
 
     let (builder, index) = (node.clone(), IndexDef::new("held", IndexOn::Function("held_word".into())));
     let building = tokio::spawn(async move { builder.add_index(&DiscWord::table_def().name, index).await });
     browser.shows("held (building)");
-    browser.shows("0 of 100");
+    browser.shows("0 of 2");
 
     IS_BUILD_HELD.store(false, Ordering::Relaxed);
     building.await.unwrap().unwrap();
@@ -83,13 +84,18 @@ async fn a_change_of_mode_and_the_next_step_are_shown() {
     cluster.wait_equal_copies().await;
     let mut browser = console_of(&node, "tables/disc_word").await;
 
-    let (held, copier, to) =
-        (cluster[slow].disk().hold_syncs(), node.clone(), cluster[slow].node().name().clone());
-    let changing =
-        tokio::spawn(
-            async move { copier.copy_table(&DiscWord::table_def().name, &to, CopyMode::DiscOnly).await },
-        );
+    let (table, target) = (DiscWord::table_def().name, cluster[slow].node().clone());
+    node.copy_table(&table, target.name(), CopyMode::Ram).await.unwrap();
+    // The target needs a sync to learn of the change, and further syncs to complete it.
+    cluster[slow].disk().delay_syncs(Duration::from_secs(3));
+    let (copier, name, to) = (node.clone(), table.clone(), target.name().clone());
+    let changing = tokio::spawn(async move { copier.copy_table(&name, &to, CopyMode::Disc).await });
+    let is_on_its_way = || target.store_view().unwrap().table_named(&table).unwrap().is_moving_to_disk();
+    eventually("the change has begun", PATIENCE, is_on_its_way).await;
+    let held = cluster[slow].disk().hold_syncs();
     browser.shows("converting");
+    cluster[slow].disk().delay_syncs(Duration::ZERO);
+    drop(target);
     drop(held);
     changing.await.unwrap().unwrap();
     browser.lacks("converting");
@@ -98,7 +104,7 @@ async fn a_change_of_mode_and_the_next_step_are_shown() {
     cluster.kill((leader + 2) % 3).await;
     browser.evaluate("location.hash = '#/'");
     for text in
-        ["start or reconnect", "Only if the data of", "store-admin recover --data-dir", "may lose records"]
+        ["Start or reconnect", "Only if the data of", "store-admin recover --data-dir", "may lose records"]
     {
         browser.shows(text);
     }

@@ -70,7 +70,7 @@ fn check(node: &tabularaft::Node, (key, indexed, others): &(Typed, Typed, Vec<Ty
     let file = |name: &str| dir.path().join(name).display().to_string();
     let fields: Vec<&Typed> = [key, indexed].into_iter().chain(others).collect();
     let declared: String = (0..).zip(&fields).map(|(at, (of, _))| format!(" --field f{at}:{of}")).collect();
-    admin.run(&["table", "drop", "t"]);
+    admin.run(&["table", "drop", "t", "--yes"]);
     admin.line(&format!("table create t {options}{declared} --field n:u8 --key f0 --key n --index f1"));
     let record = |n: usize| {
         let values = (0..).zip(&fields).map(|(at, (_, values))| (format!("f{at}"), values[n].clone()));
@@ -93,7 +93,7 @@ fn check(node: &tabularaft::Node, (key, indexed, others): &(Typed, Typed, Vec<Ty
             "{stage}: get"
         );
         let wanted = &indexed.1[0];
-        let condition = format!("f1={}", wanted.as_str().map_or_else(|| wanted.to_string(), str::to_owned));
+        let condition = format!("f1={wanted}");
         let equal: Vec<Value> = records.iter().filter(|record| record["f1"] == *wanted).cloned().collect();
         assert_eq!(sorted(admin.records(&["scan", "t", "--where", &condition])), equal, "{stage}: index");
         for format in ["ndjson", "csv"] {
