@@ -37,8 +37,8 @@ const TABLES: &str = r#"
     restore t.backup --replace --json
     import t --from FIRST --into u --json
     table rename u v
-    table clear v
-    table drop v
+    table clear v --yes
+    table drop v --yes
     verify --json"#;
 
 const COORDINATION: &str = r#"
