@@ -51,8 +51,8 @@ fn a_founder_without_its_disk_stops_also_if_its_former_cluster_has_no_leader() {
     nodes[0].lose_disk();
     nodes[0].restart(&[]);
 
-    nodes[0].await_text("cluster status", "started without its data");
-    assert!(!nodes[0].admin("table create item --field id:u64 --key id").status.success());
+    nodes[0].await_line("started without its data");
+    assert!(!nodes[0].admin("--timeout 2 table create item --field id:u64 --key id").status.success());
 }
 
 #[test]
