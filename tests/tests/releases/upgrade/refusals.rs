@@ -31,9 +31,12 @@ fn a_store_admin_of_either_version_says_why_it_cannot_operate_a_node_of_the_othe
     assert_says(&old.refused(&format!("cluster status --node {}", url(&old))), &["version", STEPS]);
 
     let mut new = single(1, &todays());
+    let token = new.done("token create ops --role read");
     new.operator = released();
     assert_says(&new.refused("cluster status --timeout 3"), &[CAUSE]);
-    assert_says(&new.refused(&format!("cluster status --node {}", url(&new))), &["version"]);
+    let mut over_http = new.command(&format!("cluster status --node {}", url(&new)));
+    let refusal = over_http.env("STORE_TOKEN", token.trim()).output().unwrap();
+    assert_says(&String::from_utf8_lossy(&refusal.stderr), &["version"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
