@@ -6,30 +6,34 @@
 %% This script is made of the files in `parts'. After a change there, run `cat parts/*.erl >mnesia-export.escript'.
 -mode(compile).
 
-%% `none' is the type of no value so far, and `number' that of floats beside integers. A `term' is stored as its bytes.
+%% `none' is the type of no value so far. A `term' is stored as its bytes.
 %% `json' and `json_text' hold the JSON form, in a `json' field and in a `string' field.
--type type() :: none | bool | float | number | bytes | term | json | json_text | {int, integer(), integer()}
-              | {text, [atom | binary | bool | chars]} | {optional, type()} | {list, type()} | {tuple, [type()]}
+-type type() :: none | bool | float | bytes | term | json | json_text | {int, integer(), integer()}
+              | {text, [atom | binary | chars | doubt()]} | {optional, type()} | {list, type()} | {tuple, [type()]}
               | {map, type(), type()}.
-%% Which lists are text: the printable lists, no lists, the bytes of printable UTF-8, or all lists of code points.
--type text_lists() :: printable | none | utf8 | code_points.
-%% What a field's values have shown, and its type does not say.
--type sign() :: chars | utf8_list | control_bytes | opaque | deep | tree | {missing_word, atom()} | {collection, dict | set}.
+%% A term that may be no text: a printable list that is no plain ASCII, the bytes of UTF-8, or a word for a missing value.
+-type doubt() :: {list, printable | utf8} | {missing_word, atom()}.
+%% Which lists are text: the printable lists, only plain ASCII, no lists, the bytes of printable UTF-8, or all lists of code points.
+-type text_lists() :: printable | ascii | none | utf8 | code_points.
+%% Which kinds of terms share one type. Only --type merges any, and in a key or a bag only those that stay different.
+-type merges() :: nothing | booleans_with_atoms | texts_and_numbers.
+%% What a field's values have shown, and its type does not say. A doubt about a list has such a list as its value.
+-type sign() :: doubt() | chars | control_bytes | opaque | deep | tree | {collection, dict | set}.
+-type signs() :: #{sign() => true | [char()]}.
 -type options() :: [{string(), string()}].
 -type def() :: proplists:proplist().
 -type schema() :: #{atom() => def()}.
 -type modes() :: #{atom() => ram_copies | disc_copies | disc_only_copies}.
--type origin() :: directory | {backup_of, node()}.
 -type text() :: unicode:chardata().
 
-%% In a key and in a bag, two different terms must stay different. Such a field is `strict'.
 %% `chosen' is the text of --type, and `misfit' says why the field has left its inferred or chosen type.
--record(field, {name :: atom(), new_name :: binary(), place :: pos_integer(), type :: type(), strict :: boolean(),
-                text_lists :: text_lists(), missing :: atom(), chosen :: string() | false, misfit = false :: text() | false,
-                signs = #{} :: #{sign() => true}}).
+%% `answered' has the kinds of doubt that an option has settled.
+-record(field, {name :: atom(), new_name :: binary(), place :: pos_integer(), type :: type(), merges :: merges(),
+                text_lists :: text_lists(), missing :: atom(), answered :: [list | missing_word], chosen :: string() | false,
+                misfit = false :: text() | false, signs = #{} :: signs()}).
 %% A field, or an element of a tuple in a key or an index. The path leads from the record to the value.
 -record(column, {name :: binary(), path :: [pos_integer()], type :: type(), field :: #field{}}).
-%% `sources' are the Mnesia tables whose records arrive in this table: the table itself, and its merged fragments.
+%% `sources' are the Mnesia tables whose records arrive in this table: the table itself, and its fragments.
 -record(table, {name :: atom(), new_name :: binary(), def :: def(), sources :: schema(), fields :: [#field{}],
                 columns = [] :: [#column{}], records = 0 :: non_neg_integer(), last_position = 0 :: non_neg_integer(),
                 last_key = [] :: [term()], has_repeated_key = false :: boolean(), misshapen_key = [] :: [term()],
@@ -43,15 +47,23 @@
     "SOURCE is a Mnesia backup, or the directory of a stopped node. Load OUTPUT with `store-admin load --all`.\n"
     "The matching Rust structs go to stdout. Repeat an option for several tables or fields.\n\n"
     "  --table TABLE               export only this table\n"
-    "  --merge-fragments           export each fragmented table as one table\n"
-    "  --missing ATOM              the atom for a missing value; nil for Elixir [default: undefined]\n"
+    "  --skip-table TABLE          leave the table out\n"
+    "  --has-ram-tables            SOURCE has the records of its ram tables, as the guide's backup has\n"
+    "  --replicate-local-content   give all nodes the source node's records of tables with local content\n"
+    "  --accept-unclean-stop       export what Mnesia can recover from the directory of a killed node\n"
+    "  --missing ATOM              the atom for a missing value [default: nil in tables named Elixir.*, else undefined]\n"
     "  --missing TABLE.FIELD=ATOM  that atom for one field\n"
     "  --type 'TABLE.FIELD=TYPE'   give the field this type, such as i64?, list<i64>, bytes or json\n"
     "  --as-list TABLE.FIELD       take the field's lists for numbers, even if they are printable\n"
+    "  --as-text TABLE.FIELD       take the field's printable lists for characters\n"
     "  --as-utf8 TABLE.FIELD       take the field's lists for the bytes of UTF-8 text\n"
     "  --as-bytes TABLE.FIELD      keep the field as the bytes of term_to_binary\n"
-    "  --skip-field TABLE.FIELD    leave the field out\n").
--define(FIELD_OPTIONS, ["--skip-field", "--as-bytes", "--as-list", "--as-utf8"]).
+    "  --skip-field TABLE.FIELD    leave the field out\n\n"
+    "--as-list, --as-text and --as-utf8 also take the word `all`, which answers for all lists that would be refused.\n").
+-define(FLAGS, ["--has-ram-tables", "--replicate-local-content", "--accept-unclean-stop"]).
+-define(TABLE_OPTIONS, ["--table", "--skip-table"]).
+-define(LIST_OPTIONS, ["--as-list", "--as-text", "--as-utf8"]).
+-define(FIELD_OPTIONS, ["--skip-field", "--as-bytes" | ?LIST_OPTIONS]).
 
 -spec main([string()]) -> ok.
 main([Help]) when Help =:= "--help"; Help =:= "-h" -> io:put_chars(?USAGE);
@@ -65,10 +77,14 @@ main(Words) ->
 
 -spec arguments([string()], [string()], options()) -> {[string()], options()}.
 arguments([], Paths, Options) -> {Paths, Options};
-arguments(["--merge-fragments" = Name | Rest], Paths, Options) -> arguments(Rest, Paths, [{Name, ""} | Options]);
+%% The guide of 0.1.6 has this option in its command.
+arguments(["--merge-fragments" | Rest], Paths, Options) -> arguments(Rest, Paths, Options);
 arguments(["-" ++ _ = Name | Rest], Paths, Options) ->
-    Rest =/= [] andalso lists:member(Name, ["--table", "--missing", "--type" | ?FIELD_OPTIONS]) orelse throw({unknown, Name}),
-    arguments(tl(Rest), Paths, [{Name, hd(Rest)} | Options]);
+    case {lists:member(Name, ?FLAGS), lists:member(Name, ["--missing", "--type"] ++ ?TABLE_OPTIONS ++ ?FIELD_OPTIONS), Rest} of
+        {true, _, _} -> arguments(Rest, Paths, [{Name, ""} | Options]);
+        {_, true, [Value | More]} -> arguments(More, Paths, [{Name, Value} | Options]);
+        _ -> throw({unknown, Name})
+    end;
 arguments([Path | Rest], Paths, Options) -> arguments(Rest, Paths ++ [Path], Options).
 
 -spec export(string(), string(), options()) -> ok.
@@ -84,28 +100,24 @@ export(Source, Output, Options) ->
 
 -spec convert(string(), string(), string(), options()) -> ok.
 convert(Source, Scratch, Output, Options) ->
-    {Backup, OriginalSchema} = case filelib:is_dir(Source) of
+    is_unclosed(Source) andalso refuse("~ts is unfinished; take the backup again", [Source]),
+    {Backup, OriginalSchema, Writer, Gaps} = case filelib:is_dir(Source) of
         true -> back_up_directory(Source, Scratch, Options);
-        false -> {Source, #{}}
+        false -> {Source, #{}, writing_node(Source), []}
     end,
-    is_unclosed(Backup) andalso refuse("~ts is unfinished; take the backup again", [Backup]),
     [must(dets:open_file(List, [{file, filename:join(Scratch, List)}]), Scratch) || List <- [deletions, merged_keys]],
     Schema = maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema),
-    Origin = if Backup =:= Source -> {backup_of, writing_node(Backup)}; true -> directory end,
 
-    length(lists:usort(common_missing_words(Options))) > 1 andalso
-        say("warning: only the last --missing ATOM counts; for a field with another atom, give --missing TABLE.FIELD=ATOM", []),
-    Untyped = new_tables(selected(Schema, Options), Options),
-    Typed = lists:sort(maps:values(fold_records(Backup, maps:values(Untyped), fun infer/3, Untyped))),
-    refuse_all(lists:flatmap(fun unfit_records/1, Typed)),
-    Passes = passes([with_columns(Table) || Table <- Typed]),
+    Typed = typed_tables(Backup, selected(Schema, Options), Options),
+    refuse_all(Gaps ++ refusals(Typed, Writer, Options)),
+    Passes = passes(Typed),
 
     Dump = filename:join(Scratch, "dump"),
     Written = write_dump(Dump, Backup, Passes),
     must(file:rename(Dump, Output), Output),
 
     Tables = lists:append(Passes),
-    report(Tables, Schema, Origin),
+    report(Tables),
     io:put_chars(rust_structs(Tables)),
     Merged = lists:sum([Table#table.records || Table <- Tables]) - Written,
     Merged > 0 andalso say("warning: ~b records of bags differ only in a skipped field, and are left out", [Merged]),
@@ -117,13 +129,14 @@ convert(Source, Scratch, Output, Options) ->
 -spec selected(schema(), options()) -> schema().
 selected(Schema, Options) ->
     All = maps:remove(schema, Schema),
-    Names = [list_to_atom(Name) || {"--table", Name} <- Options],
-    Whole = maps:filter(fun(Name, Def) -> target(Name, Def, Options) =:= Name end, All),
-    refuse_all([text("there is no table ~tp; the tables are ~0tp", [Name, maps:keys(Whole)]) || Name <- Names, not is_map_key(Name, All)]
+    Whole = maps:filter(fun(Name, Def) -> base_table(Name, Def) =:= Name end, All),
+    Named = [{Option, list_to_atom(Name)} || {Option, Name} <- Options, lists:member(Option, ?TABLE_OPTIONS)],
+    refuse_all([text("there is no table ~tp; the tables are ~0tp", [Name, maps:keys(Whole)]) || {_, Name} <- Named, not is_map_key(Name, All)]
                ++ option_mistakes(Whole, Options)),
 
-    Targets = [target(Name, map_get(Name, All), Options) || Name <- Names],
-    maps:filter(fun(Name, Def) -> Names =:= [] orelse lists:member(target(Name, Def, Options), Targets) end, All).
+    [Only, Skipped] = [[base_table(Name, map_get(Name, All)) || {Its, Name} <- Named, Its =:= Option] || Option <- ?TABLE_OPTIONS],
+    Kept = [Name || Name <- maps:keys(Whole), Only =:= [] orelse lists:member(Name, Only), not lists:member(Name, Skipped)],
+    maps:filter(fun(Name, Def) -> lists:member(base_table(Name, Def), Kept) end, All).
 
 -spec option_mistakes(schema(), options()) -> [text()].
 option_mistakes(Schema, Options) ->
@@ -132,13 +145,19 @@ option_mistakes(Schema, Options) ->
     Named = [{"--type", Name} || {Name, _} <- Types] ++ [{"--missing", Name} || {Name, [_ | _]} <- field_values("--missing", Options)]
         ++ [Given || {Option, _} = Given <- Options, lists:member(Option, ?FIELD_OPTIONS)],
 
-    [text("~s ~ts names no field; write TABLE.FIELD", [Option, shell_word(Name)]) || {Option, Name} <- Named, not lists:member(Name, Fields)]
+    [text("~s ~ts names no field; write TABLE.FIELD", [Option, shell_word(Name)])
+     || {Option, Name} <- Named -- answers_for_all(Options), not lists:member(Name, Fields)]
+        ++ ["only one atom can be missing in all fields; for a field with another atom, give --missing TABLE.FIELD=ATOM"
+            || length(common_missing_words(Options)) > 1]
         ++ [text("--type ~ts names no type; write TABLE.FIELD=TYPE, with json, or with a type of bool, i64, u64, i128, u128, f64, "
                  "string, bytes, T?, list<T>, map<T>, map<i64,T> and tuple<T,...>", [shell_word(Name ++ "=" ++ Type)])
             || {Name, Type} <- Types, parsed_type(Type) =:= error]
         ++ [text("~ts has both ~s and ~s; give one of the two", [shell_word(Name), One, Other])
-            || {One, Other} <- [{"--type", "--as-bytes"}, {"--as-list", "--as-utf8"}], {Option, Name} <- Named,
-               Option =:= One, lists:member({Other, Name}, Named)].
+            || {One, Other} <- [{"--type", "--as-bytes"} | [{One, Other} || One <- ?LIST_OPTIONS, Other <- ?LIST_OPTIONS, One < Other]],
+               {Option, Name} <- Named, Option =:= One, lists:member({Other, Name}, Named)].
+
+-spec answers_for_all(options()) -> options().
+answers_for_all(Options) -> [Given || {Option, "all"} = Given <- Options, lists:member(Option, ?LIST_OPTIONS)].
 
 %% The values of an option in the form TABLE.FIELD=VALUE.
 -spec field_values(string(), options()) -> [{Field :: string(), Value :: string()}].
@@ -148,29 +167,21 @@ field_values(Option, Options) ->
          [Field] -> {Field, ""}
      end || {Name, Given} <- Options, Name =:= Option].
 
-%% The last word of the command line comes first.
 -spec common_missing_words(options()) -> [string()].
-common_missing_words(Options) -> [Word || {Word, ""} <- field_values("--missing", Options)].
+common_missing_words(Options) -> lists:usort([Word || {Word, ""} <- field_values("--missing", Options)]).
 
 %% The table in which the records of a Mnesia table arrive.
--spec target(atom(), def(), options()) -> atom().
-target(Name, Def, Options) ->
-    case lists:keymember("--merge-fragments", 1, Options) of
-        true -> base_table(Name, Def);
-        false -> Name
-    end.
-
 -spec base_table(atom(), def()) -> atom().
 base_table(Name, Def) -> proplists:get_value(base_table, setting(frag_properties, Def), Name).
 
 -spec new_tables(schema(), options()) -> tables().
 new_tables(Schema, Options) ->
-    Whole = [Table || {Name, Def} = Table <- lists:sort(maps:to_list(Schema)), target(Name, Def, Options) =:= Name],
+    Whole = [Table || {Name, Def} = Table <- lists:sort(maps:to_list(Schema)), base_table(Name, Def) =:= Name],
     refuse_all([text("the key of ~tp cannot be skipped", [Name])
                 || {Name, Def} <- Whole, has_option("--skip-field", Name, hd(setting(attributes, Def)), Options)]),
 
     maps:from_list([{Name, #table{name = Name, new_name = NewName, def = Def, fields = new_fields(Name, Def, Options),
-                                  sources = maps:filter(fun(Source, Its) -> target(Source, Its, Options) =:= Name end, Schema)}}
+                                  sources = maps:filter(fun(Source, Its) -> base_table(Source, Its) =:= Name end, Schema)}}
                     || {{Name, Def}, NewName} <- lists:zip(Whole, valid_names([Name || {Name, _} <- Whole], ".-"))]).
 
 -spec new_fields(atom(), def(), options()) -> [#field{}].
@@ -180,11 +191,13 @@ new_fields(Table, Def, Options) ->
     [begin
          Has = fun(Option) -> has_option(Option, Table, Name, Options) end,
          Chosen = proplists:get_value(field_name(Table, Name), field_values("--type", Options), false),
-         Missing = proplists:get_value(field_name(Table, Name), field_values("--missing", Options), hd(common_missing_words(Options) ++ ["undefined"])),
-         #field{name = Name, new_name = NewName, place = Place, strict = Place =:= 2 orelse kind(Def) =:= "bag",
-                chosen = Chosen, type = first_type(Has("--as-bytes"), Chosen),
-                text_lists = text_lists(Has("--as-list"), Has("--as-utf8"), Chosen),
-                missing = list_to_atom(Missing)}
+         Words = [Word || {Field, Word} <- field_values("--missing", Options), Field =:= field_name(Table, Name)] ++ common_missing_words(Options),
+         Answers = [Answer || Option <- ?LIST_OPTIONS, Answer <- [Option, Option ++ " all"], Has(Answer)],
+         TextLists = text_lists(Answers, Chosen),
+         #field{name = Name, new_name = NewName, place = Place, chosen = Chosen, type = first_type(Has("--as-bytes"), Chosen),
+                merges = merges(Chosen, Place =:= 2 orelse kind(Def) =:= "bag"), text_lists = TextLists,
+                missing = missing_word(Words, atom_to_list(Table)),
+                answered = [list || TextLists =:= none orelse Answers =/= []] ++ [missing_word || Words =/= []]}
      end || {{Place, Name}, NewName} <- lists:zip(Kept, valid_names([Name || {_, Name} <- Kept], ""))].
 
 -spec first_type(AsBytes :: boolean(), Chosen :: string() | false) -> type().
@@ -192,16 +205,30 @@ first_type(true, _) -> term;
 first_type(_, false) -> none;
 first_type(_, Chosen) -> {ok, Type} = parsed_type(Chosen), Type.
 
--spec text_lists(AsList :: boolean(), AsUtf8 :: boolean(), Chosen :: string() | false) -> text_lists().
-text_lists(true, _, _) -> none;
-text_lists(_, true, _) -> utf8;
-text_lists(_, _, Chosen) when Chosen =:= false; Chosen =:= "json" -> printable;
-text_lists(_, _, Chosen) ->
+-spec merges(Chosen :: string() | false, IsKeyOrInBag :: boolean()) -> merges().
+merges(false, _) -> nothing;
+merges(_, true) -> booleans_with_atoms;
+merges(_, false) -> texts_and_numbers.
+
+-spec missing_word(Given :: [string()], Table :: string()) -> atom().
+missing_word([Word | _], _) -> list_to_atom(Word);
+missing_word([], "Elixir." ++ _) -> nil;
+missing_word([], _) -> undefined.
+
+-spec text_lists(Answers :: [string()], Chosen :: string() | false) -> text_lists().
+text_lists(["--as-list"], _) -> none;
+text_lists(["--as-list all"], _) -> ascii;
+text_lists(["--as-utf8" ++ _], _) -> utf8;
+text_lists(_, Chosen) when Chosen =:= false; Chosen =:= "json" -> printable;
+text_lists(_, Chosen) ->
     case {string:find(Chosen, "list"), string:find(Chosen, "string")} of
         {nomatch, _} -> code_points;
         {_, nomatch} -> none;
         _ -> printable
     end.
+
+-spec has_flag(string(), options()) -> boolean().
+has_flag(Flag, Options) -> lists:keymember(Flag, 1, Options).
 
 -spec has_option(string(), atom(), atom(), options()) -> boolean().
 has_option(Option, Table, Field, Options) -> lists:member({Option, field_name(Table, Field)}, Options).
@@ -211,36 +238,41 @@ has_option(Option, Table, Field, Options) -> lists:member({Option, field_name(Ta
 -define(GUIDES_BACKUP, "a backup with ram_overrides_dump, as in the guide \"Coming from Mnesia\"").
 
 %% Mnesia replays its logs on a copy of the files. This process has no node name, so it cannot reach another node.
--spec back_up_directory(string(), string(), options()) -> {string(), schema()}.
+%% The backup has only the tables that load. `Gaps' are the refusals for what the directory may lack.
+-spec back_up_directory(string(), string(), options()) -> {Backup :: string(), schema(), Writer :: node(), Gaps :: [text()]}.
 back_up_directory(Source, Scratch, Options) ->
     is_alive() andalso refuse("run the script without a node name; check ERL_FLAGS", []),
     Files = copy_files(Source, Scratch),
     must(dets:open_file(schema, [{file, filename:join(Scratch, "schema.DAT")}, {keypos, 2}]), "schema.DAT"),
     Schema = dets:foldl(fun({schema, Name, Def}, All) -> All#{Name => Def} end, #{}, schema),
-    Names = maps:keys(selected(Schema, Options)),
-    Absent = [Name || Name <- Names, local_mode(Name, map_get(Name, Schema), Files) =:= absent],
-    refuse_all([text("this directory lacks the records of table ~tp; export another node's directory or ~s, or choose other "
-                     "tables with --table", [Name, ?GUIDES_BACKUP]) || Name <- Absent]),
+    Selected = selected(Schema, Options),
+    States = maps:map(fun(Name, Def) -> file_state(Source, Name, local_mode(Name, Def, Files)) end, Selected),
 
-    Modes = maps:map(fun(Name, Def) -> case local_mode(Name, Def, Files) of absent -> ram_copies; Mode -> Mode end end, Schema),
+    Modes = maps:map(fun(Name, Def) ->
+        Mode = local_mode(Name, Def, Files),
+        case Mode =:= absent orelse maps:get(Name, States, whole) =:= damaged of true -> ram_copies; false -> Mode end
+    end, Schema),
     [must(dets:insert(schema, {schema, Name, held_here(Def, Modes)}), Scratch) || {Name, Def} <- maps:to_list(Schema)],
     must(dets:close(schema), Scratch),
     [rewrite_log(filename:join(Scratch, Log), Modes) || Log <- ["PREVIOUS.LOG", "LATEST.LOG"], lists:member(Log, Files)],
-    [check_dets(Source, Name) || Name <- Names, map_get(Name, Modes) =:= disc_only_copies],
+    Writer = case lists:member("LATEST.LOG", Files) of true -> writing_node(filename:join(Scratch, "LATEST.LOG")); false -> node() end,
     length(setting(disc_copies, map_get(schema, Schema))) > 1 andalso
         say("warning: the node was in a cluster; other nodes may have later writes, or know of undecided transactions", []),
 
     confine_mnesia(Scratch),
     must(mnesia:set_master_nodes([]), Source),
     must(mnesia:start(), Source),
-    refuse_all([text("table ~tp does not load; start the node, and take ~s", [Name, ?GUIDES_BACKUP])
-                || Name <- Names, mnesia:table_info(Name, storage_type) =:= unknown orelse mnesia:force_load_table(Name) =/= yes]),
+    {Names, Unloaded} = lists:partition(fun loads/1, maps:keys(Selected)),
+    Faults = maps:merge(maps:from_keys(Unloaded, unloaded), maps:filter(fun(_, State) -> State =/= whole end, maps:with(Names, States))),
 
     Backup = filename:join(Scratch, "backup"),
     {ok, Checkpoint, _} = mnesia:activate_checkpoint([{max, [schema | Names]}, {ram_overrides_dump, true}]),
     must(mnesia:backup_checkpoint(Checkpoint, Backup), Scratch),
     stopped = mnesia:stop(),
-    {Backup, Schema}.
+    {Backup, Schema, Writer, directory_refusals(Source, Faults, Selected, Options)}.
+
+-spec loads(atom()) -> boolean().
+loads(Table) -> mnesia:table_info(Table, storage_type) =/= unknown andalso mnesia:force_load_table(Table) =:= yes.
 
 %% ERL_FLAGS may have the node's own settings, and Mnesia would delete files in the directory that they name.
 -spec confine_mnesia(string()) -> ok.
@@ -262,8 +294,6 @@ copy_files(Source, Scratch) ->
         refuse("the node's next start would install FALLBACK.BUP; export that file instead", []),
     lists:member("schema.DAT", Files) orelse
         refuse("~ts has no schema.DAT; name a node's directory, such as Mnesia.app@host, or a backup", [Source]),
-    is_unclosed(filename:join(Source, "LATEST.LOG")) andalso
-        say("warning: the node still runs, or was not stopped cleanly, so its last writes may be missing", []),
 
     Paths = [filename:join(Source, File) || File <- Files],
     Before = lists:map(fun file_version/1, Paths),
@@ -331,18 +361,16 @@ local_entry({decision, Id, Outcome, _, _}, _) -> {decision, Id, Outcome, [], []}
 local_entry(Entry, _) -> Entry.
 
 %% Mnesia would repair a damaged file, and drop records without a word.
--spec check_dets(string(), atom()) -> ok.
-check_dets(Source, Table) ->
+-spec file_state(string(), atom(), ram_copies | disc_copies | disc_only_copies | absent) -> whole | absent | unclosed | damaged.
+file_state(_, _, absent) -> absent;
+file_state(Source, Table, disc_only_copies) ->
     Path = filename:join(Source, atom_to_list(Table) ++ ".DAT"),
     Opened = [dets:open_file(Path, [{file, Path}, {keypos, 2}, {type, Kind}, {access, read}, {repair, false}]) || Kind <- [set, bag]],
     IsWhole = lists:member({ok, Path}, Opened) andalso dets:foldl(fun(_, Count) -> Count + 1 end, 0, Path) =:= dets:info(Path, size),
     %% A node that halts right after mnesia:stop/0 may leave the file open.
     IsUnclosed = is_unclosed(Path) orelse is_unclosed(filename:join(Source, "LATEST.LOG")),
-    case {IsWhole, IsUnclosed} of
-        {true, _} -> ok;
-        {false, true} -> say("warning: table ~tp needs a repair, which may drop records; check their number", [Table]);
-        {false, false} -> refuse("~ts is damaged or cut short; export an intact copy", [Path])
-    end.
+    if IsWhole -> whole; IsUnclosed -> unclosed; true -> damaged end;
+file_state(_, _, _) -> whole.
 
 %% Reading a backup
 
@@ -369,10 +397,10 @@ fold_backup(Path, Step, Start) ->
     Items > 1 orelse refuse("~ts is cut short, or is no Mnesia backup", [Path]),
     End.
 
-%% Call it after `fold_backup', which checks the header.
+%% By the header of a backup or of a node's log. Without a header, the result is no named node.
 -spec writing_node(string()) -> node().
 writing_node(Path) ->
-    try fold_log(Path, fun({log_header, _, _, _, Node, _}, _) -> throw({written_by, Node}) end, node())
+    try fold_log(Path, fun({log_header, _, _, _, Node, _}, _) -> throw({written_by, Node}); (_, Unknown) -> Unknown end, node())
     catch {written_by, Node} -> Node
     end.
 
@@ -410,19 +438,21 @@ is_deleted_later(Record, Position) ->
 -spec type_of(term(), #field{}) -> type().
 type_of(Missing, #field{missing = Missing}) -> {optional, none};
 type_of(Term, _) when is_boolean(Term) -> bool;
-type_of(Term, _) when is_atom(Term) -> {text, [atom]};
+type_of(Term, Field) when is_atom(Term) -> {text, [atom | doubts(Term, Field)]};
 type_of(Term, _) when is_integer(Term) -> int_type(Term, Term);
 type_of(Term, _) when is_float(Term) -> float;
 type_of(Term, _) when is_binary(Term) -> case is_utf8(Term) of true -> {text, [binary]}; false -> bytes end;
 type_of(Term, Field) when length(Term) >= 0 ->
-    case is_text(Term, Field#field.text_lists) of
-        true -> {text, [chars]};
+    Doubts = doubts(Term, Field),
+    case Doubts =/= [] orelse is_text(Term, Field#field.text_lists) of
+        true -> {text, [chars | Doubts]};
         false -> {list, common_type(Term, "items of a list", Field)}
     end;
 type_of(Term, Field) when tuple_size(Term) > 0, tuple_size(Term) =< ?TUPLE_SIZE_MAX ->
     {tuple, [type_of(Item, Field) || Item <- tuple_to_list(Term)]};
 type_of(Term, Field) when is_map(Term) ->
-    case common_type(maps:keys(Term), "keys of a map", Field#field{strict = true}) of
+    %% A key such as `null' is a name, and no missing value.
+    case common_type(maps:keys(Term), "keys of a map", Field#field{merges = nothing, answered = [missing_word | Field#field.answered]}) of
         Key when Key =:= none; element(1, Key) =:= text; element(1, Key) =:= int ->
             {map, Key, common_type(maps:values(Term), "values of a map or a struct", Field)};
         _ -> throw({unfit, "has map keys that are neither text nor integers"})
@@ -435,7 +465,7 @@ type_of(_, _) -> throw({unfit, "has a term that only Erlang knows"}).
 common_type(Terms, What, Field) ->
     lists:foldl(fun(Term, Common) ->
         Type = type_of(Term, Field),
-        try join(Common, Type, Field#field.strict) catch {unfit, _} -> throw({unfit, ["has several types among the ", What]}) end
+        try join(Common, Type, Field#field.merges) catch {unfit, _} -> throw({unfit, ["has several types among the ", What]}) end
     end, none, Terms).
 
 -spec int_type(integer(), integer()) -> type().
@@ -445,8 +475,30 @@ int_type(_, _) -> throw({unfit, "needs integers of more than 128 bits"}).
 -spec is_utf8(term()) -> boolean().
 is_utf8(Term) -> is_binary(Term) andalso unicode:characters_to_binary(Term) =:= Term.
 
+%% A doubt stays in the type while the term would become text. So it ends if other records show that the lists are numbers.
+-spec doubts(atom() | maybe_improper_list(), #field{}) -> [doubt()].
+doubts(Word, #field{answered = Answered}) when is_atom(Word) ->
+    [{missing_word, Word} || is_missing_word(Word), not lists:member(missing_word, Answered)];
+doubts(List, #field{answered = Answered}) ->
+    case lists:member(list, Answered) orelse is_plain_ascii(List, false) of
+        true -> [];
+        false ->
+            IsUtf8 = not has_only_integers_below(128, List) andalso is_text(List, utf8),
+            [{list, if IsUtf8 -> utf8; true -> printable end} || IsUtf8 orelse is_text(List, printable)]
+    end.
+
+-spec is_missing_word(atom()) -> boolean().
+is_missing_word(Atom) -> lists:member(Atom, [nil, null, undefined]).
+
+%% Erlang also prints the months `[9, 10, 11]' as text, so tabs and line ends count only beside other characters.
+-spec is_plain_ascii(term(), HasCharacter :: boolean()) -> boolean().
+is_plain_ascii([Code | Rest], _) when is_integer(Code), Code >= 32, Code < 127 -> is_plain_ascii(Rest, true);
+is_plain_ascii([Code | Rest], HasCharacter) when Code =:= $\t; Code =:= $\n; Code =:= $\r -> is_plain_ascii(Rest, HasCharacter);
+is_plain_ascii(Rest, HasCharacter) -> Rest =:= [] andalso HasCharacter.
+
 -spec is_text(maybe_improper_list(), text_lists()) -> boolean().
 is_text(List, TextLists) when List =:= []; TextLists =:= none -> false;
+is_text(List, ascii) -> is_plain_ascii(List, false);
 is_text(List, printable) -> io_lib:printable_unicode_list(List);
 is_text(List, utf8) -> has_only_integers_below(256, List) andalso io_lib:printable_unicode_list(unicode:characters_to_list(list_to_binary(List)));
 is_text(List, code_points) -> has_only_integers_below(16#110000, List) andalso is_binary(unicode:characters_to_binary(List)).
@@ -456,27 +508,27 @@ has_only_integers_below(Limit, [Item | Rest]) when is_integer(Item), Item >= 0, 
 has_only_integers_below(_, Rest) -> Rest =:= [].
 
 %% The type that holds the values of both types. Each pair stands once, with the lesser term first.
--spec join(type(), type(), Strict :: boolean()) -> type().
+-spec join(type(), type(), merges()) -> type().
 join(Type, Other, _) when Other =:= Type; Other =:= none -> Type;
 join(none, Type, _) -> Type;
-join(One, Other, Strict) when element(1, One) =:= optional; element(1, Other) =:= optional ->
-    {optional, join(required(One), required(Other), Strict)};
-join(One, Other, Strict) when One > Other -> join(Other, One, Strict);
-join(bool, {text, _} = Text, Strict) -> join({text, [atom, bool]}, Text, Strict);
+join(One, Other, Merges) when element(1, One) =:= optional; element(1, Other) =:= optional ->
+    {optional, join(required(One), required(Other), Merges)};
+join(One, Other, Merges) when One > Other -> join(Other, One, Merges);
+join(bool, {text, _} = Text, Merges) when Merges =/= nothing -> join({text, [atom]}, Text, Merges);
 join(bytes, {text, [binary]}, _) -> bytes;
-join(float, number, _) -> number;
-join(Float, {int, Min, Max}, false) when (Float =:= float orelse Float =:= number), Min >= -1 bsl 53, Max =< 1 bsl 53 -> number;
+join(float, {int, Min, Max}, texts_and_numbers) when Min >= -1 bsl 53, Max =< 1 bsl 53 -> float;
 join({int, Min, Max}, {int, _, OtherMax}, _) -> int_type(Min, max(Max, OtherMax));
-join({list, none}, {text, _} = Text, Strict) -> join({text, [chars]}, Text, Strict);
-join({list, Item}, {text, [chars]}, Strict) -> {list, join(Item, {int, 0, 16#10ffff}, Strict)};
-join({list, One}, {list, Other}, Strict) -> {list, join(One, Other, Strict)};
-join({text, One}, {text, Other}, Strict) ->
+join({list, none}, {text, _} = Text, Merges) -> join({text, [chars]}, Text, Merges);
+join({list, Item}, {text, [chars | _Doubts]}, Merges) -> {list, join(Item, {int, 0, 16#10ffff}, Merges)};
+join({list, One}, {list, Other}, Merges) -> {list, join(One, Other, Merges)};
+join({text, One}, {text, Other}, Merges) ->
     Kinds = lists:umerge(One, Other),
-    Strict andalso length(Kinds -- [bool]) > 1 andalso throw({unfit, "mixes atoms, binaries or strings, so two records could become equal"}),
+    Merges =/= texts_and_numbers andalso length([Kind || Kind <- Kinds, is_atom(Kind)]) > 1 andalso
+        throw({unfit, "mixes atoms, binaries or strings"}),
     {text, Kinds};
-join({tuple, One}, {tuple, Other}, Strict) when length(One) =:= length(Other) ->
-    {tuple, [join(Left, Right, Strict) || {Left, Right} <- lists:zip(One, Other)]};
-join({map, Key, Value}, {map, OtherKey, OtherValue}, Strict) -> {map, join(Key, OtherKey, true), join(Value, OtherValue, Strict)};
+join({tuple, One}, {tuple, Other}, Merges) when length(One) =:= length(Other) ->
+    {tuple, [join(Left, Right, Merges) || {Left, Right} <- lists:zip(One, Other)]};
+join({map, Key, Value}, {map, OtherKey, OtherValue}, Merges) -> {map, join(Key, OtherKey, nothing), join(Value, OtherValue, Merges)};
 join(One, Other, _) -> throw({unfit, ["mixes ", type_name(logical, One), " with ", type_name(logical, Other)]}).
 
 -spec required(type()) -> type().
@@ -486,6 +538,9 @@ required(Type) -> Type.
 %% The type and all types inside it.
 -spec parts(type()) -> [type()].
 parts(Type) -> [Type | lists:flatmap(fun parts/1, inner_types(Type))].
+
+-spec text_kinds(type()) -> [atom | binary | chars | doubt()].
+text_kinds(Type) -> lists:usort([Kind || {text, Kinds} <- parts(Type), Kind <- Kinds]).
 
 -spec inner_types(type()) -> [type()].
 inner_types({tuple, Types}) -> Types;
@@ -528,7 +583,7 @@ type_name(stored, json) -> "string";
 type_name(logical, json) -> "json";
 type_name(rust, json) -> "serde_json::Value";
 type_name(_, bool) -> "bool";
-type_name(_, Type) when Type =:= float; Type =:= number -> "f64";
+type_name(_, float) -> "f64";
 type_name(_, {int, Min, Max}) when Min >= -1 bsl 63, Max < 1 bsl 63 -> "i64";
 type_name(_, {int, Min, Max}) when Min >= 0, Max < 1 bsl 64 -> "u64";
 type_name(stored, Type) when element(1, Type) =:= int; element(1, Type) =:= tuple -> "bytes";
@@ -592,6 +647,21 @@ named_type(_, _) -> throw(no_type).
 %% JSON takes up to three levels for each level of a term, and `serde_json' reads 128 levels.
 -define(TERM_DEPTH_MAX, 32).
 
+%% An answer for all fields reaches only the fields that would be refused, which a first pass has to find.
+%% The second pass has that answer as an option of each such field, such as `{"--as-list all", "team.members"}'.
+-spec typed_tables(string(), schema(), options()) -> [#table{}].
+typed_tables(Backup, Schema, Options) ->
+    must(dets:delete_all_objects(merged_keys), "the list of keys"),
+    Untyped = new_tables(Schema, Options),
+    Tables = [with_columns(Table) || Table <- lists:sort(maps:values(fold_records(Backup, maps:values(Untyped), fun infer/3, Untyped)))],
+
+    ForAll = answers_for_all(Options),
+    case [{Option ++ " all", field_name(Table#table.name, Field#field.name)}
+          || {Option, _} <- lists:usort(ForAll), Table <- Tables, Field <- Table#table.fields, doubtful_lists(Field, Table) =/= []] of
+        [] -> Tables;
+        Answers -> typed_tables(Backup, Schema, Answers ++ (Options -- ForAll))
+    end.
+
 -spec infer(tuple(), pos_integer(), tables()) -> tables().
 infer(Record, Position, Tables) ->
     #table{name = Name, def = Def, fields = Fields} = Table = map_get(element(1, Record), Tables),
@@ -624,8 +694,8 @@ widened(#field{place = Place, signs = Signs} = Before, Record) ->
 
 -spec type_with(term(), #field{}) -> type().
 type_with(_, #field{type = json}) -> json;
-type_with(Term, #field{type = Type, chosen = Chosen, strict = Strict} = Field) ->
-    case join(Type, type_of(Term, Field), Strict) of
+type_with(Term, #field{type = Type, chosen = Chosen, merges = Merges} = Field) ->
+    case join(Type, type_of(Term, Field), Merges) of
         Type -> Type;
         Wider ->
             is_shallow(Wider) orelse throw({unfit, "nests too deeply for a type"}),
@@ -634,52 +704,39 @@ type_with(Term, #field{type = Type, chosen = Chosen, strict = Strict} = Field) -
     end.
 
 %% `Outer' has an item for each term around this term: the tag of a record, or `[]'.
--spec signs(term(), Outer :: [term()], #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+-spec signs(term(), Outer :: [term()], #field{}, signs()) -> signs().
 signs(Term, Outer, Field, Signs) when length(Outer) >= ?TERM_DEPTH_MAX -> signs(Term, [], Field, Signs#{deep => true});
 signs(Missing, _, #field{missing = Missing}, Signs) -> Signs;
-signs(Word, _, _, Signs) when Word =:= nil; Word =:= null; Word =:= undefined -> Signs#{{missing_word, Word} => true};
-signs(Term, _, _, Signs) when is_atom(Term); is_number(Term); Term =:= [] -> Signs;
+signs(Word, _, _, Signs) when is_atom(Word) -> with_sign({missing_word, Word}, is_missing_word(Word), Signs);
+signs(Term, _, _, Signs) when is_number(Term); Term =:= [] -> Signs;
 signs(Bytes, _, _, Signs) when is_binary(Bytes) -> with_sign(control_bytes, has_control_byte(Bytes), Signs);
-signs({Kind, Size, _, _, _, _, _, _, Buckets}, Outer, Field, Signs) when Kind =:= dict orelse Kind =:= set, is_integer(Size), is_tuple(Buckets) ->
-    signs(Buckets, [[] | Outer], Field, Signs#{{collection, Kind} => true});
+signs({Kind, Size, _, _, _, _, _, _, Buckets} = Tuple, Outer, Field, Signs) when Kind =:= dict orelse Kind =:= set, is_integer(Size), is_tuple(Buckets) ->
+    signs_of_items(tuple_to_list(Tuple), [[] | Outer], Field, Signs#{{collection, Kind} => true});
 signs(Record, Outer, Field, Signs) when is_atom(element(1, Record)) ->
     Tag = {element(1, Record), tuple_size(Record)},
     signs_of_items(tuple_to_list(Record), [Tag | Outer], Field, with_sign(tree, lists:member(Tag, Outer), Signs));
 signs(Tuple, Outer, Field, Signs) when is_tuple(Tuple) -> signs_of_items(tuple_to_list(Tuple), [[] | Outer], Field, Signs);
 signs(Map, Outer, Field, Signs) when is_map(Map) -> signs_of_items(maps:keys(Map) ++ maps:values(Map), [[] | Outer], Field, Signs);
-signs(List, Outer, #field{text_lists = TextLists} = Field, Signs) when is_list(List) ->
-    MayBeUtf8 = TextLists =/= none andalso TextLists =/= utf8 andalso looks_like_utf8(List),
-    case is_text(List, TextLists) of
-        true -> with_sign(utf8_list, MayBeUtf8, Signs#{chars => true});
-        false -> signs_of_items(List, [[] | Outer], Field, with_sign(utf8_list, MayBeUtf8, Signs))
+signs(List, Outer, Field, Signs) when is_list(List) ->
+    case {doubts(List, Field), is_text(List, Field#field.text_lists)} of
+        {[Doubt], _} -> Signs#{chars => true, Doubt => List};
+        {[], true} -> Signs#{chars => true};
+        {[], false} -> signs_of_items(List, [[] | Outer], Field, Signs)
     end;
 signs(_, _, _, Signs) -> Signs#{opaque => true}.
 
--spec signs_of_items(term(), Outer :: [term()], #field{}, Signs) -> Signs when Signs :: #{sign() => true}.
+-spec signs_of_items(term(), Outer :: [term()], #field{}, signs()) -> signs().
 signs_of_items([], _, _, Signs) -> Signs;
 signs_of_items([Item | Rest], Outer, Field, Signs) -> signs_of_items(Rest, Outer, Field, signs(Item, Outer, Field, Signs));
 signs_of_items(ImproperTail, Outer, Field, Signs) -> signs(ImproperTail, Outer, Field, Signs).
 
--spec with_sign(sign(), boolean(), Signs) -> Signs when Signs :: #{sign() => true}.
+-spec with_sign(sign(), boolean(), signs()) -> signs().
 with_sign(Sign, true, Signs) -> Signs#{Sign => true};
 with_sign(_, false, Signs) -> Signs.
 
 -spec has_control_byte(binary()) -> boolean().
 has_control_byte(<<Byte, Rest/binary>>) when Byte >= 32; Byte =:= $\t; Byte =:= $\n; Byte =:= $\r -> has_control_byte(Rest);
 has_control_byte(Rest) -> Rest =/= <<>>.
-
--spec looks_like_utf8(maybe_improper_list()) -> boolean().
-looks_like_utf8(List) -> not has_only_integers_below(128, List) andalso is_text(List, utf8).
-
-%% What needs the user's choice before the table can be written.
--spec unfit_records(#table{}) -> [text()].
-unfit_records(#table{name = Table, fields = Fields, misshapen_key = Misshapen, doubled_key = Doubled}) ->
-    [text("table ~tp, key ~0tP: the record does not have the table's attributes; finish the table's transformation first",
-          [Table, Key, 20]) || Key <- Misshapen]
-        ++ [text("table ~tp has the key ~0tP in two fragments; delete the wrong record in Mnesia, or leave out --merge-fragments",
-                 [Table, Key, 20]) || Key <- Doubled]
-        ++ [text("table ~tp: field ~tp does not fit ~s, because ~ts; give another type, or leave out --type", [Table, Name, Chosen, Why])
-            || #field{name = Name, chosen = [_ | _] = Chosen, misfit = [_ | _] = Why} <- Fields].
 
 %% The definition of a table
 
@@ -711,6 +768,10 @@ elements(Column) -> [Column].
 -spec has_order(#column{}) -> boolean().
 has_order(#column{type = json}) -> false;
 has_order(#column{type = Type}) -> is_atom(required(Type)) orelse lists:member(element(1, required(Type)), [int, text]).
+
+-spec is_json_text(#field{}, #table{}) -> boolean().
+is_json_text(#field{place = Place}, #table{columns = Columns}) ->
+    lists:any(fun(#column{path = Path, type = Type}) -> {Path, Type} =:= {[Place], json_text} end, Columns).
 
 -spec index_places(def()) -> [term()].
 index_places(Def) -> [case Index of {Place, _Kind} -> Place; Place -> Place end || Index <- setting(index, Def)].
@@ -754,7 +815,7 @@ setting(Key, Def) -> proplists:get_value(Key, Def, []).
 %% Writing the dump
 
 %% A dump has its records in the order of its definitions. In a backup, other tables may lie between the fragments of a table,
-%% so each merged table takes a pass of its own through the backup.
+%% so each fragmented table takes a pass of its own through the backup.
 -spec passes([#table{}]) -> [[#table{}]].
 passes(Tables) ->
     {Plain, Merged} = lists:partition(fun(#table{sources = Sources}) -> map_size(Sources) =:= 1 end, Tables),
@@ -809,7 +870,7 @@ json(json_text, Term, Field) -> canonical_string(iolist_to_binary(json_form(Term
 json(term, Term, _) -> base64(external_form(Term));
 json(bytes, Bytes, _) -> base64(Bytes);
 json(bool, Truth, _) -> atom_to_binary(Truth);
-json(Type, Number, _) when Type =:= float; Type =:= number -> float_to_binary(float(Number), [short]);
+json(float, Number, _) -> float_to_binary(float(Number), [short]);
 json({text, _}, Text, Field) -> string(text_of(Text, Field));
 json({int, _, _} = Type, Number, _) -> case type_name(stored, Type) of "bytes" -> string(Number); _ -> integer_to_binary(Number) end;
 json({list, Type}, Items, Field) -> array([json(Type, Item, Field) || Item <- Items]);
@@ -928,45 +989,104 @@ with_point(Digits, Before) when Before =< 0 -> ["0.", lists:duplicate(-Before, $
 with_point(Digits, Before) when Before >= length(Digits) -> [Digits, lists:duplicate(Before - length(Digits), $0), ".0"];
 with_point(Digits, Before) -> {Whole, Fraction} = lists:split(Before, Digits), [Whole, $., Fraction].
 
-%% The warnings of each guess, and of each difference from Mnesia
+%% The refusals of what could lose or change a value. Each names its answer, and one run lists them all.
 
-%% A real database has many ram tables and empty tables. Each kind shares one warning, so that the other warnings stand out.
--spec report([#table{}], schema(), origin()) -> ok.
-report(Tables, Schema, Origin) ->
-    lists:foreach(fun(Table) -> report_table(Table, Schema) end, Tables),
-
+-spec refusals([#table{}], Writer :: node(), options()) -> [text()].
+refusals(Tables, Writer, Options) ->
     FromRam = [Name || #table{name = Name, sources = Sources} <- Tables,
-                       lists:any(fun(Def) -> may_come_from_ram(Def, Origin) end, maps:values(Sources))],
-    warn_of_all(FromRam, ["the source held these tables only in ram, and a ram table is empty or outdated, except in ", ?GUIDES_BACKUP]),
+                       lists:any(fun(Def) -> may_come_from_ram(Def, Writer) end, maps:values(Sources))],
+    Local = [Name || #table{name = Name, def = Def} <- Tables, setting(local_content, Def) =:= true],
+    HasDoubtfulLists = [Field || Table <- Tables, Field <- Table#table.fields, doubtful_lists(Field, Table) =/= []] =/= [],
 
-    Untyped = [Name || #table{name = Name, fields = Fields, records = 0} <- Tables, lists:keymember(none, #field.type, Fields)],
-    warn_of_all(Untyped, "these tables have no records, so their fields become strings, unless you give --type TABLE.FIELD=TYPE").
+    [["the source may lack the records of these ram tables: ", table_names(FromRam), "; if the source is ", ?GUIDES_BACKUP,
+      ", or if the tables may arrive empty or outdated, give --has-ram-tables; to leave them out, give ", skip_options(FromRam)]
+     || FromRam =/= [], not has_flag("--has-ram-tables", Options)]
+        ++ [["each node has its own records in these tables with local content: ", table_names(Local), "; to bring the source node's "
+             "records to all nodes, give --replicate-local-content; to leave the tables out, give ", skip_options(Local)]
+            || Local =/= [], not has_flag("--replicate-local-content", Options)]
+        ++ lists:flatmap(fun table_refusals/1, Tables)
+        ++ ["each field with such lists needs an answer, which may also be its --type; to answer for all fields that have no answer "
+            "of their own, give --as-list all, --as-text all or --as-utf8 all" || HasDoubtfulLists].
 
--spec warn_of_all([atom()], text()) -> ok.
-warn_of_all([], _) -> ok;
-warn_of_all(Tables, Warning) -> say("warning: ~ts: ~ts", [Warning, lists:join(", ", [text("~tp", [Name]) || Name <- lists:sort(Tables)])]).
+%% A node without a copy reads its backup from any other node.
+-spec may_come_from_ram(def(), Writer :: node()) -> boolean().
+may_come_from_ram(Def, Writer) ->
+    setting(ram_copies, Def) =/= [] andalso not lists:member(Writer, setting(disc_copies, Def) ++ setting(disc_only_copies, Def)).
 
--spec report_table(#table{}, schema()) -> ok.
-report_table(#table{name = Name, def = Def, records = Records} = Table, Schema) ->
-    Warnings = ["its local content becomes a replicated table" || setting(local_content, Def) =:= true]
-        ++ fragment_warnings(Table, Schema) ++ order_warnings(Table) ++ index_warnings(Table) ++ name_warnings(Table) ++ type_warnings(Table),
+-spec directory_refusals(string(), #{atom() => absent | unclosed | damaged | unloaded}, schema(), options()) -> [text()].
+directory_refusals(Source, Faults, Schema, Options) ->
+    Unclean = ["the node still runs, or was not stopped cleanly, so its last writes may be missing" || is_unclosed(filename:join(Source, "LATEST.LOG"))]
+        ++ [text("table ~tp needs a repair, which may drop records", [Name]) || {Name, unclosed} <- maps:to_list(Faults)],
+
+    [[Cause, "; export ", ?GUIDES_BACKUP, ", or the directory after init:stop/0; to export what Mnesia can recover, give --accept-unclean-stop"]
+     || not has_flag("--accept-unclean-stop", Options), Cause <- Unclean]
+        ++ [[lost_table(Fault, Name, Source), "; to leave the table out, give ", skip_options([base_table(Name, map_get(Name, Schema))])]
+            || {Name, Fault} <- maps:to_list(Faults), Fault =/= unclosed].
+
+-spec lost_table(absent | damaged | unloaded, atom(), Source :: string()) -> text().
+lost_table(absent, Name, _) -> text("this directory lacks the records of table ~tp; export another node's directory or ~s", [Name, ?GUIDES_BACKUP]);
+lost_table(damaged, Name, Source) -> text("~ts.DAT is damaged or cut short; export an intact copy", [filename:join(Source, Name)]);
+lost_table(unloaded, Name, _) -> text("table ~tp does not load; start the node, and take ~s", [Name, ?GUIDES_BACKUP]).
+
+-spec table_refusals(#table{}) -> [text()].
+table_refusals(#table{name = Name, fields = Fields, misshapen_key = Misshapen, doubled_key = Doubled} = Table) ->
+    [text("table ~tp, key ~0tP: the record does not have the table's attributes; finish the table's transformation first, or give ~ts",
+          [Name, Key, 20, skip_options([Name])]) || Key <- Misshapen]
+        ++ [text("table ~tp has the key ~0tP in two fragments; delete the wrong record in Mnesia, or give ~ts",
+                 [Name, Key, 20, skip_options([Name])]) || Key <- Doubled]
+        ++ [text("table ~tp: field ~tp ~ts", [Name, Field#field.name, Cause]) || Field <- Fields, Cause <- field_refusals(Field, Table)].
+
+-spec field_refusals(#field{}, #table{}) -> [text()].
+field_refusals(#field{chosen = [_ | _] = Chosen, misfit = [_ | _] = Why}, _) ->
+    [["does not fit ", Chosen, ", because ", Why, "; give another type, or leave out --type"]];
+field_refusals(#field{type = Type, missing = Missing} = Field, #table{name = Name} = Table) ->
+    [list_refusal(List, Name, Field) || List <- lists:sublist(doubtful_lists(Field, Table), 1)]
+        ++ [text("has the atom ~p, which may be a missing value; if it is, give ~ts, or --missing ~p for all fields; for the text \"~p\", "
+                 "give ~ts, or --missing ~p for all fields",
+                 [Word, missing_option(Name, Field, Word), Word, Word, missing_option(Name, Field, Missing), Missing])
+            || {missing_word, Word} <- text_kinds(Type), not is_json_text(Field, Table)].
+
+%% An example of each kind of list that would become text on a guess, the bytes of UTF-8 first.
+%% A `string' of --type says that the lists are text, but not whether they are its characters or its bytes.
+-spec doubtful_lists(#field{}, #table{}) -> [[char()]].
+doubtful_lists(#field{chosen = [_ | _], misfit = [_ | _]}, _) -> [];
+doubtful_lists(#field{type = Type, chosen = Chosen, signs = Signs} = Field, Table) ->
+    Doubts = case Type =:= json orelse is_json_text(Field, Table) of
+        true -> maps:keys(Signs);
+        false -> text_kinds(Type) -- [{list, printable} || Chosen =/= false]
+    end,
+    [map_get(Doubt, Signs) || Doubt <- [{list, utf8}, {list, printable}], lists:member(Doubt, Doubts)].
+
+-spec list_refusal([char()], atom(), #field{}) -> text().
+list_refusal(List, Table, Field) ->
+    Reading = fun(Option, Characters) -> [", or ", field_option(Option, Table, Field), " for the text ", io_lib:write_string(string:slice(Characters, 0, 60))] end,
+
+    [text("has the list ~W, which may be numbers or text; give ~ts for numbers", [List, 12, field_option("--as-list", Table, Field)]),
+     [Reading("--as-utf8", unicode:characters_to_list(list_to_binary(List))) || not has_only_integers_below(128, List), is_text(List, utf8)],
+     [Reading("--as-text", List) || is_text(List, Field#field.text_lists)]].
+
+-spec skip_options([atom()]) -> text().
+skip_options(Tables) -> lists:join(" ", [["--skip-table ", shell_word(atom_to_list(Table))] || Table <- Tables]).
+
+%% The warnings. Each value arrives as it is, but its type may surprise, or an order, an index or a name may differ from Mnesia.
+
+%% A real database has many empty tables. They share one warning, so that the other warnings stand out.
+-spec report([#table{}]) -> ok.
+report(Tables) ->
+    lists:foreach(fun report_table/1, Tables),
+
+    case [Name || #table{name = Name, fields = Fields, records = 0} <- Tables, lists:keymember(none, #field.type, Fields)] of
+        [] -> ok;
+        Untyped -> say("warning: these tables have no records, so their fields become strings, unless you give --type TABLE.FIELD=TYPE: ~ts",
+                       [table_names(Untyped)])
+    end.
+
+-spec report_table(#table{}) -> ok.
+report_table(#table{name = Name, records = Records} = Table) ->
+    Warnings = order_warnings(Table) ++ index_warnings(Table) ++ name_warnings(Table) ++ type_warnings(Table),
 
     say("table ~tp: ~b records", [Name, Records]),
     lists:foreach(fun(Warning) -> say("warning: table ~tp: ~ts", [Name, Warning]) end, Warnings).
-
-%% A node without a copy reads its backup from any other node. A directory that lacks a disc table is refused.
--spec may_come_from_ram(def(), origin()) -> boolean().
-may_come_from_ram(Def, directory) -> copy_mode(Def) =:= "ram";
-may_come_from_ram(Def, {backup_of, Node}) ->
-    setting(ram_copies, Def) =/= [] andalso not lists:member(Node, setting(disc_copies, Def) ++ setting(disc_only_copies, Def)).
-
--spec fragment_warnings(#table{}, schema()) -> [text()].
-fragment_warnings(#table{name = Name, def = Def, sources = Sources}, Schema) ->
-    Base = base_table(Name, Def),
-    Fragments = length([Other || {Other, Its} <- maps:to_list(Schema), base_table(Other, Its) =:= Base]),
-
-    [text("it is only one of the ~b fragments of table ~tp; for the whole table, give --merge-fragments", [Fragments, Base])
-     || map_size(Sources) < Fragments].
 
 -spec order_warnings(#table{}) -> [text()].
 order_warnings(#table{def = Def, columns = Columns, records = Records, has_repeated_key = HasRepeatedKey}) ->
@@ -979,7 +1099,8 @@ order_warnings(#table{def = Def, columns = Columns, records = Records, has_repea
 
 %% The store sorts a missing value first. Erlang sorts its atom after numbers, among atoms, and before lists and binaries.
 -spec sorts_as_in_erlang(type()) -> boolean().
-sorts_as_in_erlang({optional, Type}) -> lists:member(Type, [none, bytes, {text, [binary]}, {text, [chars]}]);
+sorts_as_in_erlang({optional, {text, Kinds}}) -> not lists:member(atom, Kinds);
+sorts_as_in_erlang({optional, Type}) -> Type =:= none orelse Type =:= bytes;
 sorts_as_in_erlang(Type) -> Type =/= term andalso Type =/= json_text.
 
 -spec index_warnings(#table{}) -> [text()].
@@ -996,19 +1117,16 @@ name_warnings(#table{name = Table, new_name = NewTable, fields = Fields}) ->
 
 -spec type_warnings(#table{}) -> [text()].
 type_warnings(#table{records = 0}) -> [];
-type_warnings(#table{name = Table, fields = Fields, columns = Columns}) ->
-    [["field ", Field#field.new_name, " ", Warning] || Field <- Fields, Warning <- field_warnings(Table, Field, Columns)].
+type_warnings(#table{name = Name, fields = Fields} = Table) ->
+    [["field ", Field#field.new_name, " ", Warning] || Field <- Fields, Warning <- field_warnings(Name, Field, is_json_text(Field, Table))].
 
--spec field_warnings(atom(), #field{}, [#column{}]) -> [text()].
-field_warnings(Table, #field{type = Type, place = Place} = Field, Columns) ->
-    IsText = lists:any(fun(#column{path = Path, type = Its}) -> {Path, Its} =:= {[Place], json_text} end, Columns),
+-spec field_warnings(atom(), #field{}, IsJsonText :: boolean()) -> [text()].
+field_warnings(Table, #field{type = Type} = Field, IsText) ->
     Form = if IsText -> "arrives in the canonical text of its JSON form"; true -> "arrives in its JSON form" end,
     Arrived = if IsText -> Field#field{type = json}; true -> Field end,
 
     [[Form, Reason] || Arrived#field.type =:= json, Reason <- json_reasons(Table, Field)]
-        ++ guess_warnings(Table, Arrived) ++ missing_warnings(Table, Field)
-        ++ [["has lists that look like the bytes of UTF-8; if they are, give ", field_option("--as-utf8", Table, Field)]
-            || is_map_key(utf8_list, Field#field.signs)]
+        ++ inference_warnings(Table, Arrived) ++ missing_warnings(Table, Field)
         ++ [["has a ", atom_to_list(Kind), " of the standard library, which arrives in its internal form; for a list, convert the field with to_list before the export"]
             || {collection, Kind} <- maps:keys(Field#field.signs)]
         ++ ["nests too deeply for a json field, so its JSON form is in a string" || Type =:= json, is_map_key(deep, Field#field.signs)].
@@ -1022,29 +1140,23 @@ json_reasons(Table, #field{type = Type, misfit = Misfit} = Field) ->
     Cause = if Misfit =:= false -> ["a key cannot be a ", type_name(logical, Type)]; true -> Misfit end,
     [[", because ", Cause, "; to accept that form, give ", type_option(Table, Field, "json")]].
 
-%% Only an inferred type can be a wrong guess.
--spec guess_warnings(atom(), #field{}) -> [text()].
-guess_warnings(_, #field{chosen = [_ | _]}) -> [];
-guess_warnings(Table, #field{type = Type, signs = Signs, text_lists = TextLists} = Field) ->
+-spec inference_warnings(atom(), #field{}) -> [text()].
+inference_warnings(_, #field{chosen = [_ | _]}) -> [];
+inference_warnings(Table, #field{type = Type, signs = Signs, answered = Answered} = Field) ->
     Parts = parts(Type),
-    TextKinds = [Kinds || {text, Kinds} <- Parts],
-    HasText = fun(Kind) -> lists:member(Kind, lists:append(TextKinds)) end,
+    HasText = fun(Kind) -> lists:member(Kind, text_kinds(Type)) end,
     MayBeText = lists:any(fun is_number_list/1, Parts) andalso is_map_key(chars, Signs) andalso not HasText(chars),
     WithBytes = type_name(logical, replaced(fun(Part) -> Part =:= {text, [binary]} end, bytes, Type)),
     [AsList, AsJson] = [field_option("--as-list", Table, Field), type_option(Table, Field, "json")],
 
     [["shows no type where it is always missing or empty, so it becomes ", type_name(logical, Type), "; give ",
       type_option(Table, Field, type_name(logical, Type)), " with the right type"] || lists:member(none, Parts)]
-        ++ [["has lists that are taken for text; if they are numbers, such as ids, give ", AsList]
-            || TextLists =:= printable, HasText(chars) orelse (Type =:= json andalso is_map_key(chars, Signs))]
+        ++ [["has lists of ASCII that are taken for text; if they are numbers, such as ids, give ", AsList]
+            || not lists:member(list, Answered), HasText(chars) orelse (Type =:= json andalso is_map_key(chars, Signs))]
         ++ [["has lists that become numbers, although some look like text; ", ways_to_text(Table, Field)] || MayBeText]
-        ++ [["mixes atoms, binaries or strings, which all become text; to keep them apart, give ", AsJson]
-            || lists:any(fun(Kinds) -> length(Kinds -- [bool]) > 1 end, TextKinds)]
-        ++ [["has true or false beside other text, so they become text too; to keep them, give ", AsJson] || HasText(bool)]
         ++ [["is a tree, whose type fits only the shapes of today's records; for any shape, give ", AsJson] || is_map_key(tree, Signs), Type =/= json]
-        ++ [["has integers beside floats, which all become floats; to keep them apart, give ", AsJson] || lists:member(number, Parts)]
         ++ [["has binaries with control characters that are taken for text; if they are no text, give ",
-             type_option(Table, Field, WithBytes)] || lists:member([binary], TextKinds), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
+             type_option(Table, Field, WithBytes)] || HasText(binary), is_map_key(control_bytes, Signs), not lists:member(bytes, Parts)].
 
 %% Only a type without lists makes text of each list; see `text_lists'.
 -spec ways_to_text(atom(), #field{}) -> text().
@@ -1059,18 +1171,12 @@ ways_to_text(Table, #field{type = Type} = Field) ->
 is_number_list({list, {int, _, _}}) -> true;
 is_number_list(_) -> false.
 
-%% A chosen type does not settle this: `string?' would take `nil' for text.
+%% The atom arrives in the JSON form, or as text by the user's --missing.
 -spec missing_warnings(atom(), #field{}) -> [text()].
-missing_warnings(Table, #field{name = Name, signs = Signs, missing = Missing}) ->
-    [text("has the atom ~p, but only ~tp is taken for a missing value; if ~p is the missing value, give --missing ~ts, or --missing ~p "
-          "for all fields", [Word, Missing, Word, shell_word([field_name(Table, Name), "=", atom_to_list(Word)]), Word])
+missing_warnings(Table, #field{signs = Signs, missing = Missing} = Field) ->
+    [text("keeps the atom ~p, because only ~tp is taken for a missing value; if ~p is the missing value, give ~ts, or --missing ~p "
+          "for all fields", [Word, Missing, Word, missing_option(Table, Field, Word), Word])
      || {missing_word, Word} <- maps:keys(Signs)].
-
--spec field_option(string(), atom(), #field{}) -> text().
-field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].
-
--spec type_option(atom(), #field{}, text()) -> text().
-type_option(Table, #field{name = Name}, Type) -> ["--type ", shell_word([field_name(Table, Name), "=", Type])].
 
 %% The Rust structs that read the tables
 
@@ -1148,6 +1254,18 @@ free_name(Wanted, Number, Taken) ->
 
 -spec field_name(atom(), atom()) -> string().
 field_name(Table, Field) -> lists:concat([Table, ".", Field]).
+
+-spec table_names([atom()]) -> text().
+table_names(Tables) -> lists:join(", ", [text("~tp", [Name]) || Name <- lists:sort(Tables)]).
+
+-spec field_option(string(), atom(), #field{}) -> text().
+field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].
+
+-spec type_option(atom(), #field{}, text()) -> text().
+type_option(Table, #field{name = Name}, Type) -> ["--type ", shell_word([field_name(Table, Name), "=", Type])].
+
+-spec missing_option(atom(), #field{}, atom()) -> text().
+missing_option(Table, #field{name = Name}, Word) -> ["--missing ", shell_word([field_name(Table, Name), "=", atom_to_list(Word)])].
 
 %% A word that a user can copy into a command.
 -spec shell_word(text()) -> text().

@@ -72,6 +72,9 @@ class Comparison:
 
         if kind.name == "json":
             self.tables_with_json.add(table)
+        if kind in (TEXT, FieldType("?", (TEXT,))):
+            kinds = {term.kind for term in terms if term != self._json_form.missing}
+            require(len(kinds) <= 1, f"the field {name} has merged {kinds} into text")
         typed = self._typed_form
         return Column([typed.of_term(term, kind) for term in terms], [typed.of_value(value, kind) for value in values])
 

@@ -22,9 +22,8 @@ class Guide:
         start = r"\(fn " if is_elixir else r"\(fun\("
         return self._adapted(self._find(rf"^```text\n({start}[^`]*)^```"))
 
-    def export_command(self, is_elixir: bool) -> list[str]:
-        addition = self._find(r"For an Elixir application, add `([^`]*)`") if is_elixir else ""
-        return self._command("escript ") + addition.split()
+    def export_command(self) -> list[str]:
+        return self._command("escript ")
 
     def load_command(self) -> list[str]:
         return self._command("store-admin load ")

@@ -49,7 +49,7 @@ class JsonForm:
                 return atom(content)
             case "$bytes" if (binary := Term("binary", base64.b64decode(content))).text() is None:
                 return binary
-            case "$chars" if content:
+            case "$chars" if content and content.isascii():
                 return sequence("list", (number(ord(character)) for character in content))
             case "$tuple" | "$improper":
                 return sequence(tag[1:], map(self.term, content))

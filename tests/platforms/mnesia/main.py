@@ -1,6 +1,7 @@
 """Moves the database of each source as the guide says, and checks what arrives. The script `run` starts this program."""
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -13,7 +14,7 @@ from guide import Guide
 from live_node import LiveTable, read_live_node
 from loaded_node import read_tables, start_node
 from machine import SHARED, prepare_namespaces
-from programs import PATIENCE_S, Failed, require, succeed, wait_until
+from programs import PATIENCE_S, Failed, attempt, require, succeed, wait_until
 from rust_program import compile_program, run_program
 from sources.ejabberd import Ejabberd
 from sources.elixir import Elixir
@@ -45,6 +46,17 @@ def back_up(source: Source, guide: Guide) -> list[LiveTable]:
     raise Failed(f"the tables have not stood still during any backup in {PATIENCE_S} s")
 
 
+def export_with_answers(source: Source, guide: Guide, folder: Path) -> subprocess.CompletedProcess[str]:
+    """The second run gets only answers that the first run has named."""
+    if source.answers:
+        refusal = attempt(*guide.export_command(), folder=folder)
+        (folder / "refusal.log").write_text(refusal.stderr)
+
+        names_answers = all(answer in refusal.stderr for answer in source.answers)
+        require(refusal.returncode == 1 and names_answers, f"the first export does not ask for {source.answers}:\n{refusal.stderr}")
+    return succeed(*guide.export_command(), *shlex.split(" ".join(source.answers)), folder=folder)
+
+
 def move(source: Source, address: str, build: Build, folder: Path) -> list[str]:
     """Returns the lines of the report."""
     backup = SHARED / f"{source.name}.bup"
@@ -57,7 +69,7 @@ def move(source: Source, address: str, build: Build, folder: Path) -> list[str]:
     source.stop()
     shutil.copy(backup, folder)
 
-    export = succeed(*guide.export_command(source.is_elixir), folder=folder)
+    export = export_with_answers(source, guide, folder)
     (folder / "export.log").write_text(export.stderr)
     start_node(address, folder)
     succeed(*guide.load_command(), folder=folder)
@@ -71,8 +83,9 @@ def move(source: Source, address: str, build: Build, folder: Path) -> list[str]:
     require(counts == {name: len(table.records) for name, table in loaded.items()}, f"the structs have read {counts}")
 
     warnings = sum(line.startswith("warning:") for line in export.stderr.splitlines())
+    runs = "two runs" if source.answers else "one run"
     return [
-        f"version {version}: {len(live)} tables, {sum(counts.values())} records; one run of the export, {warnings} warnings",
+        f"version {version}: {len(live)} tables, {sum(counts.values())} records; {runs} of the export, {warnings} warnings",
         f"tables with JSON or canonical text: {len(comparison.tables_with_json)}",
         f"tables with pids, ports, references or functions: {[table.name for table in live if table.has_opaque_terms()]}",
         f"Rust has found {found}",

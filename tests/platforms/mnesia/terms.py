@@ -24,15 +24,16 @@ class Term:
             yield from item.with_all_parts()
 
     def text(self) -> str | None:
-        """The text of an atom, of a binary in UTF-8, or of a printable list."""
+        """The text of an atom, of a binary in UTF-8, or of a list of plain ASCII. The sources' other lists are numbers."""
         if self.kind in ("atom", "binary"):
             try:
                 return self.content.decode()
             except UnicodeDecodeError:
                 return None
 
-        if self.kind == "list" and all(item.kind == "integer" and _is_printable(int(item.content)) for item in self.items):
-            return "".join(chr(int(item.content)) for item in self.items)
+        if self.kind == "list" and all(item.kind == "integer" for item in self.items):
+            codes = [int(item.content) for item in self.items]
+            return bytes(codes).decode() if not codes or _is_plain_ascii(codes) else None
         return None
 
 
@@ -52,7 +53,6 @@ def mapping(pairs: Iterable[Iterable[Term]]) -> Term:
     return sequence("map", sorted((sequence("tuple", pair) for pair in pairs), key=repr))
 
 
-def _is_printable(code: int) -> bool:
-    """The rule of Erlang's `io_lib:printable_unicode_list`."""
-    ranges = ((8, 13), (27, 27), (32, 126), (0xA0, 0xD7FF), (0xE000, 0xFFFD), (0x10000, 0x10FFFF))
-    return any(first <= code <= last for first, last in ranges)
+def _is_plain_ascii(codes: list[int]) -> bool:
+    characters = [code for code in codes if code not in (9, 10, 13)]
+    return bool(characters) and all(32 <= code <= 126 for code in characters)

@@ -1,7 +1,7 @@
 """Brings a live term and a loaded value to one form, by "How terms arrive" in docs/reference/mnesia-export.md.
 
-A typed field loses only what that page says: a `string` does not tell an atom from a binary or a printable list, and an
-`f64` does not tell 9 from 9.0. Any other difference between the term and the value makes the two forms differ.
+A `string` does not say whether its terms were atoms, binaries or lists. Any other difference between the term and the
+value makes the two forms differ.
 """
 
 import base64
@@ -32,9 +32,9 @@ class TypedForm:
                 return term == atom("true")
             case name, "integer" if name in INTEGERS:
                 return int(term.content)
-            case "f64", "integer" | "float" if term.kind == "float" or abs(int(term.content)) <= 2**53:
+            case "f64", "float":
                 return float(term.content).hex()
-            case "string", _ if term.text() is not None:
+            case "string", _ if term.text() is not None and term not in (atom("true"), atom("false")):
                 return term.text()
             case "bytes", "binary":
                 return term.content

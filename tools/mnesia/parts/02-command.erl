@@ -5,15 +5,23 @@
     "SOURCE is a Mnesia backup, or the directory of a stopped node. Load OUTPUT with `store-admin load --all`.\n"
     "The matching Rust structs go to stdout. Repeat an option for several tables or fields.\n\n"
     "  --table TABLE               export only this table\n"
-    "  --merge-fragments           export each fragmented table as one table\n"
-    "  --missing ATOM              the atom for a missing value; nil for Elixir [default: undefined]\n"
+    "  --skip-table TABLE          leave the table out\n"
+    "  --has-ram-tables            SOURCE has the records of its ram tables, as the guide's backup has\n"
+    "  --replicate-local-content   give all nodes the source node's records of tables with local content\n"
+    "  --accept-unclean-stop       export what Mnesia can recover from the directory of a killed node\n"
+    "  --missing ATOM              the atom for a missing value [default: nil in tables named Elixir.*, else undefined]\n"
     "  --missing TABLE.FIELD=ATOM  that atom for one field\n"
     "  --type 'TABLE.FIELD=TYPE'   give the field this type, such as i64?, list<i64>, bytes or json\n"
     "  --as-list TABLE.FIELD       take the field's lists for numbers, even if they are printable\n"
+    "  --as-text TABLE.FIELD       take the field's printable lists for characters\n"
     "  --as-utf8 TABLE.FIELD       take the field's lists for the bytes of UTF-8 text\n"
     "  --as-bytes TABLE.FIELD      keep the field as the bytes of term_to_binary\n"
-    "  --skip-field TABLE.FIELD    leave the field out\n").
--define(FIELD_OPTIONS, ["--skip-field", "--as-bytes", "--as-list", "--as-utf8"]).
+    "  --skip-field TABLE.FIELD    leave the field out\n\n"
+    "--as-list, --as-text and --as-utf8 also take the word `all`, which answers for all lists that would be refused.\n").
+-define(FLAGS, ["--has-ram-tables", "--replicate-local-content", "--accept-unclean-stop"]).
+-define(TABLE_OPTIONS, ["--table", "--skip-table"]).
+-define(LIST_OPTIONS, ["--as-list", "--as-text", "--as-utf8"]).
+-define(FIELD_OPTIONS, ["--skip-field", "--as-bytes" | ?LIST_OPTIONS]).
 
 -spec main([string()]) -> ok.
 main([Help]) when Help =:= "--help"; Help =:= "-h" -> io:put_chars(?USAGE);
@@ -27,10 +35,14 @@ main(Words) ->
 
 -spec arguments([string()], [string()], options()) -> {[string()], options()}.
 arguments([], Paths, Options) -> {Paths, Options};
-arguments(["--merge-fragments" = Name | Rest], Paths, Options) -> arguments(Rest, Paths, [{Name, ""} | Options]);
+%% The guide of 0.1.6 has this option in its command.
+arguments(["--merge-fragments" | Rest], Paths, Options) -> arguments(Rest, Paths, Options);
 arguments(["-" ++ _ = Name | Rest], Paths, Options) ->
-    Rest =/= [] andalso lists:member(Name, ["--table", "--missing", "--type" | ?FIELD_OPTIONS]) orelse throw({unknown, Name}),
-    arguments(tl(Rest), Paths, [{Name, hd(Rest)} | Options]);
+    case {lists:member(Name, ?FLAGS), lists:member(Name, ["--missing", "--type"] ++ ?TABLE_OPTIONS ++ ?FIELD_OPTIONS), Rest} of
+        {true, _, _} -> arguments(Rest, Paths, [{Name, ""} | Options]);
+        {_, true, [Value | More]} -> arguments(More, Paths, [{Name, Value} | Options]);
+        _ -> throw({unknown, Name})
+    end;
 arguments([Path | Rest], Paths, Options) -> arguments(Rest, Paths ++ [Path], Options).
 
 -spec export(string(), string(), options()) -> ok.
@@ -46,28 +58,24 @@ export(Source, Output, Options) ->
 
 -spec convert(string(), string(), string(), options()) -> ok.
 convert(Source, Scratch, Output, Options) ->
-    {Backup, OriginalSchema} = case filelib:is_dir(Source) of
+    is_unclosed(Source) andalso refuse("~ts is unfinished; take the backup again", [Source]),
+    {Backup, OriginalSchema, Writer, Gaps} = case filelib:is_dir(Source) of
         true -> back_up_directory(Source, Scratch, Options);
-        false -> {Source, #{}}
+        false -> {Source, #{}, writing_node(Source), []}
     end,
-    is_unclosed(Backup) andalso refuse("~ts is unfinished; take the backup again", [Backup]),
     [must(dets:open_file(List, [{file, filename:join(Scratch, List)}]), Scratch) || List <- [deletions, merged_keys]],
     Schema = maps:merge(fold_backup(Backup, fun survey/3, #{}), OriginalSchema),
-    Origin = if Backup =:= Source -> {backup_of, writing_node(Backup)}; true -> directory end,
 
-    length(lists:usort(common_missing_words(Options))) > 1 andalso
-        say("warning: only the last --missing ATOM counts; for a field with another atom, give --missing TABLE.FIELD=ATOM", []),
-    Untyped = new_tables(selected(Schema, Options), Options),
-    Typed = lists:sort(maps:values(fold_records(Backup, maps:values(Untyped), fun infer/3, Untyped))),
-    refuse_all(lists:flatmap(fun unfit_records/1, Typed)),
-    Passes = passes([with_columns(Table) || Table <- Typed]),
+    Typed = typed_tables(Backup, selected(Schema, Options), Options),
+    refuse_all(Gaps ++ refusals(Typed, Writer, Options)),
+    Passes = passes(Typed),
 
     Dump = filename:join(Scratch, "dump"),
     Written = write_dump(Dump, Backup, Passes),
     must(file:rename(Dump, Output), Output),
 
     Tables = lists:append(Passes),
-    report(Tables, Schema, Origin),
+    report(Tables),
     io:put_chars(rust_structs(Tables)),
     Merged = lists:sum([Table#table.records || Table <- Tables]) - Written,
     Merged > 0 andalso say("warning: ~b records of bags differ only in a skipped field, and are left out", [Merged]),

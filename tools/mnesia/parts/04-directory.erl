@@ -3,36 +3,41 @@
 -define(GUIDES_BACKUP, "a backup with ram_overrides_dump, as in the guide \"Coming from Mnesia\"").
 
 %% Mnesia replays its logs on a copy of the files. This process has no node name, so it cannot reach another node.
--spec back_up_directory(string(), string(), options()) -> {string(), schema()}.
+%% The backup has only the tables that load. `Gaps' are the refusals for what the directory may lack.
+-spec back_up_directory(string(), string(), options()) -> {Backup :: string(), schema(), Writer :: node(), Gaps :: [text()]}.
 back_up_directory(Source, Scratch, Options) ->
     is_alive() andalso refuse("run the script without a node name; check ERL_FLAGS", []),
     Files = copy_files(Source, Scratch),
     must(dets:open_file(schema, [{file, filename:join(Scratch, "schema.DAT")}, {keypos, 2}]), "schema.DAT"),
     Schema = dets:foldl(fun({schema, Name, Def}, All) -> All#{Name => Def} end, #{}, schema),
-    Names = maps:keys(selected(Schema, Options)),
-    Absent = [Name || Name <- Names, local_mode(Name, map_get(Name, Schema), Files) =:= absent],
-    refuse_all([text("this directory lacks the records of table ~tp; export another node's directory or ~s, or choose other "
-                     "tables with --table", [Name, ?GUIDES_BACKUP]) || Name <- Absent]),
+    Selected = selected(Schema, Options),
+    States = maps:map(fun(Name, Def) -> file_state(Source, Name, local_mode(Name, Def, Files)) end, Selected),
 
-    Modes = maps:map(fun(Name, Def) -> case local_mode(Name, Def, Files) of absent -> ram_copies; Mode -> Mode end end, Schema),
+    Modes = maps:map(fun(Name, Def) ->
+        Mode = local_mode(Name, Def, Files),
+        case Mode =:= absent orelse maps:get(Name, States, whole) =:= damaged of true -> ram_copies; false -> Mode end
+    end, Schema),
     [must(dets:insert(schema, {schema, Name, held_here(Def, Modes)}), Scratch) || {Name, Def} <- maps:to_list(Schema)],
     must(dets:close(schema), Scratch),
     [rewrite_log(filename:join(Scratch, Log), Modes) || Log <- ["PREVIOUS.LOG", "LATEST.LOG"], lists:member(Log, Files)],
-    [check_dets(Source, Name) || Name <- Names, map_get(Name, Modes) =:= disc_only_copies],
+    Writer = case lists:member("LATEST.LOG", Files) of true -> writing_node(filename:join(Scratch, "LATEST.LOG")); false -> node() end,
     length(setting(disc_copies, map_get(schema, Schema))) > 1 andalso
         say("warning: the node was in a cluster; other nodes may have later writes, or know of undecided transactions", []),
 
     confine_mnesia(Scratch),
     must(mnesia:set_master_nodes([]), Source),
     must(mnesia:start(), Source),
-    refuse_all([text("table ~tp does not load; start the node, and take ~s", [Name, ?GUIDES_BACKUP])
-                || Name <- Names, mnesia:table_info(Name, storage_type) =:= unknown orelse mnesia:force_load_table(Name) =/= yes]),
+    {Names, Unloaded} = lists:partition(fun loads/1, maps:keys(Selected)),
+    Faults = maps:merge(maps:from_keys(Unloaded, unloaded), maps:filter(fun(_, State) -> State =/= whole end, maps:with(Names, States))),
 
     Backup = filename:join(Scratch, "backup"),
     {ok, Checkpoint, _} = mnesia:activate_checkpoint([{max, [schema | Names]}, {ram_overrides_dump, true}]),
     must(mnesia:backup_checkpoint(Checkpoint, Backup), Scratch),
     stopped = mnesia:stop(),
-    {Backup, Schema}.
+    {Backup, Schema, Writer, directory_refusals(Source, Faults, Selected, Options)}.
+
+-spec loads(atom()) -> boolean().
+loads(Table) -> mnesia:table_info(Table, storage_type) =/= unknown andalso mnesia:force_load_table(Table) =:= yes.
 
 %% ERL_FLAGS may have the node's own settings, and Mnesia would delete files in the directory that they name.
 -spec confine_mnesia(string()) -> ok.
@@ -54,8 +59,6 @@ copy_files(Source, Scratch) ->
         refuse("the node's next start would install FALLBACK.BUP; export that file instead", []),
     lists:member("schema.DAT", Files) orelse
         refuse("~ts has no schema.DAT; name a node's directory, such as Mnesia.app@host, or a backup", [Source]),
-    is_unclosed(filename:join(Source, "LATEST.LOG")) andalso
-        say("warning: the node still runs, or was not stopped cleanly, so its last writes may be missing", []),
 
     Paths = [filename:join(Source, File) || File <- Files],
     Before = lists:map(fun file_version/1, Paths),
@@ -123,16 +126,14 @@ local_entry({decision, Id, Outcome, _, _}, _) -> {decision, Id, Outcome, [], []}
 local_entry(Entry, _) -> Entry.
 
 %% Mnesia would repair a damaged file, and drop records without a word.
--spec check_dets(string(), atom()) -> ok.
-check_dets(Source, Table) ->
+-spec file_state(string(), atom(), ram_copies | disc_copies | disc_only_copies | absent) -> whole | absent | unclosed | damaged.
+file_state(_, _, absent) -> absent;
+file_state(Source, Table, disc_only_copies) ->
     Path = filename:join(Source, atom_to_list(Table) ++ ".DAT"),
     Opened = [dets:open_file(Path, [{file, Path}, {keypos, 2}, {type, Kind}, {access, read}, {repair, false}]) || Kind <- [set, bag]],
     IsWhole = lists:member({ok, Path}, Opened) andalso dets:foldl(fun(_, Count) -> Count + 1 end, 0, Path) =:= dets:info(Path, size),
     %% A node that halts right after mnesia:stop/0 may leave the file open.
     IsUnclosed = is_unclosed(Path) orelse is_unclosed(filename:join(Source, "LATEST.LOG")),
-    case {IsWhole, IsUnclosed} of
-        {true, _} -> ok;
-        {false, true} -> say("warning: table ~tp needs a repair, which may drop records; check their number", [Table]);
-        {false, false} -> refuse("~ts is damaged or cut short; export an intact copy", [Path])
-    end.
+    if IsWhole -> whole; IsUnclosed -> unclosed; true -> damaged end;
+file_state(_, _, _) -> whole.
 

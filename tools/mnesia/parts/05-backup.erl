@@ -23,10 +23,10 @@ fold_backup(Path, Step, Start) ->
     Items > 1 orelse refuse("~ts is cut short, or is no Mnesia backup", [Path]),
     End.
 
-%% Call it after `fold_backup', which checks the header.
+%% By the header of a backup or of a node's log. Without a header, the result is no named node.
 -spec writing_node(string()) -> node().
 writing_node(Path) ->
-    try fold_log(Path, fun({log_header, _, _, _, Node, _}, _) -> throw({written_by, Node}) end, node())
+    try fold_log(Path, fun({log_header, _, _, _, Node, _}, _) -> throw({written_by, Node}); (_, Unknown) -> Unknown end, node())
     catch {written_by, Node} -> Node
     end.
 

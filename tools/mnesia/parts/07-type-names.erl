@@ -9,7 +9,7 @@ type_name(stored, json) -> "string";
 type_name(logical, json) -> "json";
 type_name(rust, json) -> "serde_json::Value";
 type_name(_, bool) -> "bool";
-type_name(_, Type) when Type =:= float; Type =:= number -> "f64";
+type_name(_, float) -> "f64";
 type_name(_, {int, Min, Max}) when Min >= -1 bsl 63, Max < 1 bsl 63 -> "i64";
 type_name(_, {int, Min, Max}) when Min >= 0, Max < 1 bsl 64 -> "u64";
 type_name(stored, Type) when element(1, Type) =:= int; element(1, Type) =:= tuple -> "bytes";

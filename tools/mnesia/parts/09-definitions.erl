@@ -29,6 +29,10 @@ elements(Column) -> [Column].
 has_order(#column{type = json}) -> false;
 has_order(#column{type = Type}) -> is_atom(required(Type)) orelse lists:member(element(1, required(Type)), [int, text]).
 
+-spec is_json_text(#field{}, #table{}) -> boolean().
+is_json_text(#field{place = Place}, #table{columns = Columns}) ->
+    lists:any(fun(#column{path = Path, type = Type}) -> {Path, Type} =:= {[Place], json_text} end, Columns).
+
 -spec index_places(def()) -> [term()].
 index_places(Def) -> [case Index of {Place, _Kind} -> Place; Place -> Place end || Index <- setting(index, Def)].
 

@@ -1,7 +1,7 @@
 %% Writing the dump
 
 %% A dump has its records in the order of its definitions. In a backup, other tables may lie between the fragments of a table,
-%% so each merged table takes a pass of its own through the backup.
+%% so each fragmented table takes a pass of its own through the backup.
 -spec passes([#table{}]) -> [[#table{}]].
 passes(Tables) ->
     {Plain, Merged} = lists:partition(fun(#table{sources = Sources}) -> map_size(Sources) =:= 1 end, Tables),
@@ -56,7 +56,7 @@ json(json_text, Term, Field) -> canonical_string(iolist_to_binary(json_form(Term
 json(term, Term, _) -> base64(external_form(Term));
 json(bytes, Bytes, _) -> base64(Bytes);
 json(bool, Truth, _) -> atom_to_binary(Truth);
-json(Type, Number, _) when Type =:= float; Type =:= number -> float_to_binary(float(Number), [short]);
+json(float, Number, _) -> float_to_binary(float(Number), [short]);
 json({text, _}, Text, Field) -> string(text_of(Text, Field));
 json({int, _, _} = Type, Number, _) -> case type_name(stored, Type) of "bytes" -> string(Number); _ -> integer_to_binary(Number) end;
 json({list, Type}, Items, Field) -> array([json(Type, Item, Field) || Item <- Items]);

@@ -23,6 +23,7 @@ class Ejabberd:
     name = "ejabberd"
     erlang_node = "ejabberd@localhost"
     is_elixir = False
+    answers: tuple[str, ...] = ("--replicate-local-content", "--as-list all")
     filled_tables: tuple[str, ...] = (
         *("passwd", "roster", "vcard", "vcard_search", "last_activity", "private_storage", "privacy", "offline_msg"),
         *("archive_msg", "muc_room", "muc_online_room", "sr_group", "sr_user", "pubsub_node", "pubsub_item"),

@@ -15,6 +15,7 @@ class Elixir:
     name = "elixir"
     erlang_node = "shop@localhost"
     is_elixir = True
+    answers: tuple[str, ...] = ("--as-list all",)
     filled_tables: tuple[str, ...] = tuple(
         f"Elixir.Shop.{name}" for name in ("Customer", "Order", "Step", "Price", "Session", "Stock", "Setting", "Job")
     )

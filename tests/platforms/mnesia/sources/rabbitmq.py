@@ -28,6 +28,7 @@ class RabbitMq:
     name = "rabbitmq"
     erlang_node = "rabbit@localhost"
     is_elixir = False
+    answers: tuple[str, ...] = ()
     filled_tables: tuple[str, ...] = (
         *("rabbit_vhost", "rabbit_user", "rabbit_user_permission", "rabbit_topic_permission", "rabbit_runtime_parameters"),
         *("rabbit_durable_queue", "rabbit_durable_exchange", "rabbit_durable_route", "rabbit_topic_trie_binding"),

@@ -8,6 +8,8 @@ class Source(Protocol):
     name: str
     erlang_node: str
     is_elixir: bool
+    # The options that answer the refusals of the guide's export, if it has any.
+    answers: tuple[str, ...]
     # The test would prove little if one of these tables were empty.
     filled_tables: tuple[str, ...]
 

@@ -3,5 +3,7 @@
 mod names;
 mod sample;
 mod script;
+mod tables;
 mod terms;
+mod values;
 mod warnings;

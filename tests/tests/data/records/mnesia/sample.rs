@@ -13,6 +13,8 @@ use crate::records::mnesia::script::{escript, escript_command, outcome_of};
 use crate::records::support::{Admin, def_of, node, says};
 
 const ACCOUNTS: i64 = 2_000;
+/// The sample has a ram table, the city `"Łódź"`, and the points 1 and 0.1.
+const CHOICES: &str = "--has-ram-tables --as-text account.city --type score.points=f64";
 
 #[derive(Record, Serialize, Deserialize)]
 #[record(table = "cache", kind = "set", copy = "ram")]
@@ -74,7 +76,7 @@ async fn assert_arrives_whole(accounts: i64) {
     let source_files = files(&dir.path().join("db"));
 
     for source in ["db", "busy.bup"] {
-        let words = format!("{source} {source}.dump --as-bytes route.owner");
+        let words = format!("{source} {source}.dump {CHOICES} --as-bytes route.owner");
         let [structs, _] = escript(dir.path(), "mnesia-export", &words).unwrap();
         assert_eq!(
             structs.trim().split("\n\n").filter(|text| include_str!("sample.rs").contains(text)).count(),
@@ -137,7 +139,7 @@ fn the_settings_of_the_node_in_the_environment_do_not_change_the_source() {
     let source_files = files(&dir.join("db"));
 
     for (variable, flags) in [("ERL_FLAGS", "-mnesia dir db"), ("ERL_AFLAGS", "-config sys")] {
-        let words = format!("db {variable}.dump --as-bytes route.owner");
+        let words = format!("db {variable}.dump {CHOICES} --as-bytes route.owner");
         let outcome = outcome_of(escript_command(dir, "mnesia-export", &words).env(variable, flags));
 
         assert!(files(&dir.join("db")) == source_files, "{flags} has changed the source");
@@ -176,18 +178,19 @@ fn what_cannot_arrive_whole_is_refused_and_leaves_no_file() {
         said,
         &[
             "2 records of bags differ only in a skipped field",
-            "topic has lists that are taken for text",
+            "topic has lists of ASCII that are taken for text",
             "wrote 2 records",
         ],
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_export_of_0_1_5_still_loads_and_the_same_options_write_the_same_lines() {
+async fn the_export_of_0_1_5_still_loads_and_todays_export_can_write_the_same_lines() {
     let Some(dir) = database(2) else { return };
     let released = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/mnesia-export-0.1.5/sample.dump");
 
-    escript(dir.path(), "mnesia-export", "busy.bup out --skip-field route.owner").unwrap();
+    escript(dir.path(), "mnesia-export", &format!("busy.bup out {CHOICES} --skip-field route.owner"))
+        .unwrap();
     let [before, now] = [Path::new(released), &dir.path().join("out")].map(|path| {
         let text = fs::read_to_string(path).unwrap();
         // The first line has the time, and Mnesia chooses the order of the tables.

@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use serde_json::Value;
 use tabularaft::Node;
 use tabularaft_processes::has_program;
 use tempfile::TempDir;
@@ -59,6 +60,14 @@ table(Name, Attributes, Options, Records) ->
         Some(Self(dir))
     }
 
+    /// The tables `t0`, `t1` and so on. Each text has the values of one table's field `v`, in Erlang's syntax.
+    pub(super) fn of_fields<'a>(fields: impl Iterator<Item = &'a str>) -> Option<Self> {
+        let tables = fields.enumerate().map(|(number, values)| {
+            format!("table(t{number}, [k, v], [{{type, ordered_set}}], [[K, V] || {{K, V}} <- lists:enumerate([{values}])])")
+        });
+        Self::after(&Vec::from_iter(tables).join(", "))
+    }
+
     /// The structs and the messages of an export to `out`, or the messages of its refusal.
     pub(super) fn export(&self, options: &str) -> Result<[String; 2], String> {
         drop(fs::remove_file(self.0.path().join("out")));
@@ -71,6 +80,17 @@ table(Name, Attributes, Options, Records) ->
         Admin::of(&node).done(&["load", "--all", self.0.path().join("out").to_str().unwrap()]);
         node
     }
+}
+
+/// Replaces `T.v` by the field of one table of [`Backup::of_fields`].
+pub(super) fn for_table(text: &str, number: usize) -> String {
+    text.replace("T.v", &format!("t{number}.v"))
+}
+
+/// The loaded values of one table of [`Backup::of_fields`].
+pub(super) fn values_of(node: &Node, number: usize) -> Value {
+    let records = Admin::of(node).records(&["scan", &format!("t{number}")]);
+    records.iter().map(|record| record["v"].clone()).collect()
 }
 
 #[test]

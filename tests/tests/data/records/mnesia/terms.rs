@@ -135,7 +135,7 @@ async fn random_terms_arrive_in_their_documented_form_and_are_found_by_their_can
         return;
     };
 
-    backup.export("").unwrap();
+    backup.export("--as-text all").unwrap();
     let node = backup.loaded().await;
 
     let table = node.table::<Term>().unwrap();

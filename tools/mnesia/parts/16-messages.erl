@@ -3,6 +3,18 @@
 -spec field_name(atom(), atom()) -> string().
 field_name(Table, Field) -> lists:concat([Table, ".", Field]).
 
+-spec table_names([atom()]) -> text().
+table_names(Tables) -> lists:join(", ", [text("~tp", [Name]) || Name <- lists:sort(Tables)]).
+
+-spec field_option(string(), atom(), #field{}) -> text().
+field_option(Option, Table, #field{name = Name}) -> [Option, " ", shell_word(field_name(Table, Name))].
+
+-spec type_option(atom(), #field{}, text()) -> text().
+type_option(Table, #field{name = Name}, Type) -> ["--type ", shell_word([field_name(Table, Name), "=", Type])].
+
+-spec missing_option(atom(), #field{}, atom()) -> text().
+missing_option(Table, #field{name = Name}, Word) -> ["--missing ", shell_word([field_name(Table, Name), "=", atom_to_list(Word)])].
+
 %% A word that a user can copy into a command.
 -spec shell_word(text()) -> text().
 shell_word(Text) ->
