@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use crate::{step, tidy};
+use crate::{links, step, tidy};
 
 /// One check: its name and its function.
 type Check = (&'static str, fn() -> Result<(), String>);
@@ -85,5 +85,6 @@ fn compare_tests() -> Result<(), String> {
 fn documentation() -> Result<(), String> {
     let mut command = step::cargo(&["doc", "--locked", "--workspace", "--no-deps"]);
     step::run(command.env("RUSTDOCFLAGS", "-D warnings"))?;
-    crate::book::check_api_guide(&step::target_folder().join("doc/tabularaft/guide")).map(drop)
+    // Rustdoc checks that a linked module exists, but no anchor.
+    links::check(&[step::target_folder().join("doc/tabularaft/guide")])
 }

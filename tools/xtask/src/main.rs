@@ -12,6 +12,7 @@ mod fix;
 mod flips;
 mod fuzz;
 mod instances;
+mod links;
 mod markdown;
 mod package;
 mod releases;

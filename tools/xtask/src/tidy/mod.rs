@@ -9,7 +9,7 @@
 //! - Every queue has a limit. Time and randomness come through `cluster/engine/src/base/runtime.rs`, and tasks
 //!   through `cluster/engine/src/base/executor.rs`. Clippy checks these rules with `cluster/clippy.toml`.
 //! - There is no unsafe code. The lints in the workspace's `Cargo.toml` check this rule.
-//! - The links of the book work (`book/links.rs`), and the published packages are complete (`package.rs`).
+//! - The links of the book work (`links.rs`), and the published packages are complete (`package.rs`).
 
 mod cancel;
 mod circles;
@@ -21,7 +21,6 @@ mod imports;
 mod inheritance;
 mod layers;
 mod length;
-mod links;
 mod log_targets;
 mod one_home;
 mod pins;
@@ -77,7 +76,6 @@ const RULES: &[Rule] = &[
     cancel::findings,
     circles::findings,
     root_imports::findings,
-    links::findings,
     contents::findings,
     one_home::findings,
 ];

@@ -2,7 +2,7 @@
 //! files a function or a constant.
 
 use super::Finding;
-use super::tokens::{product_code, tokens_of, visit_all};
+use super::tokens::{product_code, tokens_of};
 use super::tree::Tree;
 
 struct Home {
@@ -34,6 +34,11 @@ const HOMES: &[Home] = &[
         path: "cluster/shards/src/catalog_change.rs",
         advice: "changes the shards' catalog: use `Shards::change_catalog`",
     },
+    Home {
+        spellings: &["TcpStream::connect"],
+        path: "cluster/discovery/src/dial.rs",
+        advice: "waits for a host's silent address, and does not try the next: use `dial::connect`",
+    },
 ];
 
 pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
@@ -43,14 +48,13 @@ pub(super) fn findings(tree: &Tree) -> Vec<Finding> {
 
     let mut findings = Vec::new();
     for file in tree.rust() {
-        visit_all(&product_code(file).unwrap_or_default(), &mut |from| {
-            for (home, spelling, tokens) in &spellings {
-                if from.starts_with(tokens) && file.path != home.path {
-                    let line = from.first().map(|token| token.line);
-                    findings.push(Finding::new(&file.path, line, format!("`{spelling}` {}", home.advice)));
-                }
+        let code = product_code(file);
+        for (home, spelling, tokens) in spellings.iter().filter(|(home, ..)| file.path != home.path) {
+            for found in code.windows(tokens.len()).filter(|found| found == tokens) {
+                let line = found.first().map(|token| token.line);
+                findings.push(Finding::new(&file.path, line, format!("`{spelling}` {}", home.advice)));
             }
-        });
+        }
     }
     findings
 }
@@ -69,6 +73,7 @@ mod tests {
             "name\n.starts_with(RESTORING_PREFIX)",
             r#"schema.table("shards.holding")"#,
             "self.router.catalogs.modify(ONLY, edit)",
+            "tokio::net::TcpStream::connect((host, port))",
         ] {
             assert_eq!(count("cluster/src/a.rs", code), 1, "{code}");
         }

@@ -8,9 +8,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
-use super::links;
 use crate::markdown::{link_targets, linked_paths, resolve_link};
-use crate::{files, step};
+use crate::{files, links, step};
 
 const SUMMARY: &str = "docs/SUMMARY.md";
 
@@ -41,9 +40,14 @@ pub(crate) fn run() -> Result<(), String> {
     files::write(&book.join("index.html"), redirect_to(first))?;
     add_linked_files(&root, &pages, &book)?;
 
-    let count = links::check(&book)?;
+    // The Markdown files as a git host shows them, and the book. A symbolic link is a page of another folder.
+    let listed = step::git(&root, &["ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"])?;
+    let markdown =
+        listed.split('\0').map(|name| root.join(name)).filter(|file| file.is_file() && !file.is_symlink());
+    links::check(&markdown.chain([book.clone()]).collect::<Vec<_>>())?;
+
     eprintln!(
-        "{} pages and {count} links are in order: open {}",
+        "{} pages and their links are in order: open {}",
         pages.len(),
         book.join("index.html").display()
     );
