@@ -1,9 +1,10 @@
 //! All that our other crates, our macros and our tests need beyond the public API. Any release may change any of it.
 
-pub use tabularaft_discovery::text_file;
+pub use tabularaft_discovery::{dial, text_file};
 pub use tabularaft_engine::base::backoff::Backoff;
 pub use tabularaft_engine::transport::{UPGRADE_STEPS, split_address};
 pub use tabularaft_engine::voters::majority_of;
+pub use tabularaft_engine::write::KEY_BYTES_MAX;
 pub use tabularaft_engine::write::functions::{AnyFunction, Registered};
 pub use tabularaft_store as store;
 #[cfg(any(test, feature = "test-hooks"))]

@@ -99,7 +99,7 @@ pub mod __private {
         FunctionTypes, gather as gather_index_values, types as index_function_types,
         value_type as index_value_type,
     };
-    pub use crate::json_stream::{Integers, JsonFault, checked_text, each_item};
+    pub use crate::json_stream::{Integers, JsonFault, checked_text, each_item, each_member};
     pub use crate::layout::expiry::{EXPIRY_INDEX, stored_time, time_value, unix_ms_of};
     pub use crate::layout::path::FieldPath;
     pub use crate::lean::collect::LeanCollect;

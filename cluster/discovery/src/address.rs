@@ -46,6 +46,17 @@ pub(crate) fn checked_list(
     Ok(list)
 }
 
+/// With dual stack, a list has each machine in both families. A node whose own address is IPv6 uses the IPv6 addresses, and any
+/// other node the IPv4 addresses. A list without that family stays whole.
+#[cfg(any(feature = "dns", feature = "kubernetes"))]
+pub(crate) fn of_own_family(mut addresses: Vec<String>, own: &str) -> Vec<String> {
+    let is_own = |address: &String| address.starts_with('[') == own.starts_with('[');
+    if addresses.iter().any(is_own) {
+        addresses.retain(is_own);
+    }
+    addresses
+}
+
 /// One address a line. `#` starts a comment.
 pub(crate) fn parse_lines(source: &str, text: &str) -> Result<Vec<String>, DiscoveryError> {
     let lines = text.lines().filter_map(|line| line.split('#').next()).map(str::trim);

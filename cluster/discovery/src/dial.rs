@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use parking_lot::{Mutex, MutexGuard};
+use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -83,18 +84,32 @@ impl Resolutions {
     }
 }
 
-/// Connects to a server of a discovery. A lookup that outlasts its request serves the next one.
-#[cfg(feature = "_http")]
-pub(crate) async fn connect(addr: &str) -> io::Result<tokio::net::TcpStream> {
-    static NAMES: std::sync::LazyLock<Arc<Resolutions>> = std::sync::LazyLock::new(Arc::default);
+/// The addresses of a server. A lookup that outlasts its request serves the next one.
+pub(crate) async fn resolve(addr: &str) -> io::Result<Vec<SocketAddr>> {
+    static NAMES: LazyLock<Arc<Resolutions>> = LazyLock::new(Arc::default);
     let name = addr.to_owned();
     let targets = NAMES.resolve(addr, async { Ok(tokio::net::lookup_host(name).await?.collect()) }).await;
-    let targets = targets.map_err(|error| io::Error::new(error.kind(), error.to_string()))?;
-    first_to_answer(&targets, tokio::net::TcpStream::connect).await
+    targets.map_err(|error| io::Error::new(error.kind(), error.to_string()))
+}
+
+/// Connects to the first address of `HOST:PORT` that answers.
+///
+/// # Errors
+/// The name has no address, or each address refuses the connection.
+pub async fn connect(addr: &str) -> io::Result<TcpStream> {
+    connect_to_any(&resolve(addr).await?).await
+}
+
+/// As [`connect`], for addresses that are known.
+///
+/// # Errors
+/// Each address refuses the connection.
+pub async fn connect_to_any(targets: &[SocketAddr]) -> io::Result<TcpStream> {
+    first_to_answer(targets, TcpStream::connect).await
 }
 
 /// The first connection that succeeds. Each attempt begins when one before it has failed, or after a short while.
-pub async fn first_to_answer<T, F: Future<Output = io::Result<T>>>(
+async fn first_to_answer<T, F: Future<Output = io::Result<T>>>(
     targets: &[SocketAddr],
     connect: impl Fn(SocketAddr) -> F,
 ) -> io::Result<T> {

@@ -1,16 +1,45 @@
-//! Small text files as people save them: with a byte-order mark, with any line ends, or in the wrong encoding.
-//! All parts of Tabularaft read them here, which is the lowest crate that reads any.
+//! Turns the bytes of a file that a user has saved into text. All parts of Tabularaft do so here, in the lowest crate that
+//! reads such a file.
+//!
+//! Our programs have the feature `_encodings`, and also read UTF-16 that has a byte-order mark. Without it the text is UTF-8.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+#[cfg(feature = "_encodings")]
+pub use encoding_rs::Encoding;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
+use zeroize::Zeroizing;
 
 use crate::discovery::DiscoveryError;
 
 /// The limit of lists, tokens and certificates.
 const DISCOVERY_BYTES_MAX: u64 = 1 << 20;
+
+/// The line, counted from 1, with the first bytes that are no text.
+#[derive(Debug, thiserror::Error)]
+#[error("line {0} is not UTF-8 text; save the file as UTF-8, or unpack it if it is compressed or a workbook")]
+pub struct NotText(pub u64);
+
+impl From<NotText> for io::Error {
+    fn from(error: NotText) -> Self {
+        Self::new(io::ErrorKind::InvalidData, error)
+    }
+}
+
+/// The input in UTF-8, without its byte-order mark. Such a mark wins over `encoding`.
+///
+/// Bytes that are no text become U+FFFD with an `encoding`. Without one they pass unchanged, and the caller finds them.
+#[cfg(feature = "_encodings")]
+pub fn decoded<R: Read>(input: R, encoding: Option<&'static Encoding>) -> impl Read + use<R> {
+    encoding_rs_io::DecodeReaderBytesBuilder::new()
+        .encoding(encoding)
+        .bom_override(true)
+        .utf8_passthru(encoding.is_none())
+        .strip_bom(true)
+        .build(input)
+}
 
 /// As [`read`], of a file.
 ///
@@ -20,51 +49,28 @@ pub fn read_path(path: &Path, bytes_max: u64) -> io::Result<String> {
     read(File::open(path)?, bytes_max)
 }
 
-/// Reads text in UTF-8, and no more than the limit. The result has no byte-order mark, and its lines end in `\n`.
+/// Reads a small file, and no more than the limit. The lines of the result end in `\n`, and none begins with a byte-order mark.
 ///
 /// # Errors
-/// The input is too long, compressed, or in another encoding; the message says which.
+/// The input is too long, or has a line that is [`NotText`].
 pub fn read(input: impl Read, bytes_max: u64) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    input.take(bytes_max + 1).read_to_end(&mut bytes)?;
-    let text = decode(&bytes, bytes_max)?;
-    if str::from_utf8(&bytes).is_ok() {
-        Ok(text)
-    } else {
-        Err(invalid("it is not in UTF-8: save it as UTF-8"))
+    #[cfg(feature = "_encodings")]
+    let input = decoded(input, None);
+    // The file may hold a secret, of which no copy is to stay behind.
+    let mut bytes = Zeroizing::new(Vec::with_capacity(4_096));
+    if input.take(bytes_max + 1).read_to_end(&mut bytes)? as u64 > bytes_max {
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            format!("it has more than {bytes_max} bytes"),
+        ));
     }
-}
 
-/// As [`read`], for formats of which only the ASCII matters: a comment may be in Latin-1.
-///
-/// # Errors
-/// The input is too long, compressed, or in UTF-16.
-pub fn decode(bytes: &[u8], bytes_max: u64) -> io::Result<String> {
-    match bytes {
-        _ if bytes.len() as u64 > bytes_max => {
-            return Err(invalid(&format!("it has more than {bytes_max} bytes")));
-        }
-        [0x1f, 0x8b, ..] => return Err(invalid("it is compressed with gzip: unpack it first")),
-        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, 1..0x80, ..] | [1..0x80, 0, ..] => {
-            return Err(invalid("it is in UTF-16: save it as UTF-8"));
-        }
-        _ => {}
-    }
-    let (mut text, mut before) = (String::with_capacity(bytes.len()), '\n');
-    for next in String::from_utf8_lossy(bytes).chars() {
-        match (before, next) {
-            // Files that were joined have a mark at the start of a later line.
-            ('\r', '\n') | ('\r' | '\n', '\u{feff}') => {}
-            (_, '\r') => text.push('\n'),
-            _ => text.push(next),
-        }
-        before = next;
-    }
-    Ok(text)
-}
-
-fn invalid(why: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, why)
+    let text = str::from_utf8(&bytes).map_err(|error| {
+        let lines = bytes.iter().take(error.valid_up_to()).filter(|byte| **byte == b'\n').count();
+        NotText(lines as u64 + 1)
+    })?;
+    let lines = text.split("\r\n").flat_map(|lines| lines.split(['\r', '\n']));
+    Ok(lines.map(|line| line.trim_start_matches('\u{feff}')).collect::<Vec<_>>().join("\n"))
 }
 
 /// The bytes of a pipe.
@@ -76,6 +82,11 @@ pub(crate) async fn read_all(reader: impl AsyncRead + Unpin) -> io::Result<Vec<u
     Ok(bytes)
 }
 
+/// The text of the bytes from [`read_all`].
+pub(crate) fn text_of(bytes: &[u8]) -> io::Result<String> {
+    read(bytes, DISCOVERY_BYTES_MAX)
+}
+
 /// A file that the settings of a discovery name.
 pub(crate) async fn read_file(path: &Path) -> Result<String, DiscoveryError> {
     let read = async {
@@ -83,7 +94,7 @@ pub(crate) async fn read_file(path: &Path) -> Result<String, DiscoveryError> {
         if !tokio::fs::metadata(path).await?.is_file() {
             return Err(io::Error::other("not a regular file"));
         }
-        decode(&read_all(tokio::fs::File::open(path).await?).await?, DISCOVERY_BYTES_MAX)
+        text_of(&read_all(tokio::fs::File::open(path).await?).await?)
     };
     read.await.map_err(|error| DiscoveryError(format!("cannot read {}: {error}", path.display())))
 }
@@ -99,15 +110,19 @@ mod tests {
         }
     }
 
+    #[cfg(feature = "_encodings")]
     #[test]
-    fn the_wrong_kind_of_file_is_named_and_an_endless_one_is_not_read() {
-        for (bytes, why) in [
-            (&b"\xff\xfea\0"[..], "UTF-16"),
-            (b"a\0", "UTF-16"),
-            (b"\x1f\x8b\x08", "gzip"),
-            (b"caf\xe9", "not in UTF-8"),
-        ] {
-            assert!(read(bytes, 4).unwrap_err().to_string().contains(why), "{bytes:?}");
+    fn utf_16_with_a_mark_reads_like_utf_8() {
+        for bytes_of in [u16::to_le_bytes, u16::to_be_bytes] {
+            let saved: Vec<u8> = "\u{feff}Zoë\r\n".encode_utf16().flat_map(bytes_of).collect();
+            assert_eq!(read(saved.as_slice(), 100).unwrap(), "Zoë\n");
+        }
+    }
+
+    #[test]
+    fn other_bytes_are_refused_with_their_line_and_an_endless_file_is_not_read() {
+        for (bytes, line) in [(&b"\x1f\x8b\x08"[..], 1), (b"a\ncaf\xe9", 2), (b"\xef\xbb\xbf\n\n\xe9", 3)] {
+            assert_eq!(read(bytes, 9).unwrap_err().to_string(), NotText(line).to_string());
         }
         assert_eq!(read(io::repeat(b'x'), 4).unwrap_err().to_string(), "it has more than 4 bytes");
     }

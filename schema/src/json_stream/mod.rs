@@ -10,4 +10,4 @@ mod tests;
 mod write;
 
 pub use integers::Integers;
-pub use split::{JsonFault, checked_text, each_item};
+pub use split::{JsonFault, checked_text, each_item, each_member};

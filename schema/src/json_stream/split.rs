@@ -7,7 +7,7 @@ use serde::de::{MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
 use crate::error::RecordError;
-use crate::record::json_text::{UTF8_MARK, encoding};
+use crate::record::json_text::UTF8_MARK;
 
 /// Why JSON text is not a record.
 #[derive(Debug, thiserror::Error)]
@@ -36,7 +36,8 @@ impl JsonFault {
 /// The one JSON value in these bytes, without a byte-order mark and the white space around it.
 pub fn checked_text(bytes: &[u8]) -> Result<&str, JsonFault> {
     let bytes = bytes.strip_prefix(UTF8_MARK).unwrap_or(bytes);
-    let value: &RawValue = serde_json::from_slice(bytes).map_err(|error| encoding(bytes, error))?;
+    let text = str::from_utf8(bytes).map_err(<serde_json::Error as serde::de::Error>::custom)?;
+    let value: &RawValue = serde_json::from_str(text)?;
     Ok(value.get())
 }
 
@@ -56,7 +57,7 @@ pub fn each_item<'t>(
 type Take<'f, 't> = &'f mut dyn FnMut(&str, &'t str) -> Result<(), JsonFault>;
 
 /// Passes the name and the text of each member of an object, until `take` fails. The items of an array have empty names.
-pub(super) fn each_member<'t>(object: &'t str, take: Take<'_, 't>) -> Result<(), JsonFault> {
+pub fn each_member<'t>(object: &'t str, take: Take<'_, 't>) -> Result<(), JsonFault> {
     let mut members = Members { take, outcome: Ok(()) };
     let read = serde_json::Deserializer::from_str(object).deserialize_any(&mut members);
     // The reader takes the members that were left for a syntax error.

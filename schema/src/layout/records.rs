@@ -47,6 +47,20 @@ impl Layout {
         self.encode(&parse_fields(self.fields(), object).map_err(RecordError::at_top)?)
     }
 
+    /// As [`from_json`](Self::from_json), for the stored value of each field. `None` leaves a field out.
+    #[doc(hidden)]
+    pub fn from_values(&self, given: impl Iterator<Item = Option<Value>>) -> Result<Vec<u8>, RecordError> {
+        let value = |(field, given): (&Named, Option<Value>)| {
+            given.map_or_else(|| field.when_left_out().map_err(|error| error.within(&field.name)), Ok)
+        };
+        let values = self.fields().iter().zip(given).map(value).collect::<Result<Vec<_>, _>>()?;
+        if self.has_tagged_enums() {
+            // Only the way through JSON checks and completes their content.
+            return self.from_json(&fields_to_json(self.fields(), &values).map_err(RecordError::at_top)?);
+        }
+        self.encode(&values)
+    }
+
     /// The stored values of a record's fields.
     #[doc(hidden)]
     pub fn values(&self, record: &[u8]) -> Result<Vec<Value>, RecordError> {

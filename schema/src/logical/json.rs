@@ -143,7 +143,14 @@ impl LogicalType {
             (Self::F32, Json::Number(number)) => {
                 let nearest =
                     number.as_f64().map(|number| number as f32).filter(|nearest| nearest.is_finite());
-                Ok(Value::F64(nearest.ok_or_else(wrong)?.into()))
+                let nearest = nearest.ok_or_else(wrong)?;
+                // As for an `f64`, an integer is not rounded. But JavaScript and jq write our `1.2345679e10` as an integer.
+                let is_rounded = number.as_i128().is_some_and(|integer| integer != nearest as i128);
+                if is_rounded && number.to_string() != nearest.to_string() {
+                    let (found, nearest) = (number.to_string(), format!("{nearest:?}"));
+                    return Err(RecordError::Inexact { field: String::new(), found, nearest });
+                }
+                Ok(Value::F64(nearest.into()))
             }
             (_, Json::String(text)) if self.is_scalar() => {
                 self.parse_scalar(text).map(Value::Bytes).ok_or_else(|| self.mistyped("another string"))

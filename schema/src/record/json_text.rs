@@ -37,25 +37,12 @@ pub fn read_json(text: &[u8]) -> serde_json::Result<Json> {
     let has_large = Cell::new(false);
     let mut reader = serde_json::Deserializer::from_slice(text);
     let read = Strict { has_large: &has_large }.deserialize(&mut reader);
-    let json = read.and_then(|json| reader.end().map(|()| json)).map_err(|error| encoding(text, error))?;
+    let json = read.and_then(|json| reader.end().map(|()| json))?;
     match has_large.get().then(|| rounded_integer(text)).flatten() {
         Some((integer, nearest)) => Err(Error::custom(format_args!(
             "no number type holds the integer {integer}, the nearest is {nearest}: write that, or a string"
         ))),
         None => Ok(json),
-    }
-}
-
-/// If the text is not UTF-8, reports that instead of the syntax error that it causes.
-pub(crate) fn encoding(text: &[u8], error: Error) -> Error {
-    let is_utf16 = matches!(text, [0xff, 0xfe, ..] | [0xfe, 0xff, ..] | [0, ..] | [_, 0, ..]);
-    match std::str::from_utf8(text) {
-        _ if text.starts_with(b"\x1f\x8b") => {
-            Error::custom("the text is compressed with gzip: unpack it first")
-        }
-        _ if is_utf16 => Error::custom("the text is in UTF-16: save it as UTF-8"),
-        Err(_) => Error::custom("the text is not in UTF-8: save it as UTF-8"),
-        Ok(_) => error,
     }
 }
 
@@ -176,22 +163,19 @@ mod tests {
 
     #[test]
     fn what_would_be_dropped_or_rounded_in_silence_is_refused_and_named() {
-        let cases: [(&[u8], &str); 10] = [
+        let cases: [(&[u8], &str); 6] = [
             (br#"{"a":1,"b":2,"a":3}"#, "field `a` is given twice"),
             (br#"[{"x":{"a":1,"a":1}}]"#, "field `a` is given twice"),
             (br#"{"a":1,"\u0061":2}"#, "field `a` is given twice"),
             (b"[18446744073709551617]", "18446744073709551617, the nearest is 18446744073709551616"),
             (b"-9223372036854775809", "integer -9223372036854775809"),
             (br#"{"\"18446744073709551617":36893488147419103233}"#, "integer 36893488147419103233"),
-            (b"\xff\xfe{\x00}\x00", "UTF-16"),
-            (b"\xfe\xff\x00{\x00}", "UTF-16"),
-            (b"{\x00}\x00", "UTF-16"),
-            (b"\"caf\xe9\"", "not in UTF-8"),
         ];
         for (text, why) in cases {
             let refused = read_json(text).unwrap_err().to_string();
             assert!(refused.contains(why), "{}: {refused}", String::from_utf8_lossy(text));
         }
+        assert!(read_json(b"\"caf\xe9\"").is_err());
         assert!(read_json(b"1 2").is_err() && read_json(b"").is_err());
     }
 

@@ -25,6 +25,7 @@ pub struct BackupSource {
     at: usize,
     cursor: Option<Vec<u8>>,
     records_total: u64,
+    payload_bytes: u64,
     records: u64,
     end: Option<BackupSummary>,
 }
@@ -48,23 +49,39 @@ impl BackupSource {
     /// A table does not exist, or this node holds no loaded copy of it.
     pub fn new(view: Arc<View>, header: &BackupHeader, only: &[TableName]) -> Result<Self, BackupError> {
         let tables = chosen(&view, only)?;
-        let mut records_total = 0;
+        let (mut records_total, mut payload_bytes) = (0, 0);
         for table in tables.iter().filter(|table| table.has_records) {
             let copy = view.table(table.id).ok_or(StoreError::NotHeld { table: table.id })?;
             if copy.is_loading() {
                 return Err(StoreError::TableLoading { table: table.def.name.clone() }.into());
             }
             records_total += copy.len();
+            payload_bytes += copy.payload_bytes();
         }
         let known = tables.iter().filter_map(|table| view.schema().table_by_id(table.id));
         let layouts: Vec<_> = known.map(|table| view.schema().layout(table)).collect();
         let writer = BackupWriter::with_layouts("the backup", Vec::new(), header, tables.clone(), &layouts)?;
-        Ok(Self { view, writer, tables, at: 0, cursor: None, records_total, records: 0, end: None })
+        Ok(Self {
+            view,
+            writer,
+            tables,
+            at: 0,
+            cursor: None,
+            records_total,
+            payload_bytes,
+            records: 0,
+            end: None,
+        })
     }
 
     /// How many records the tables hold.
     pub fn records_total(&self) -> u64 {
         self.records_total
+    }
+
+    /// The bytes of their keys and records.
+    pub fn payload_bytes(&self) -> u64 {
+        self.payload_bytes
     }
 
     /// The next bytes, about `bytes_wanted` and at most one chunk of records more; `None` after the end.

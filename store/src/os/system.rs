@@ -85,6 +85,10 @@ mod unix {
 
     pub(crate) fn free_bytes(dir: &Path) -> io::Result<u64> {
         let volume = statvfs(dir)?;
+        // A file system without a size, such as ramfs, reports no free blocks either.
+        if volume.f_blocks == 0 {
+            return Err(io::ErrorKind::Unsupported.into());
+        }
         Ok(volume.f_bavail.saturating_mul(volume.f_frsize))
     }
 
@@ -189,5 +193,13 @@ mod windows {
 
     pub(crate) fn hole_bytes_before(_file: &File, _end: u64) -> u64 {
         0
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    #[test]
+    fn a_file_system_without_a_size_is_not_full() {
+        assert_eq!(super::free_bytes("/proc".as_ref()).unwrap_err().kind(), std::io::ErrorKind::Unsupported);
     }
 }

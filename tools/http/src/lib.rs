@@ -50,5 +50,6 @@ pub use shared::Access;
 #[doc(hidden)]
 pub mod toolkit {
     pub use crate::net::client::{check_url, client};
+    pub use crate::net::server::serve_routes;
     pub use crate::net::tls::{RENEWAL_INTERVAL, certificates, in_file, provider, server_config};
 }

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use hyper::Request;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::config::{EtcdConfig, ServerUrl};
@@ -29,6 +28,7 @@ pub(super) struct Gateway {
     /// The server to ask first: the one that has answered last, or the next one after those that are silent.
     preferred: AtomicUsize,
     login: Option<(String, PathBuf)>,
+    /// The token of the last call that has succeeded, unless a call is using it.
     token: Mutex<Option<String>>,
 }
 
@@ -73,14 +73,20 @@ impl Gateway {
     }
 
     async fn call_at(&self, server: &Server, method: &str, body: &Value) -> Result<Value, DiscoveryError> {
-        let mut response = post(server, method, body, self.log_in(server).await?).await?;
+        // A restored etcd never answers a request with a token from before. So the call takes the token out, and only its
+        // success puts the token back: also a timeout and a dropped call lead to a new login.
+        let known = self.token.lock().take();
+        let mut token = if known.is_some() { known } else { self.log_in(server).await? };
+        let mut response = post(server, method, body, token.as_deref()).await?;
         if response.status == 401 || STALE_TOKEN.iter().any(|text| response.problem().contains(text)) {
-            *self.token() = None;
-            response = post(server, method, body, self.log_in(server).await?).await?;
+            token = self.log_in(server).await?;
+            response = post(server, method, body, token.as_deref()).await?;
         }
+
         // A stream wraps its answer, and may report an error with status 200.
         let answer = response.body.get("result").unwrap_or(&response.body);
         if response.status == 200 && answer.get("header").is_some() {
+            *self.token.lock() = token;
             return Ok(answer.clone());
         }
         let problem = response.problem();
@@ -89,23 +95,16 @@ impl Gateway {
     }
 
     async fn log_in(&self, server: &Server) -> Result<Option<String>, DiscoveryError> {
-        let known = self.token().clone();
-        let (None, Some((user, password_file))) = (&known, &self.login) else {
-            return Ok(known);
-        };
+        let Some((user, password_file)) = &self.login else { return Ok(None) };
         let password = read_file(password_file).await?;
         let body = json!({"name": user, "password": password.trim_end_matches('\n')});
         let response = post(server, "auth/authenticate", &body, None).await?;
         match response.body.get("token").and_then(Value::as_str) {
-            Some(token) => Ok(Some(self.token().insert(token.to_owned()).clone())),
+            Some(token) => Ok(Some(token.to_owned())),
             // Clients get their passwords before authentication is switched on.
             None if response.problem().contains("authentication is not enabled") => Ok(None),
             None => Err(server.error(&format!("login as `{user}`: {}", response.problem()))),
         }
-    }
-
-    fn token(&self) -> MutexGuard<'_, Option<String>> {
-        self.token.lock()
     }
 }
 
@@ -113,13 +112,9 @@ async fn post(
     server: &Server,
     method: &str,
     body: &Value,
-    token: Option<String>,
+    token: Option<&str>,
 ) -> Result<Response, DiscoveryError> {
-    let mut request = Request::post(format!("/v3/{method}")).header("content-type", "application/json");
-    if let Some(token) = token {
-        request = request.header("authorization", token);
-    }
-    let response = server.send(request, body.to_string()).await?;
+    let response = server.send(&format!("/v3/{method}"), token, Some(body)).await?;
     // The gateway's own "not found" is a JSON object.
     if response.status == 404 && !response.body.is_object() {
         let problem = response.problem();

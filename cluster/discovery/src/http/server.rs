@@ -1,23 +1,25 @@
-//! A request with a deadline and a bounded answer. Redirects are not followed, so a token reaches no other host.
+//! A request with a deadline and a bounded answer. It follows no redirect and uses no proxy, so a token reaches no other host.
 
+use std::error::Error;
+use std::sync::Arc;
 use std::time::Duration;
 
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
-use hyper::Request;
-use hyper::http::request::Builder;
-use hyper_util::rt::TokioIo;
+use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use reqwest::redirect::Policy;
 use serde::Deserialize as _;
 use serde_json::Value;
-use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::tls::TlsFiles;
+use super::tls::{self, TlsFiles};
 use crate::address::excerpt;
 use crate::config::ServerUrl;
 use crate::discovery::DiscoveryError;
 
 const MAX_BODY_BYTES: usize = 4 << 20;
+const JSON: &str = "application/json";
 
-type Failure = Box<dyn std::error::Error + Send + Sync>;
+type Failure = Box<dyn Error + Send + Sync>;
 
 pub(crate) struct Server {
     /// What kind of server it is, for messages.
@@ -35,26 +37,58 @@ pub(crate) struct Response {
 }
 
 impl Server {
-    pub(crate) async fn send(&self, request: Builder, body: String) -> Result<Response, DiscoveryError> {
-        let address = &self.url.address;
-        let send = async {
-            let request = request.header("host", address).header("accept", "application/json").body(body)?;
-            match &self.tls {
-                Some(tls) => exchange(tls.connect(address).await?, request).await,
-                None => exchange(crate::dial::connect(address).await?, request).await,
-            }
-        };
-        match tokio::time::timeout(Duration::from_millis(self.timeout_ms), send).await {
-            Ok(Ok(response)) => Ok(response),
+    /// A request with a body is a POST.
+    pub(crate) async fn send(
+        &self,
+        path: &str,
+        authorization: Option<&str>,
+        body: Option<&Value>,
+    ) -> Result<Response, DiscoveryError> {
+        let deadline = Duration::from_millis(self.timeout_ms);
+        let problem = match tokio::time::timeout(deadline, self.exchange(path, authorization, body)).await {
+            Ok(Ok(response)) => return Ok(response),
             Ok(Err(error)) if error.is::<LengthLimitError>() => {
-                Err(self.error(&format!("the answer has more than {MAX_BODY_BYTES} bytes")))
+                format!("the answer has more than {MAX_BODY_BYTES} bytes")
             }
-            Ok(Err(error)) => {
-                let cause = error.source().map(|cause| format!(": {cause}")).unwrap_or_default();
-                Err(self.error(&format!("{error}{cause}")))
+            Ok(Err(error)) if !error.downcast_ref().is_some_and(reqwest::Error::is_timeout) => {
+                let causes = std::iter::successors(Some(&*error as &dyn Error), |error| (*error).source());
+                tls::explained(causes.last().unwrap_or(&*error), self.tls.as_ref())
             }
-            Err(_) => Err(self.error(&format!("no answer in {} ms", self.timeout_ms))),
+            _ => format!("no answer in {} ms", self.timeout_ms),
+        };
+        Err(self.error(&problem))
+    }
+
+    async fn exchange(
+        &self,
+        path: &str,
+        authorization: Option<&str>,
+        body: Option<&Value>,
+    ) -> Result<Response, Failure> {
+        // The files of TLS rotate, so each request has a client of its own. The host's addresses share the time to connect.
+        let client = reqwest::Client::builder()
+            .tls_backend_preconfigured(tls::config(self.tls.as_ref()).await?)
+            .dns_resolver(Arc::new(RememberingResolver))
+            .connect_timeout(Duration::from_millis(self.timeout_ms))
+            .redirect(Policy::none())
+            .no_proxy()
+            .build()?;
+
+        let url = format!("{}{path}", self.url);
+        let mut request = match body {
+            Some(body) => client.post(url).header(CONTENT_TYPE, JSON).body(body.to_string()),
+            None => client.get(url),
+        };
+        if let Some(authorization) = authorization {
+            request = request.header(AUTHORIZATION, authorization);
         }
+
+        let response = request.header(ACCEPT, JSON).send().await?;
+        let status = response.status().as_u16();
+        let bytes = Limited::new(reqwest::Body::from(response), MAX_BODY_BYTES).collect().await?.to_bytes();
+        let body = Value::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
+            .unwrap_or_else(|_| excerpt(&String::from_utf8_lossy(&bytes)).into());
+        Ok(Response { status, body })
     }
 
     pub(crate) fn error(&self, problem: &str) -> DiscoveryError {
@@ -71,26 +105,14 @@ impl Response {
     }
 }
 
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Unpin,
-    request: Request<String>,
-) -> Result<Response, Failure> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let receive = async {
-        let (head, body) = sender.send_request(request).await?.into_parts();
-        let bytes = Limited::new(body, MAX_BODY_BYTES).collect().await?.to_bytes();
-        let body = Value::deserialize(&mut serde_json::Deserializer::from_slice(&bytes))
-            .unwrap_or_else(|_| excerpt(&String::from_utf8_lossy(&bytes)).into());
-        Ok(Response { status: head.status.as_u16(), body })
-    };
-    // The connection is dropped as soon as it ends. Then `receive` gets what has arrived, or the error.
-    let drive = async {
-        let _ = connection.await;
-        std::future::pending().await
-    };
-    // Both arms are cancel-safe: the connection serves only this request.
-    tokio::select! {
-        response = receive => response,
-        never = drive => never,
+/// Knows the last addresses of a name while the name servers are silent.
+struct RememberingResolver;
+
+impl Resolve for RememberingResolver {
+    fn resolve(&self, name: Name) -> Resolving {
+        Box::pin(async move {
+            let addresses = crate::dial::resolve(&format!("{}:0", name.as_str())).await?;
+            Ok(Box::new(addresses.into_iter()) as Addrs)
+        })
     }
 }

@@ -1,10 +1,8 @@
 //! Reads addresses from an EndpointSliceList. The API writes an empty array as `null`, or leaves it out.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 
-use crate::address::checked_list;
+use crate::address::{MAX_ADDRESSES, checked_list, of_own_family};
 use crate::discovery::DiscoveryError;
 
 #[derive(Clone, Copy)]
@@ -17,8 +15,7 @@ pub(super) enum Port<'a> {
 #[derive(Default)]
 pub(super) struct Slices {
     count: usize,
-    /// By the `addressType` of their slices.
-    addresses: BTreeMap<String, Vec<String>>,
+    addresses: Vec<String>,
     /// Whether a pod lacks the named port. The controller puts such pods into slices of their own.
     lacks_port: bool,
 }
@@ -28,7 +25,6 @@ impl Slices {
     pub(super) fn add(&mut self, list: &Value, port: Port<'_>) -> Result<(), DiscoveryError> {
         for slice in array(list, "items") {
             self.count += 1;
-            let family = slice.get("addressType").and_then(Value::as_str).unwrap_or_default();
             let mut hosts = array(slice, "endpoints")
                 .filter(|endpoint| endpoint.pointer("/conditions/terminating") != Some(&Value::Bool(true)))
                 .filter_map(|endpoint| array(endpoint, "addresses").next()?.as_str());
@@ -36,16 +32,17 @@ impl Slices {
                 self.lacks_port |= hosts.next().is_some();
                 continue;
             };
-            let known = self.addresses.entry(family.to_owned()).or_default();
-            *known =
-                checked_list("Kubernetes", known.drain(..).chain(hosts.map(|host| address_of(host, port))))?;
+            self.addresses.extend(hosts.map(|host| address_of(host, port)));
+            if self.addresses.len() > 2 * MAX_ADDRESSES {
+                self.addresses = checked_list("Kubernetes", self.addresses.drain(..))?;
+            }
         }
         Ok(())
     }
 
-    /// One address for each pod. A dual-stack service lists each in both families; that of the node's own address counts.
+    /// One address for each pod.
     pub(super) fn addresses(
-        mut self,
+        self,
         service: &str,
         port: Port<'_>,
         own: &str,
@@ -55,17 +52,12 @@ impl Slices {
                 "Kubernetes has no EndpointSlice of the service `{service}`; check discovery.kubernetes.service and namespace"
             )));
         }
-        self.addresses.retain(|_, addresses| !addresses.is_empty());
         if let (Port::Named(name), true) = (port, self.lacks_port && self.addresses.is_empty()) {
             return Err(DiscoveryError(format!(
                 "the service has no port `{name}`; check discovery.kubernetes.port_name"
             )));
         }
-        let (wanted, other) = if own.starts_with('[') { ("IPv6", "IPv4") } else { ("IPv4", "IPv6") };
-        if self.addresses.contains_key(wanted) {
-            self.addresses.remove(other);
-        }
-        checked_list("Kubernetes", self.addresses.into_values().flatten())
+        checked_list("Kubernetes", of_own_family(self.addresses, own))
     }
 }
 

@@ -1,6 +1,5 @@
 //! Asks the API server as the pod's service account.
 
-use hyper::Request;
 use serde_json::Value;
 
 use super::slices::{Port, Slices, address_of};
@@ -37,8 +36,7 @@ impl Kubernetes {
         let (mut page, mut slices, mut restarted) = (first_page.clone(), Slices::default(), false);
         for _ in 0..MAX_PAGES {
             let token = self.account_file("token").await?;
-            let request = Request::get(&page).header("authorization", format!("Bearer {token}"));
-            let response = server.send(request, String::new()).await?;
+            let response = server.send(&page, Some(&format!("Bearer {token}")), None).await?;
             // The version that the earlier pages came from has expired.
             if response.status == 410 && !restarted {
                 (page, slices, restarted) = (first_page.clone(), Slices::default(), true);

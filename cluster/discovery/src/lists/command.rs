@@ -10,7 +10,7 @@ use crate::address::{excerpt, parse_lines};
 use crate::config::CommandConfig;
 use crate::discovery::{Discovery, DiscoveryError, DiscoveryFuture, LocalNode};
 use crate::system;
-use crate::text_file::{decode, read_all};
+use crate::text_file::{read_all, text_of};
 
 pub(crate) struct CommandList(pub(crate) CommandConfig);
 
@@ -44,7 +44,7 @@ impl CommandList {
         let (output, errors) = tokio::try_join!(read_all(stdout), read_all(stderr))?;
         let status = group.0.wait().await?;
         if status.success() {
-            return decode(&output, u64::MAX);
+            return text_of(&output);
         }
         Err(io::Error::other(match String::from_utf8_lossy(&errors).trim().lines().next_back() {
             Some(last) => format!("{status}: {}", excerpt(last)),

@@ -37,7 +37,7 @@ async fn address_records_are_seen_at_once_after_nxdomain() {
     let _server =
         dnsmasq(address, "--host-record=all.db.test,10.0.0.2,fd00::2 --host-record=all.db.test,10.0.0.3")
             .await;
-    assert_eq!(discover(&dns).await.unwrap(), ["10.0.0.2:7000", "10.0.0.3:7000", "[fd00::2]:7000"]);
+    assert_eq!(discover(&dns).await.unwrap(), ["10.0.0.2:7000", "10.0.0.3:7000"]);
     let only_v6 = open("dns:all.db.test:5", &format!("{settings}\ndns.records = 'aaaa'"));
     assert_eq!(discover(&only_v6).await.unwrap(), ["[fd00::2]:5"]);
 }
@@ -81,4 +81,9 @@ async fn name_servers_are_asked_in_their_order_and_a_name_may_have_an_underscore
         assert_eq!(discover(&asking(servers)).await.unwrap(), ["10.0.0.1:7000"]);
     }
     assert_fails(discover(&asking(&[public, site])).await, "NXDOMAIN");
+}
+
+#[tokio::test]
+async fn without_servers_a_name_resolves_as_the_system_resolves_it() {
+    assert_eq!(discover(&open("dns:localhost", "")).await.unwrap(), ["127.0.0.1:7000"]);
 }

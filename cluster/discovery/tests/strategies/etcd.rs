@@ -191,3 +191,27 @@ async fn an_etcd_without_its_gateway_is_named_as_such() {
     let is_named = async || discover(&etcd).await.is_err_and(|error| error.0.contains("enable-grpc-gateway"));
     wait_until("the gateway is named", is_named).await;
 }
+
+#[tokio::test]
+async fn a_token_that_a_reinstalled_etcd_never_answers_is_given_up() {
+    let Some(mut server) = EtcdServer::started().await else { return };
+    let add_user = |server: &EtcdServer| {
+        server.call("auth/user/add", json!({"name": "root", "password": "right"}));
+        server.call("auth/user/grant", json!({"user": "root", "role": "root"}));
+        server.call("auth/enable", json!({}));
+    };
+    // A token names the log index of its login, and etcd waits for that index.
+    (0..100).for_each(|_| drop(server.call("kv/put", json!({"key": "YQ=="}))));
+    add_user(&server);
+    let file = server.dir.path().join("password");
+    std::fs::write(&file, "right").unwrap();
+    let etcd = open(&server.flag(), &format!("etcd.user = 'root'\netcd.password_file = {file:?}"));
+    wait_for_list(&etcd, &[]).await;
+
+    server.process = None;
+    std::fs::remove_dir_all(server.dir.path().join("data")).unwrap();
+    server.start("http", "");
+    wait_for_list(&open(&server.flag(), ""), &[]).await;
+    add_user(&server);
+    wait_for_list(&etcd, &[]).await;
+}

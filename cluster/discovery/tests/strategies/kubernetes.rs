@@ -26,10 +26,9 @@ async fn pods_are_listed_when_not_ready_but_not_when_terminating() {
         {"addresses": ["10.0.0.2"], "conditions": {"ready": false}},
         {"addresses": ["10.0.0.3"], "conditions": {"terminating": true}},
         {"addresses": ["10.0.0.1"]},
-        {"addresses": ["fd00::4"]},
     ]);
     let pods = page(pods, "");
-    assert_eq!(api.round(&[(200, &pods)]).await.unwrap(), ["10.0.0.1:9", "10.0.0.2:9", "[fd00::4]:9"]);
+    assert_eq!(api.round(&[(200, &pods)]).await.unwrap(), ["10.0.0.1:9", "10.0.0.2:9"]);
     assert_fails(api.round(&[(200, &pods.replace("raft", "other"))]).await, "no port `raft`");
 }
 

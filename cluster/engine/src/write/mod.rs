@@ -125,3 +125,5 @@ pub use submission::WAITING_BYTES_MAX;
 pub(crate) use submission::{Proposer, Submitted};
 pub use update::{Changed, Combine, Delta, Update, appendix};
 pub use work::Work;
+
+pub use size::KEY_BYTES_MAX;

@@ -22,7 +22,7 @@ const _: () = assert!(ENTRY_BYTES + EFFECTS_BYTES_MAX + DELETED_BYTES_MAX + (1 <
 /// The largest request to the leader: two of the largest records, as in a replacement, and their keys.
 pub(crate) const REQUEST_BYTES_MAX: usize = 18 * 1024 * 1024;
 /// The longest encoded key. Deletions, cursors and indexes hold keys too, without their records.
-pub(crate) const KEY_BYTES_MAX: usize = 256 * 1024;
+pub const KEY_BYTES_MAX: usize = 256 * 1024;
 /// The largest size of all definitions together: each node that joins gets them as one message.
 const SCHEMA_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The largest record that a migration may produce: no setting allows larger ones.

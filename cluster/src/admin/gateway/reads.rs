@@ -73,6 +73,8 @@ pub struct RecordPage {
     pub position: ClusterPosition,
     /// The table that had the name in that view.
     pub table: TableId,
+    /// As [`Session::record_form`], in that view.
+    pub record_form: Option<u32>,
 }
 
 impl Session {
@@ -103,6 +105,14 @@ impl Session {
             drop(page);
             admitted.wait_for_room(&self.node, bytes).await?;
         }
+    }
+
+    /// Tells the forms of a table's records apart: a new record version changes what a record shows, but not the record's own
+    /// version. `None` for record version 1.
+    pub fn record_form(&self, name: &TableName) -> Option<u32> {
+        record_form(
+            &OpenTable::of(self, &replica(&self.node).ok()?.store.view(), name, role_to_read(name)).ok()?,
+        )
     }
 
     /// The table, and what a watch of these records asks for. It takes a key or a prefix.
@@ -152,6 +162,12 @@ impl Session {
     }
 }
 
+fn record_form(table: &OpenTable) -> Option<u32> {
+    // The record version would not do: a contraction keeps it, and after a rollback it may come again with other fields.
+    let fields = || serde_json::to_vec(table.layout.fields()).unwrap_or_default();
+    (table.def.shape.version > 1).then(|| crc32c::crc32c(&fields()))
+}
+
 fn page(
     view: &View,
     table: &OpenTable,
@@ -176,6 +192,7 @@ fn page(
         next,
         position: ClusterPosition::new(view.system(), view.applied()),
         table: table.reference.id,
+        record_form: record_form(table),
     };
     let mut last: &[u8] = &[];
     for (place, found) in &records {

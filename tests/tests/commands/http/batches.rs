@@ -107,7 +107,13 @@ async fn conditions_are_those_of_http_and_a_delete_hits_only_what_it_names() {
     put_word(&http.with("if-match", &tags), "a", "w").ok();
     http.with("if-match", &tags).get(&path).refused(412);
     assert_eq!(http.send("DELETE", &format!("{WORDS}?key=%2Fa"), "").ok()["deleted"], 0);
-    http.send("DELETE", WORDS, "").refused(405);
+    let without_key = http.send("DELETE", WORDS, "");
+    assert!(without_key.status == 405 && without_key.head.contains("allow: GET,HEAD"), "{without_key:?}");
+    assert!(
+        put_word(&http.with("content-range", "bytes 0-9/99"), "a", "w")
+            .refused(400)
+            .contains("Content-Range")
+    );
 
     node.create_table::<RamEvent>().await.unwrap();
     let bag = "/api/v1/tables/ram_event/records?key=w&integers=string";
@@ -118,4 +124,39 @@ async fn conditions_are_those_of_http_and_a_delete_hits_only_what_it_names() {
     }
     assert_eq!(node.table::<RamEvent>().unwrap().count().unwrap(), 1);
     assert_eq!(http.get(bag).ok()["records"][0]["record"], kept);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_tag_from_before_a_new_record_version_gets_no_304_and_still_guards_a_write() {
+    #[derive(tabularaft::Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "note")]
+    struct Note {
+        #[key]
+        id: u64,
+    }
+
+    #[derive(tabularaft::Record, serde::Serialize, serde::Deserialize)]
+    #[record(table = "note", version = 2)]
+    struct NoteWithText {
+        #[key]
+        id: u64,
+        text: Option<String>,
+    }
+
+    let (node, http) = one_node().await;
+    let path = "/api/v1/tables/note/records/1";
+    let tag_of = |head: &str| head.lines().find_map(|line| line.strip_prefix("etag: ")).unwrap().to_owned();
+    node.create_table::<Note>().await.unwrap();
+    let former = tag_of(&http.send("PUT", path, r#"{"id":1}"#).head);
+    assert_eq!(http.with("if-none-match", &former).get(path).status, 304);
+
+    node.create_table::<NoteWithText>().await.unwrap();
+    let read = http.with("if-none-match", &former).get(path);
+    assert_eq!(read.ok()["records"][0]["record"], json!({ "id": 1, "text": null }));
+    let present = tag_of(&read.head);
+    assert_eq!(http.with("if-none-match", &present).get(path).status, 304);
+
+    let written = http.with("if-match", &present).send("PUT", path, r#"{"id":1,"text":"a"}"#);
+    assert_eq!(http.with("if-none-match", &tag_of(&written.head)).get(path).status, 304);
+    http.with("if-match", &present).send("PUT", path, r#"{"id":1}"#).refused(412);
 }

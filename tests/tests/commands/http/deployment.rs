@@ -1,6 +1,7 @@
 //! The files of `tools/deploy`, as far as they can be checked without their platforms.
 
 use std::fs;
+use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Command, Stdio};
 
@@ -56,12 +57,22 @@ fn systemd_accepts_the_unit_and_the_program_its_command() {
 #[test]
 fn a_node_notifies_systemd_in_order_and_logs_its_audit_events_as_json() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, mut node) = (dir.path().join("notify"), Command::new(store_admin()));
-    let socket = UnixDatagram::bind(&path).unwrap();
+    let path = dir.path().join("notify");
+    check_notifications(&UnixDatagram::bind(&path).unwrap(), path.to_str().unwrap());
+
+    // The folder's name makes the abstract name unique.
+    let name = dir.path().to_str().unwrap();
+    let socket =
+        UnixDatagram::bind_addr(&std::os::unix::net::SocketAddr::from_abstract_name(name).unwrap()).unwrap();
+    check_notifications(&socket, &format!("@{name}"));
+}
+
+fn check_notifications(socket: &UnixDatagram, address: &str) {
+    let mut node = Command::new(store_admin());
     socket.set_read_timeout(Some(PATIENCE)).unwrap();
     node.args("node run --name n1@localhost --listen 127.0.0.1:0 --diskless --log-format json".split(' '));
     let node = node
-        .env("NOTIFY_SOCKET", &path)
+        .env("NOTIFY_SOCKET", address)
         .env_remove("RUST_LOG")
         .stdout(Stdio::null())
         .stderr(Stdio::piped())

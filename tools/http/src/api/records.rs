@@ -124,14 +124,14 @@ pub(super) async fn get(
         _ => None,
     };
     // Only `*` matches a page without a tag. A malformed condition of a read changes nothing, and is ignored.
-    let compared = version.filter(|_| page.next.is_none()).unwrap_or(u64::MAX);
+    let compared = version.filter(|_| page.next.is_none());
     let condition = conditions::of(&headers).unwrap_or_default();
-    if condition.if_match.is_some_and(|wanted| !wanted.contain(compared)) {
+    if condition.if_match.is_some_and(|wanted| !wanted.contain(compared.unwrap_or(u64::MAX))) {
         let problem = Problem::version_differs("the record has none of the versions in If-Match");
         return Err(conditions::explain(problem, &headers));
     }
-    let tag = AppendHeaders(version.map(conditions::tag));
-    if condition.if_none_match.is_some_and(|known| known.contain(compared)) {
+    let tag = AppendHeaders(version.map(|version| conditions::tag(version, page.record_form)));
+    if conditions::is_known(&headers, compared, page.record_form) {
         return Ok((StatusCode::NOT_MODIFIED, tag).into_response());
     }
     Ok((tag, shown(page, share)).into_response())
@@ -152,19 +152,30 @@ pub(super) async fn write(
     let wrong = |_| {
         AdminError::invalid("the query of a write has only one key; give a condition as the header If-Match")
     };
-    let key = target.key(&uri, query.map_err(wrong)?.0.key)?.ok_or_else(Problem::wrong_method)?;
+    let Some(key) = target.key(&uri, query.map_err(wrong)?.0.key)? else {
+        return Ok(([(header::ALLOW, "GET,HEAD")], Problem::wrong_method()).into_response());
+    };
+    if headers.contains_key(header::CONTENT_RANGE) {
+        return Err(AdminError::invalid(
+            "a write takes no Content-Range; send the whole record, or use PATCH",
+        )
+        .into());
+    }
     let condition = conditions::of(&headers)?;
     if method == Method::PATCH {
         media_type::check_merge_patch(&headers)?;
     }
 
     let body = body::read(&caller, body).await?;
+    // Before the write: the tag of a form that has just ended earns no 304, but that of a later form would.
+    let form = caller.record_form(&target.table);
     let changed = match method {
         Method::PATCH => caller.patch(&target.table, &key, &condition, body).await,
         _ => caller.write(&target.table, &key, method == Method::DELETE, &condition, body).await,
     };
     let changed = changed.map_err(|failure| conditions::explain(failure, &headers))?;
-    let tag = if let Changed::Written(version) = changed { Some(conditions::tag(version)) } else { None };
+    let tag =
+        if let Changed::Written(version) = changed { Some(conditions::tag(version, form)) } else { None };
     Ok((AppendHeaders(tag), Json(result(&changed))).into_response())
 }
 

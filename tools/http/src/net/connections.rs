@@ -1,11 +1,13 @@
 //! The connections of a server.
 
 use std::collections::HashMap;
+use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use arc_swap::ArcSwapOption;
 use axum::Router;
 use axum::extract::ConnectInfo;
 use axum::http::HeaderValue;
@@ -16,7 +18,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, watch};
 use tokio::task::{Id, JoinSet};
 use tokio_io_timeout::TimeoutWriter;
@@ -32,6 +34,7 @@ const CONNECTIONS_MAX: usize = 512;
 /// The time that a new connection has for its first request in any case.
 const IDLE_MIN: Duration = Duration::from_millis(250);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const HEAD_BYTES_MAX: usize = 64 << 10;
 /// A connection ends if its client has read nothing for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -55,19 +58,48 @@ impl Connections {
         Self { routes, idle_timeout, tasks: JoinSet::new(), open: HashMap::new() }
     }
 
-    pub(super) fn count(&self) -> usize {
+    /// Serves each connection of the socket until `closing` is true. `report` learns how many are open.
+    pub(super) async fn accept_all(
+        mut self,
+        socket: &TcpListener,
+        tls: &ArcSwapOption<ServerConfig>,
+        closing: &watch::Sender<bool>,
+        report: impl Fn(usize),
+    ) -> Infallible {
+        loop {
+            report(self.count());
+            // Both arms are cancel-safe.
+            let accepted = tokio::select! {
+                biased;
+                Some(()) = self.ended() => continue,
+                accepted = socket.accept() => accepted,
+            };
+            let closing = closing.subscribe();
+            let is_closing = *closing.borrow();
+            match accepted {
+                Ok(_) if is_closing => {}
+                Ok((stream, peer)) => self.add(stream, peer, tls.load_full(), closing).await,
+                Err(error) => {
+                    tracing::debug!(%error, "cannot accept an HTTP connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    fn count(&self) -> usize {
         self.open.len()
     }
 
     /// Waits until one has ended; `None` if there is none. Cancel-safe.
-    pub(super) async fn ended(&mut self) -> Option<()> {
+    async fn ended(&mut self) -> Option<()> {
         let id = self.tasks.join_next_with_id().await?.map_or_else(|error| error.id(), |(id, ())| id);
         self.open.remove(&id);
         Some(())
     }
 
     /// The connection holds `closing` until it ends.
-    pub(super) async fn add(
+    async fn add(
         &mut self,
         stream: TcpStream,
         peer: SocketAddr,

@@ -15,7 +15,7 @@ use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use serde_json::Value;
 use tabularaft::admin::AdminError;
-use tokio::net::TcpStream;
+use tabularaft::internal::dial;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -91,7 +91,7 @@ impl Endpoint {
 
     async fn open_stream(&self) -> Result<Box<dyn Stream>, Failure> {
         let port = self.url.port_u16().unwrap_or(if self.tls.is_some() { 443 } else { 80 });
-        let stream = TcpStream::connect((self.host(), port)).await?;
+        let stream = dial::connect(&format!("{}:{port}", self.url.host().unwrap_or_default())).await?;
         // A connection works without this option.
         let _ = stream.set_nodelay(true);
         let Some(tls) = &self.tls else { return Ok(Box::new(stream)) };

@@ -25,7 +25,6 @@ use crate::system;
 type Tls = Option<(Arc<ServerConfig>, SystemTime)>;
 
 const FINISH_TIMEOUT: Duration = Duration::from_secs(2);
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Serves the [routes](crate::router) of a node.
 pub struct Server {
@@ -123,26 +122,9 @@ impl Server {
     }
 
     async fn accept(&self, routes: Router) -> Infallible {
-        let mut connections = Connections::new(routes, Duration::from_millis(self.settings.idle_timeout_ms));
-        loop {
-            *self.figures.connections.lock() = Some(connections.count() as u64);
-            // Both arms are cancel-safe.
-            let accepted = tokio::select! {
-                biased;
-                Some(()) = connections.ended() => continue,
-                accepted = self.socket.0.accept() => accepted,
-            };
-            let closing = self.closing.subscribe();
-            let is_closing = *closing.borrow();
-            match accepted {
-                Ok(_) if is_closing => {}
-                Ok((stream, peer)) => connections.add(stream, peer, self.tls.load_full(), closing).await,
-                Err(error) => {
-                    tracing::debug!(%error, "cannot accept an HTTP connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
+        let connections = Connections::new(routes, Duration::from_millis(self.settings.idle_timeout_ms));
+        let report = |count| *self.figures.connections.lock() = Some(count as u64);
+        connections.accept_all(&self.socket.0, &self.tls, &self.closing, report).await
     }
 
     async fn renew(&self) -> Infallible {
@@ -183,6 +165,15 @@ impl std::fmt::Debug for Server {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Server").field("settings", &self.settings).finish_non_exhaustive()
     }
+}
+
+/// Serves routes without TLS, within the limits that a [`Server`] has by default.
+///
+/// # Cancel safety
+/// Dropping the future closes all connections.
+pub async fn serve_routes(socket: TcpListener, routes: Router) -> Infallible {
+    let connections = Connections::new(routes, Duration::from_millis(Settings::default().idle_timeout_ms));
+    connections.accept_all(&socket, &None.into(), &watch::Sender::new(false), drop).await
 }
 
 fn load_tls(settings: &Settings) -> Result<Tls, ServerError> {

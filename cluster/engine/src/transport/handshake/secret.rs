@@ -176,7 +176,7 @@ impl Secret {
         let unreadable = |error| SecretError::Read { path: path.to_owned(), error };
         let mut bytes = Zeroizing::new(Vec::with_capacity(2 * FILE_BYTES_MAX as usize));
         file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
-        let text = text_file::decode(&bytes, FILE_BYTES_MAX).map_err(|error| error.to_string());
+        let text = text_file::read(bytes.as_slice(), FILE_BYTES_MAX).map_err(|error| error.to_string());
         let secret = text.and_then(|text| Self::parse(&Zeroizing::new(text)));
         secret.map_err(|what| SecretError::Format { path: path.to_owned(), what })
     }

@@ -71,7 +71,7 @@ pub(crate) async fn connect(targets: &[SocketAddr], config: &TransportConfig) ->
     if let (Some(network), Some(target)) = (&config.network, targets.first()) {
         return network.connect(*target).await.map(simulated_stream);
     }
-    let stream = tabularaft_discovery::dial::first_to_answer(targets, TcpStream::connect).await?;
+    let stream = tabularaft_discovery::dial::connect_to_any(targets).await?;
     tune(&SockRef::from(&stream));
     Ok(tcp_stream(stream))
 }

@@ -7,6 +7,7 @@ use tabularaft_schema::__private::LeanSort;
 use super::emptied::EmptiedTable;
 use super::listing::Listing;
 use super::location::BackupLocation;
+use super::location::MarkerHistory;
 use super::stored::{Scope, StoredBackup, plain, time_text};
 use super::verification::{is_damage, verify};
 use crate::admin::backup::BackupFailure;
@@ -152,16 +153,16 @@ impl BackupLocation {
         if !chosen.verified {
             return Vec::new();
         }
-        let history = match self.history(listing, chosen, &[]).await {
-            Ok((history, _)) => history,
-            Err(failure) => {
-                return vec![format!("it is not known whether a table has become empty: {failure}")];
-            }
-        };
+        let MarkerHistory { entries: history, gaps, .. } = self.history(listing, chosen, &[]).await;
+        let unknown = gaps
+            .last()
+            .map(|gap| format!("it is not known whether a table has become empty: {}", gap.failure));
+
         let mut emptied = EmptiedTable::all_in(&history);
         emptied.retain(|it| it.warning(&history, &self.text).is_some());
         let latest = EmptiedTable::once_each(emptied);
-        latest.iter().filter_map(|it| it.warning(&history, &self.text)).take(EMPTIED_WARNINGS_MAX).collect()
+        let warnings = latest.iter().filter_map(|it| it.warning(&history, &self.text));
+        warnings.take(EMPTIED_WARNINGS_MAX).chain(unknown).collect()
     }
 }
 

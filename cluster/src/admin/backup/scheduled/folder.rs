@@ -81,7 +81,7 @@ impl BackupStorage for Folder {
         }))
     }
 
-    fn write<'a>(&'a self, name: &'a str, pieces: Pieces<'a>) -> Done<'a> {
+    fn write<'a>(&'a self, name: &'a str, pieces: Pieces<'a>, _: u64) -> Done<'a> {
         Box::pin(async move {
             self.with("create", fs::create_dir_all).await?;
             self.write_file(name, pieces, Arc::new(OsFiles)).await

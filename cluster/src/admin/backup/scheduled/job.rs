@@ -24,6 +24,7 @@ use super::rotation::Rotation;
 use super::schedule::BackupSchedule;
 use super::shard_files::ShardFiles;
 use super::shards_manifest::ShardsManifest;
+use super::storage::expected_file_bytes;
 use super::stored::{Scope, StoredBackup};
 use crate::admin::AdminError;
 use crate::admin::backup::BackupFailure;
@@ -44,6 +45,9 @@ const ATTEMPTS_MAX: u64 = 10;
 const CANDIDACY_INTERVAL: Duration = Duration::from_secs(1);
 /// A location that does not answer delays the report of a failed backup by this long.
 const EXPLAIN_WITHIN: Duration = Duration::from_secs(10);
+
+/// A store that does not answer delays the stop of a node in the middle of an upload by this long.
+const CLEAN_UP_WITHIN: Duration = Duration::from_secs(3);
 
 type TaskError = Box<dyn Error + Send + Sync>;
 /// Stores the files of all shards of this node's cluster, and returns their manifest.
@@ -193,6 +197,8 @@ impl Job {
         }
         // A drain does not wait for a backup; the next member begins it again.
         let Some(taken) = runtime::unless(context.stopping(), self.take(context.node(), now_ms)).await else {
+            // The process may end after this job.
+            runtime::within(CLEAN_UP_WITHIN, self.rotation.location.storage.cleaned_up()).await;
             return Ok(());
         };
 
@@ -296,7 +302,8 @@ impl Job {
         // its backup, and the pruning reports the failure.
         let before = self.rotation.location.listing().await.unwrap_or_default();
         let (header, source) = source(node, &[], ReadMode::Linearizable).await?;
-        let backup = StoredBackup::new(&header, now_ms, source.records_total());
+        let bytes = expected_file_bytes(source.records_total(), source.payload_bytes());
+        let backup = StoredBackup { bytes, ..StoredBackup::new(&header, now_ms, source.records_total()) };
         let restarts = restarts(node);
         let next = |mut source: BackupSource| async move {
             blocking(move || Ok(source.next_part(PART_BYTES)?.map(|part| (part.bytes.into(), source))))

@@ -39,6 +39,21 @@ pub struct BackupLocation {
 
 impl_debug!(BackupLocation, text);
 
+/// What the markers of one cluster say.
+#[derive(Default)]
+pub(super) struct MarkerHistory {
+    pub(super) entries: Vec<HistoryEntry>,
+    pub(super) damaged_markers: Vec<String>,
+    pub(super) gaps: Vec<HistoryGap>,
+}
+
+/// A marker that cannot be read, for example because it is archived. Its backup is no entry, so nothing deletes that backup.
+pub(super) struct HistoryGap {
+    /// The number of entries before it.
+    pub(super) place: usize,
+    pub(super) failure: BackupFailure,
+}
+
 impl BackupLocation {
     /// A folder, or with the Cargo feature `s3` also `s3://BUCKET/PREFIX`. It sends no request. The endpoint and the credentials
     /// come from the variables `AWS_*`; with `instance_credentials` the machine or the pod may provide the credentials.
@@ -140,14 +155,14 @@ impl BackupLocation {
         in_order(backups)
     }
 
-    /// By the names of the backups of the sample's cluster. `None` if the markers cannot be read, or lack the settings.
+    /// By the names of the backups of the sample's cluster. `None` if no marker has the settings.
     async fn reasons_beside(
         &self,
         listing: &Listing,
         sample: &StoredBackup,
     ) -> Option<Vec<(String, Vec<String>)>> {
         let (last, _) = *listing.markers_beside(sample).last()?;
-        let (history, _) = self.history(listing, last, &[]).await.ok()?;
+        let MarkerHistory { entries: history, .. } = self.history(listing, last, &[]).await;
         let settings = history.iter().rev().find_map(|entry| entry.contents.retention)?;
         let kept = Retention::of(&history, settings).backups.into_iter();
         kept.map(|(place, reasons)| Some((history.get(place)?.backup.name.clone(), reasons))).collect()
@@ -179,7 +194,9 @@ impl BackupLocation {
     /// # Cancel safety
     /// No file is left if the future is dropped.
     pub async fn fetch(&self, backup: &StoredBackup, folder: &Path) -> Result<PathBuf, BackupFailure> {
-        Folder(folder.to_owned()).write(&backup.name, self.storage.read(&backup.name).await?).await?;
+        Folder(folder.to_owned())
+            .write(&backup.name, self.storage.read(&backup.name).await?, backup.bytes)
+            .await?;
         Ok(folder.join(&backup.name))
     }
 
@@ -210,31 +227,41 @@ impl BackupLocation {
     }
 
     /// The history of a backup's cluster, up to that backup. The markers in `known`, an earlier result, are not read again.
-    /// Damaged markers are left out, and their names are returned beside the history.
     pub(super) async fn history(
         &self,
         listing: &Listing,
         last: &StoredBackup,
         known: &[HistoryEntry],
-    ) -> Result<(Vec<HistoryEntry>, Vec<String>), BackupFailure> {
+    ) -> MarkerHistory {
         let known: HashMap<_, _> = known.iter().map(|entry| (entry.backup.marker_name(), entry)).collect();
-        let mut history = Vec::new();
-        let mut damaged = Vec::new();
+        let mut history = MarkerHistory::default();
         for (backup, is_present) in listing.markers_beside(last) {
             if backup.order_key() > last.order_key() {
                 break;
             }
             let marker_name = backup.marker_name();
             let contents = match known.get(&marker_name) {
-                Some(entry) => Some(Arc::clone(&entry.contents)),
-                None => self.read_marker(&marker_name).await?.map(Arc::new),
+                Some(entry) => Ok(Some(Arc::clone(&entry.contents))),
+                None => self.read_marker(&marker_name).await.map(|contents| contents.map(Arc::new)),
             };
             match contents {
-                Some(contents) => history.push(HistoryEntry { backup: backup.clone(), is_present, contents }),
-                None => damaged.push(marker_name),
+                Ok(Some(contents)) => {
+                    history.entries.push(HistoryEntry { backup: backup.clone(), is_present, contents });
+                }
+                Ok(None) => history.damaged_markers.push(marker_name),
+                Err(failure) => {
+                    let why = format!(
+                        "the marker of {} cannot be read, so that backup stays: {failure}",
+                        backup.name
+                    );
+                    history.gaps.push(HistoryGap {
+                        place: history.entries.len(),
+                        failure: BackupFailure::Location(why),
+                    });
+                }
             }
         }
-        Ok((history, damaged))
+        history
     }
 
     /// `None` if the marker is damaged.
@@ -255,6 +282,6 @@ impl BackupLocation {
         contents: &BackupContents,
     ) -> Result<(), BackupFailure> {
         let text = serde_json::to_vec(contents).expect("JSON holds strings and numbers");
-        self.storage.write(&backup.marker_name(), stream::iter([Ok(Bytes::from(text))]).boxed()).await
+        self.storage.write(&backup.marker_name(), stream::iter([Ok(Bytes::from(text))]).boxed(), 0).await
     }
 }

@@ -71,6 +71,12 @@ impl<'h> Retention<'h> {
         Self { losses: all, ..kept }
     }
 
+    /// For a marker that cannot be read, and would stand before this place. Only two neighbours show that a table has become empty.
+    pub(super) fn keep_beside_gap(&mut self, place: usize) {
+        self.add(place.checked_sub(1), "the next marker cannot be read");
+        self.markers.insert(place);
+    }
+
     fn add(&mut self, places: impl IntoIterator<Item = usize>, reason: &str) {
         for place in places {
             self.markers.insert(place);

@@ -13,6 +13,7 @@ use tabularaft_store::{BackupError, BackupHeader};
 use super::contents::RetentionSettings;
 use super::listing::Listing;
 use super::location::BackupLocation;
+use super::location::MarkerHistory;
 use super::retention::{HistoryEntry, Retention};
 use super::shards_manifest::ShardsManifest;
 use super::storage::Pieces;
@@ -41,7 +42,7 @@ impl Rotation {
     }
 
     /// Stores a backup, reads it back, and marks it. `before` is a listing from before the backup's view was taken.
-    /// `restarts` has the log index at which each table had last restarted empty.
+    /// `new` has the expected size. `restarts` has the log index at which each table had last restarted empty.
     pub(super) async fn store(
         &self,
         before: &Listing,
@@ -93,7 +94,7 @@ impl Rotation {
         pieces: Pieces<'_>,
     ) -> Result<StoredBackup, BackupFailure> {
         let storage = &*self.location.storage;
-        storage.write(&new.name, pieces).await?;
+        storage.write(&new.name, pieces, new.bytes).await?;
         let mut read = match self.read_back(&new, header).await {
             Ok(read) => read,
             Err(failure) => {
@@ -144,9 +145,9 @@ impl Rotation {
     ) -> Result<Option<String>, BackupFailure> {
         let mut listing = self.location.listing().await?;
         let cached = std::mem::take(&mut *self.history.lock());
-        let (known, damaged_markers) = self.location.history(&listing, new, &cached).await?;
-        if !damaged_markers.is_empty() {
-            for name in &damaged_markers {
+        let known = self.location.history(&listing, new, &cached).await;
+        if !known.damaged_markers.is_empty() {
+            for name in &known.damaged_markers {
                 self.location.storage.delete(name).await?;
             }
             listing = self.location.listing().await?;
@@ -154,15 +155,16 @@ impl Rotation {
 
         // Before the retention, so that it sees the backups whose markers are missing or damaged.
         let unverifiable = self.verify_unmarked(&mut listing, new).await;
-        let (history, _) = self.location.history(&listing, new, &known).await?;
+        let history = self.location.history(&listing, new, &known.entries).await;
         let failures = self.delete_unkept(&history, new).await?;
 
         // After the deletions: the backups of former ids count for the warning, and are never deleted.
-        let mut whole = self.former_history(&listing, former_ids, &cached).await?;
-        whole.extend(history);
+        let mut whole = self.former_history(&listing, former_ids, &cached).await;
+        whole.extend(history.entries);
         let warning = Retention::of(&whole, self.settings).warning(&whole, &self.location.text);
         *self.history.lock() = whole;
-        failures.into_iter().chain(unverifiable).next().map_or(Ok(warning), Err)
+        let unread = history.gaps.into_iter().map(|gap| gap.failure);
+        failures.into_iter().chain(unverifiable).chain(unread).next().map_or(Ok(warning), Err)
     }
 
     /// After a failed attempt to store `failed`: applies settings that were lowered to make room, and names the backups that
@@ -170,12 +172,13 @@ impl Rotation {
     pub(super) async fn explain_failure(&self, failed: &StoredBackup) -> Option<String> {
         let listing = self.location.listing().await.ok()?;
         let (last, _) = *listing.markers_beside(failed).last()?;
-        let (history, damaged_markers) = self.location.history(&listing, last, &[]).await.ok()?;
-        if damaged_markers.is_empty() && history.last()?.contents.retention != Some(self.settings) {
+        let history = self.location.history(&listing, last, &[]).await;
+        let has_other_settings = history.entries.last()?.contents.retention != Some(self.settings);
+        if history.damaged_markers.is_empty() && has_other_settings {
             self.delete_unkept(&history, last).await.ok()?;
         }
 
-        let extra = Retention::of(&history, self.settings).extra_backups(&history);
+        let extra = Retention::of(&history.entries, self.settings).extra_backups(&history.entries);
         (!extra.is_empty()).then(|| {
         format!(
             "if the location lacks room: {} backups stay beyond keep = {}, among them those of {}; lower keep_emptied, \
@@ -190,10 +193,12 @@ impl Rotation {
     /// Returns the failures of single files.
     async fn delete_unkept(
         &self,
-        history: &[HistoryEntry],
+        history: &MarkerHistory,
         last: &StoredBackup,
     ) -> Result<Vec<BackupFailure>, BackupFailure> {
-        let retention = Retention::of(history, self.settings);
+        let MarkerHistory { entries: history, gaps, .. } = history;
+        let mut retention = Retention::of(history, self.settings);
+        gaps.iter().for_each(|gap| retention.keep_beside_gap(gap.place));
         let mut failures = Vec::new();
         for (place, entry) in history.iter().enumerate() {
             if failures.len() < FILE_FAILURES_MAX {
@@ -216,16 +221,16 @@ impl Rotation {
         listing: &Listing,
         former_ids: &[u128],
         known: &[HistoryEntry],
-    ) -> Result<Vec<HistoryEntry>, BackupFailure> {
+    ) -> Vec<HistoryEntry> {
         let mut history = Vec::new();
         for id in former_ids {
             let id = format!("{id:032x}");
             let verified = listing.backups.iter().filter(|it| it.verified && it.cluster_id == id);
             if let Some(last) = verified.max_by_key(|it| it.order_key()) {
-                history.extend(self.location.history(listing, last, known).await?.0);
+                history.extend(self.location.history(listing, last, known).await.entries);
             }
         }
-        Ok(history)
+        history
     }
 
     /// Marks each whole backup of this cluster that has no marker, and deletes each damaged one. A backup that cannot be read

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use tabularaft_store::{BackupHeader, BackupWriter, LogIndex};
 
 use super::folder::Folder;
@@ -22,6 +23,8 @@ struct FaultyFolder {
     folder: Folder,
     refuses_reads: AtomicBool,
     refuses_deletions: AtomicBool,
+    /// The file that cannot be read.
+    archived: Mutex<String>,
 }
 
 fn refusal<'a, T: 'a>() -> Done<'a, T> {
@@ -33,12 +36,16 @@ impl BackupStorage for FaultyFolder {
         self.folder.list()
     }
 
-    fn write<'a>(&'a self, name: &'a str, pieces: Pieces<'a>) -> Done<'a> {
-        self.folder.write(name, pieces)
+    fn write<'a>(&'a self, name: &'a str, pieces: Pieces<'a>, expected_bytes: u64) -> Done<'a> {
+        self.folder.write(name, pieces, expected_bytes)
     }
 
     fn read<'a>(&'a self, name: &'a str) -> Done<'a, Pieces<'a>> {
-        if self.refuses_reads.load(Ordering::Relaxed) { refusal() } else { self.folder.read(name) }
+        if self.refuses_reads.load(Ordering::Relaxed) || *self.archived.lock() == name {
+            refusal()
+        } else {
+            self.folder.read(name)
+        }
     }
 
     fn delete<'a>(&'a self, name: &'a str) -> Done<'a> {
@@ -75,6 +82,7 @@ impl Site {
             folder: Folder(dir.path().to_owned()),
             refuses_reads: AtomicBool::new(false),
             refuses_deletions: AtomicBool::new(false),
+            archived: Mutex::default(),
         });
         let location = BackupLocation {
             text: "test".to_owned(),
@@ -297,4 +305,24 @@ async fn a_failure_names_the_extra_backups_and_a_lower_setting_makes_room_withou
     let advice = lowered.explain_failure(&StoredBackup::new(&header(4), 0, 0)).await.unwrap();
     assert!(advice.contains("1972-01-01T00:00:00.000Z (keep_daily)"), "{advice}");
     assert_eq!(lowered.location.list().await.unwrap().len(), 2);
+}
+
+#[tokio::test]
+async fn a_marker_that_cannot_be_read_keeps_its_backup_and_the_one_before_and_stops_no_pruning() {
+    let mut site = Site::new();
+    for number in 1..=3 {
+        site.take(number, number, false).await.unwrap();
+    }
+    let location = site.rotation.location.clone();
+    *site.storage.archived.lock() = location.list().await.unwrap()[1].marker_name();
+    // A restart forgets the markers.
+    site.rotation =
+        Rotation::new(location.clone(), (&BackupSchedule { keep: 3, ..BackupSchedule::new("") }).into());
+
+    for number in 4..=9 {
+        let why = site.take(number, number, false).await.unwrap_err().to_string();
+        assert!(why.contains("cannot be read, so that backup stays"), "{why}");
+    }
+    let times: Vec<_> = location.list().await.unwrap().iter().map(|backup| backup.created_unix_ms).collect();
+    assert_eq!(times, [1, 2, 7, 8, 9]);
 }

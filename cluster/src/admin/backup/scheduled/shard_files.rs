@@ -13,15 +13,15 @@ use tabularaft_schema::TableName;
 use tabularaft_store::{BackupDecoder, BackupError, BackupItem};
 
 use super::folder::Folder;
+use super::shards_manifest::MANIFEST_BYTES_MAX;
 use super::shards_manifest::ShardsManifest;
+use super::storage::expected_file_bytes;
 use super::storage::{BackupStorage, Pieces};
 use super::stored::{StoredBackup, shard_file_name};
 use crate::admin::AdminClient;
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::feed::{Pull, blocking};
 use crate::admin::protocol::ReadMode;
-
-const MANIFEST_BYTES_MAX: usize = 16 << 20;
 
 /// A manifest, and an ordinary backup file for each shard.
 pub struct ShardFiles {
@@ -73,7 +73,12 @@ impl ShardFiles {
         tables: Vec<TableName>,
         inspect: impl FnMut(BackupItem, Progress) + Send,
     ) -> Result<(), BackupFailure> {
+        let mut listed = shard.tables().await?;
+        listed.retain(|table| tables.contains(&table.name));
+        let payload_bytes = listed.iter().filter_map(|table| table.bytes).sum();
+
         let mut pull = Pull::begin(shard, tables, ReadMode::Linearizable).await?;
+        let expected_bytes = expected_file_bytes(pull.records_total, payload_bytes);
         let download = Download {
             progress: Progress::of_records(0, pull.records_total),
             pull: &mut pull,
@@ -81,7 +86,7 @@ impl ShardFiles {
             inspect,
         };
         let pieces: Pieces<'_> = stream::try_unfold(download, Download::next_piece).boxed();
-        let stored = self.storage.write(name, pieces).await;
+        let stored = self.storage.write(name, pieces, expected_bytes).await;
         pull.end().await;
         if matches!(stored, Err(BackupFailure::File(_) | BackupFailure::Location(_))) {
             self.has_failed_write.store(true, Ordering::Relaxed);

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use tabularaft_discovery::text_file;
 use tabularaft_schema::__private::LeanSort;
 use tabularaft_store::{BackupError, BackupHeader, LogIndex};
 
 use super::contents::BackupContents;
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::counters::Counters;
+
+pub(super) const MANIFEST_BYTES_MAX: usize = 16 << 20;
 
 /// Persistent: the number of slots of every set of shards.
 const SLOTS: u16 = 1_024;
@@ -66,19 +69,18 @@ impl ShardsManifest {
             format: u32,
         }
 
-        // An editor may have saved the file with a byte-order mark.
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
-
         let damaged = |why: String| BackupError::Damaged { file: file.to_owned(), offset: 0, why };
-        let AnyFormat { format } =
-            serde_json::from_slice(text).map_err(|error| damaged(error.to_string()))?;
+        // An editor may have saved the file.
+        let text =
+            text_file::read(text, MANIFEST_BYTES_MAX as u64).map_err(|error| damaged(error.to_string()))?;
+        let AnyFormat { format } = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
         if !(1..=Self::FORMAT).contains(&format) {
             return Err(BackupFailure::Setting(format!(
                 "the backup has format {format}; use the release that has written it"
             )));
         }
 
-        let manifest: Self = serde_json::from_slice(text).map_err(|error| damaged(error.to_string()))?;
+        let manifest: Self = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
         if format > 1 && !manifest.is_whole() {
             return Err(damaged("its files do not add up to all slots and records".to_owned()).into());
         }

@@ -1,36 +1,54 @@
 //! The files under one prefix of a bucket.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::aws::AmazonS3;
+use object_store::multipart::MultipartStore as _;
 use object_store::path::Path;
-use object_store::{
-    GetOptions, GetRange, MultipartUpload, ObjectStore as _, ObjectStoreExt as _, PutPayloadMut,
-};
+use object_store::{GetOptions, GetRange, MultipartId, ObjectStore as _, ObjectStoreExt as _, PutPayloadMut};
 use tabularaft_engine::base::executor::Executor;
 use tabularaft_engine::base::runtime;
+use tokio::sync::watch;
 
 use super::cause::Secrets;
-use super::connector::SILENCE_MAX;
-use super::environment::{self, Variables};
+use super::connector::{COMPLETION_TIMEOUT, SILENCE_MAX, answer_timeout};
+use super::environment::{self, PAUSE_MAX, Variables};
 use crate::admin::backup::BackupFailure;
 use crate::admin::backup::scheduled::storage::{BackupStorage, Done, Pieces};
 
-/// S3 takes 10,000 parts, and some stores need them to be of one size. So a backup has at most 156 GiB.
-const UPLOAD_PART_BYTES: usize = 16 << 20;
-/// For one part of an upload, and for its completion: time for two attempts. A backup holds its view meanwhile.
-const PART_TIMEOUT: Duration = Duration::from_secs(250);
-/// The same for any other request.
-const SHORT_TIMEOUT: Duration = Duration::from_secs(45);
+/// How long a failed request is repeated. A wrong endpoint is reported after this time.
+const RETRY_TIME: Duration = Duration::from_secs(30);
+/// The same for a part of an upload, and for its completion. A part that has stalled is still sent again.
+const UPLOAD_RETRY_TIME: Duration = Duration::from_secs(130);
+const PART_BYTES_MIN: u64 = 16 << 20;
+/// S3 takes 10,000 parts. Half of them are left for what a file has beyond its expected size.
+const EXPECTED_PARTS_MAX: u64 = 5_000;
 /// A download fails after this many attempts in a row that bring no byte.
 const DOWNLOAD_ATTEMPTS_MAX: u32 = 4;
 const DOWNLOAD_PAUSE: Duration = Duration::from_secs(1);
+const SHORT_TIMEOUT: Duration = step_timeout(RETRY_TIME, SILENCE_MAX);
+
+/// Ends a step whose answer stalls. It outlasts the last attempt, whose failure says more than a timeout.
+const fn step_timeout(retry_time: Duration, attempt: Duration) -> Duration {
+    retry_time.saturating_add(PAUSE_MAX).saturating_add(attempt)
+}
+
+/// Some stores need all parts but the last to be of one size.
+fn part_bytes(expected_bytes: u64) -> usize {
+    expected_bytes.div_ceil(EXPECTED_PARTS_MAX).max(PART_BYTES_MIN) as usize
+}
 
 pub(crate) struct Bucket {
     client: AmazonS3,
+    /// Repeats its requests for [`UPLOAD_RETRY_TIME`].
+    uploader: AmazonS3,
+    /// Each running abort of an upload holds a receiver.
+    aborts: watch::Sender<()>,
     name: String,
     prefix: Path,
     secrets: Secrets,
@@ -39,7 +57,7 @@ pub(crate) struct Bucket {
 
 impl Bucket {
     pub(crate) fn open(name: &str, prefix: &str, instance_credentials: bool) -> Result<Self, String> {
-        Self::with_variables(name, prefix, &environment::variables(), instance_credentials)
+        Self::with_variables(name, prefix, &environment::variables(), instance_credentials, RETRY_TIME)
     }
 
     pub(super) fn with_variables(
@@ -47,12 +65,22 @@ impl Bucket {
         prefix: &str,
         variables: &Variables,
         instance_credentials: bool,
+        retry_time: Duration,
     ) -> Result<Self, String> {
         let prefix = Path::parse(prefix)
             .map_err(|_| "the prefix in s3://BUCKET/PREFIX has an empty part, `.` or `..`")?;
-        let client = environment::client(name, variables, instance_credentials)?;
-        let signs_requests = environment::signs_requests(variables);
-        Ok(Self { client, name: name.to_owned(), prefix, secrets: Secrets::of(variables), signs_requests })
+        let builder = environment::builder(name, variables, instance_credentials)?;
+        let client = environment::client(builder.clone(), retry_time)?;
+        let with_same_credentials = builder.with_credentials(Arc::clone(client.credentials()));
+        Ok(Self {
+            uploader: environment::client(with_same_credentials, UPLOAD_RETRY_TIME)?,
+            client,
+            aborts: watch::Sender::new(()),
+            name: name.to_owned(),
+            prefix,
+            secrets: Secrets::of(variables),
+            signs_requests: environment::signs_requests(variables),
+        })
     }
 
     fn path(&self, name: &str) -> Path {
@@ -145,14 +173,50 @@ struct Download {
     file_bytes: u64,
 }
 
-/// Dropping it asks the store to delete the parts.
-struct Unfinished(Option<Box<dyn MultipartUpload>>);
+/// Dropping it before its completion asks the store to delete the parts, which the store would keep and bill.
+struct Upload<'b> {
+    bucket: &'b Bucket,
+    path: Path,
+    id: MultipartId,
+    is_complete: bool,
+}
 
-impl Drop for Unfinished {
-    fn drop(&mut self) {
-        if let Some(mut upload) = self.0.take() {
-            Executor::default().spawn(async move { runtime::within(PART_TIMEOUT, upload.abort()).await });
+impl Upload<'_> {
+    async fn send_all(mut self, mut pieces: Pieces<'_>, part_bytes: usize) -> Result<(), BackupFailure> {
+        let Self { bucket, path, id, .. } = &self;
+        let part_timeout = step_timeout(UPLOAD_RETRY_TIME, answer_timeout(part_bytes));
+        let send = |place, part: PutPayloadMut| {
+            bucket.step("write to", part_timeout, bucket.uploader.put_part(path, id, place, part.freeze()))
+        };
+
+        let (mut sent, mut part) = (Vec::new(), PutPayloadMut::new());
+        while let Some(mut piece) = pieces.try_next().await? {
+            while part.content_length() + piece.len() > part_bytes {
+                part.push(piece.split_to(part_bytes - part.content_length()));
+                sent.push(send(sent.len(), std::mem::take(&mut part)).await?);
+            }
+            part.push(piece);
         }
+        sent.push(send(sent.len(), part).await?);
+
+        let limit = step_timeout(UPLOAD_RETRY_TIME, COMPLETION_TIMEOUT);
+        bucket.step("write to", limit, bucket.uploader.complete_multipart(path, id, sent)).await?;
+        self.is_complete = true;
+        Ok(())
+    }
+}
+
+impl Drop for Upload<'_> {
+    fn drop(&mut self) {
+        if self.is_complete {
+            return;
+        }
+        let (client, path, id) = (self.bucket.client.clone(), self.path.clone(), self.id.clone());
+        let running = self.bucket.aborts.subscribe();
+        Executor::default().spawn(async move {
+            runtime::within(SHORT_TIMEOUT, client.abort_multipart(&path, &id)).await;
+            drop(running);
+        });
     }
 }
 
@@ -169,26 +233,17 @@ impl BackupStorage for Bucket {
         })
     }
 
-    fn write<'a>(&'a self, name: &'a str, mut pieces: Pieces<'a>) -> Done<'a> {
+    fn write<'a>(&'a self, name: &'a str, pieces: Pieces<'a>, expected_bytes: u64) -> Done<'a> {
         Box::pin(async move {
-            let mut unfinished = Unfinished(None);
-            let upload = unfinished.0.insert(
-                self.step("write to", SHORT_TIMEOUT, self.client.put_multipart(&self.path(name))).await?,
-            );
-            let mut part = PutPayloadMut::new();
-            while let Some(mut piece) = pieces.try_next().await? {
-                while part.content_length() + piece.len() > UPLOAD_PART_BYTES {
-                    part.push(piece.split_to(UPLOAD_PART_BYTES - part.content_length()));
-                    self.step("write to", PART_TIMEOUT, upload.put_part(std::mem::take(&mut part).freeze()))
-                        .await?;
-                }
-                part.push(piece);
-            }
-            self.step("write to", PART_TIMEOUT, upload.put_part(part.freeze())).await?;
-            self.step("write to", PART_TIMEOUT, upload.complete()).await?;
-            unfinished.0 = None;
-            Ok(())
+            let path = self.path(name);
+            let id = self.step("write to", SHORT_TIMEOUT, self.client.create_multipart(&path)).await?;
+            let upload = Upload { bucket: self, path, id, is_complete: false };
+            upload.send_all(pieces, part_bytes(expected_bytes)).await
         })
+    }
+
+    fn cleaned_up(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.aborts.closed())
     }
 
     fn read<'a>(&'a self, name: &'a str) -> Done<'a, Pieces<'a>> {
@@ -209,5 +264,18 @@ impl BackupStorage for Bucket {
             }
         };
         Box::pin(self.step("delete from", SHORT_TIMEOUT, delete))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_of_twice_its_expected_size_fits_into_the_parts_of_an_upload() {
+        assert_eq!(part_bytes(0), 16 << 20);
+        for expected in [1 << 20, 100 << 30, 200 << 30, 5 << 40] {
+            assert!(part_bytes(expected) as u64 * 10_000 >= 2 * expected, "{expected}");
+        }
     }
 }

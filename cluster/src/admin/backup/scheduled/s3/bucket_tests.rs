@@ -1,5 +1,7 @@
 //! A bucket against a server on loopback that gives prepared answers.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use tabularaft_engine::base::runtime;
@@ -9,15 +11,21 @@ use tokio::net::TcpListener;
 use super::bucket::Bucket;
 use super::cause::TlsFailure;
 use super::connector::SILENCE_MAX;
+use crate::admin::backup::BackupFailure;
 use crate::admin::backup::scheduled::storage::BackupStorage as _;
 
+const RETRY_TIME: Duration = Duration::from_secs(30);
+const BEGUN: &str = "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>";
 const KEY_ID: &str = "the-key-id";
 const KEY: &str = "the-secret";
 /// In place of an answer: the connection stays open and silent.
 const STALL: &str = "";
 
 fn answer(status: u16, headers: &str, body: &str) -> String {
-    format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n{headers}\r\n{body}", body.len())
+    format!(
+        "HTTP/1.1 {status} X\r\nConnection: close\r\nContent-Length: {}\r\n{headers}\r\n{body}",
+        body.len()
+    )
 }
 
 fn error(status: u16, code: &str, message: &str) -> String {
@@ -56,7 +64,7 @@ async fn against<T>(answers: &[String], work: impl AsyncFnOnce(&Bucket) -> T) ->
         ("AWS_SECRET_ACCESS_KEY".to_owned(), KEY.to_owned()),
         ("AWS_ENDPOINT_URL".to_owned(), format!("http://{}", listener.local_addr().unwrap())),
     ];
-    let bucket = Bucket::with_variables("b", "p", &variables.into(), false).unwrap();
+    let bucket = Bucket::with_variables("b", "p", &variables.into(), false, RETRY_TIME).unwrap();
     let mut heads = Vec::new();
     let done = runtime::unless(serve(listener, answers, &mut heads), work(&bucket)).await;
     (done.unwrap(), heads)
@@ -112,6 +120,7 @@ async fn a_failure_has_its_cause_and_neither_a_credential_nor_the_endpoint() {
         (answer(301, "x-amz-bucket-region: eu-west-1\r\n", ""), "region eu-west-1"),
         (answer(307, "Location: http://127.0.0.1:1/\r\n", ""), "307; redirects are not followed"),
         (answer(200, "", foreign), "p//"),
+        (error(403, "InvalidObjectState", "Archived"), "lifecycle rule"),
     ] {
         let (listed, _) = against(&[answer], async |bucket| bucket.list().await).await;
         let why = listed.unwrap_err().to_string();
@@ -122,11 +131,7 @@ async fn a_failure_has_its_cause_and_neither_a_credential_nor_the_endpoint() {
 
 #[tokio::test]
 async fn a_refused_upload_names_its_cause_also_inside_a_success() {
-    let begun = answer(
-        200,
-        "",
-        "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>",
-    );
+    let begun = answer(200, "", BEGUN);
     let locked = error(400, "InvalidRequest", "Content-MD5 is required with Object Lock parameters");
     let denied = error(200, "AccessDenied", "Access Denied");
     for (answers, expected) in [
@@ -134,7 +139,7 @@ async fn a_refused_upload_names_its_cause_also_inside_a_success() {
         (vec![begun, answer(200, "ETag: x\r\n", ""), denied], "200 AccessDenied (Access Denied)"),
     ] {
         let pieces = stream::iter([Ok(Bytes::from_static(b"backup"))]).boxed();
-        let (written, _) = against(&answers, async |bucket| bucket.write("f", pieces).await).await;
+        let (written, _) = against(&answers, async |bucket| bucket.write("f", pieces, 0).await).await;
         let why = written.unwrap_err().to_string();
         assert!(why.contains(expected), "{why}");
     }
@@ -161,7 +166,7 @@ async fn missing_credentials_are_not_blamed_on_the_store() {
         let url = format!("http://{}", listener.local_addr().unwrap());
         let variables =
             ["AWS_METADATA_ENDPOINT", "AWS_ENDPOINT_URL"].map(|name| (name.to_owned(), url.clone()));
-        let bucket = Bucket::with_variables("b", "p", &variables.into(), true).unwrap();
+        let bucket = Bucket::with_variables("b", "p", &variables.into(), true, Duration::ZERO).unwrap();
 
         let listed = runtime::unless(serve(listener, &answers, &mut Vec::new()), bucket.list()).await;
         let said = listed.unwrap().unwrap_err().to_string();
@@ -191,11 +196,58 @@ async fn only_a_signed_request_asks_for_credentials() {
             ("AWS_SKIP_SIGNATURE", skip_signature),
         ];
         let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let bucket = Bucket::with_variables("b", "p", &variables.into(), instance_credentials).unwrap();
+        let bucket =
+            Bucket::with_variables("b", "p", &variables.into(), instance_credentials, Duration::ZERO)
+                .unwrap();
 
         let mut heads = Vec::new();
         let listed = runtime::unless(serve(listener, &empty_list, &mut heads), bucket.list()).await;
         assert!(heads[0].starts_with(first_request) && !heads[0].contains("authorization"), "{heads:?}");
         assert_eq!(listed.unwrap().is_ok(), skip_signature != "no", "{skip_signature}");
     }
+}
+
+#[tokio::test]
+async fn an_upload_outlasts_more_refusals_than_the_library_takes_by_default() {
+    let mut answers = vec![answer(200, "", BEGUN), error(400, "RequestTimeout", "The connection was idle.")];
+    answers.extend(vec![error(503, "SlowDown", "Reduce the request rate."); 12]);
+    answers.push(answer(
+        200, "ETag: x
+", "",
+    ));
+    answers.push(error(200, "InternalError", "Try again."));
+    answers.push(answer(
+        200,
+        "",
+        "<CompleteMultipartUploadResult><ETag>y</ETag></CompleteMultipartUploadResult>",
+    ));
+
+    let pieces = stream::iter([Ok(Bytes::from_static(b"backup"))]).boxed();
+    let upload = async |bucket: &Bucket| {
+        // Shortens the pauses between the attempts to a tenth.
+        let hurry = async {
+            loop {
+                runtime::sleep(Duration::from_millis(10)).await;
+                tokio::time::pause();
+                tokio::time::advance(Duration::from_millis(90)).await;
+                tokio::time::resume();
+            }
+        };
+        runtime::unless(hurry, bucket.write("f", pieces, 0)).await.unwrap()
+    };
+    let (written, heads) = against(&answers, upload).await;
+    written.unwrap();
+    assert_eq!(heads.len(), answers.len());
+}
+
+#[tokio::test]
+async fn the_abort_of_a_failed_upload_can_be_awaited() {
+    let answers = [answer(200, "", BEGUN), answer(204, "", "")];
+    let pieces = stream::iter([Err(BackupFailure::Location("the source has failed".to_owned()))]).boxed();
+    let ((), heads) = against(&answers, async |bucket| {
+        bucket.write("f", pieces, 0).await.unwrap_err();
+        bucket.cleaned_up().await;
+    })
+    .await;
+    assert!(heads[1].starts_with("DELETE /b/p/f?uploadId=u "), "{heads:?}");
 }

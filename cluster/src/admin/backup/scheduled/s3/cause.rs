@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use hyper::Uri;
+use http::Uri;
 use object_store::client::HttpError;
 use tabularaft_schema::__private::LeanSort;
 
@@ -13,6 +13,7 @@ const MESSAGE_CHARS_MAX: usize = 300;
 /// An access key id has 20 characters, and the other credentials have more.
 const CREDENTIAL_CHARS_MIN: usize = 20;
 const BLANK: &str = "***";
+const PASSING_CODES: [&str; 4] = ["RequestTimeout", "InternalError", "SlowDown", "ServiceUnavailable"];
 
 /// An answer that is no success. The connector makes one where the library would lose the cause.
 #[derive(Debug, thiserror::Error)]
@@ -22,6 +23,13 @@ pub(super) struct Refusal {
     /// Where the bucket is, by a header.
     pub(super) region: Option<String>,
     pub(super) body: String,
+}
+
+impl Refusal {
+    /// Whether S3 documents the answer as a reason to repeat the request.
+    pub(super) fn may_pass(&self) -> bool {
+        element(&self.body, "Code").is_some_and(|code| PASSING_CODES.contains(&code))
+    }
 }
 
 /// A failure of TLS, with the way out and without the host.
@@ -75,7 +83,7 @@ impl Secrets {
             return match own.downcast_ref::<Refusal>() {
                 Some(refusal) => self.explained(refusal),
                 None if own.is::<TlsFailure>() => own.to_string(),
-                None => format!("{own}; check AWS_ENDPOINT_URL, and that the store runs"),
+                None => format!("{own}; check AWS_ENDPOINT_URL and any HTTPS_PROXY, and that the store runs"),
             };
         }
 
@@ -189,6 +197,10 @@ fn way_out(status: u16, code: &str, message: &str) -> &'static str {
         "ExpiredToken" | "InvalidToken" => "renew AWS_SESSION_TOKEN",
         "RequestTimeTooSkewed" => "correct the clock of this machine",
         "NoSuchBucket" => "check the name of the bucket, and AWS_VIRTUAL_HOSTED_STYLE_REQUEST",
+        "InvalidObjectState" => {
+            "the file is archived; restore it in the bucket, and exclude the prefix from the lifecycle rule that archives"
+        }
+        _ if PASSING_CODES.contains(&code) => "check the state of the store, and the network to it",
         "NoSuchKey" => "`store-admin backup-list` lists the backups that are there",
         _ if status == 400
             && ["object lock", "checksum", "content-md5"].iter().any(|it| message.contains(it)) =>

@@ -1,41 +1,46 @@
-//! HTTP for `object_store`, with one connection for each request.
+//! HTTP for `object_store`. Its own client would log the endpoint, and would not say why a request has failed.
 
-use std::io;
+use std::error::Error;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use http::header::CONTENT_LENGTH;
+use http::{Method, StatusCode, Uri};
 use http_body_util::BodyExt as _;
-use hyper::header::{CONTENT_LENGTH, HOST};
-use hyper::{Method, Uri};
-use hyper_util::rt::TokioIo;
 use object_store::ClientOptions;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody,
     HttpService,
 };
-use tabularaft_engine::base::executor::Executor;
+use reqwest::redirect::Policy;
 use tabularaft_engine::base::runtime;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
 use super::cause::{Refusal, TlsFailure};
 
+/// The addresses of a host share this time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// A store that sends nothing for this long has stalled.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(20);
 /// With this, a part of 16 MiB has two minutes.
 const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 163 << 10;
 /// A store may join the parts of an upload before it answers.
-const COMPLETION_TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const COMPLETION_TIMEOUT: Duration = Duration::from_secs(120);
+/// Amazon closes a connection that is idle for about 20 s.
+const IDLE_MAX: Duration = Duration::from_secs(15);
 const BUNDLE_BYTES_MAX: u64 = 16 << 20;
 
 #[derive(Clone, Debug)]
-pub(super) struct Connector(Arc<ClientConfig>);
+pub(super) struct Connector {
+    /// Follows `HTTPS_PROXY` and `NO_PROXY`.
+    proxied: reqwest::Client,
+    /// For this machine, and for plain HTTP: a proxy must not see what the machine's credential service answers.
+    direct: reqwest::Client,
+}
 
 impl Connector {
     /// It trusts the authorities in this file, or else those of the system.
@@ -50,9 +55,58 @@ impl Connector {
             None => rustls_native_certs::load_native_certs().certs,
         });
         #[allow(deprecated, reason = "ring has no post-quantum algorithms, but the store links it already")]
-        let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
-        let builder = builder.with_safe_default_protocol_versions().expect("ring has both versions");
-        Ok(Self(Arc::new(builder.with_root_certificates(roots).with_no_client_auth())))
+        let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let tls = tls.with_safe_default_protocol_versions().expect("ring has both versions");
+        let tls = tls.with_root_certificates(roots).with_no_client_auth();
+
+        let builder = || {
+            reqwest::Client::builder()
+                .tls_backend_preconfigured(tls.clone())
+                .connect_timeout(CONNECT_TIMEOUT)
+                .pool_idle_timeout(IDLE_MAX)
+                .redirect(Policy::none())
+        };
+        let failed = |error| format!("the client of S3 cannot start: {error}");
+        Ok(Self {
+            proxied: builder().build().map_err(failed)?,
+            direct: builder().no_proxy().build().map_err(failed)?,
+        })
+    }
+
+    async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_direct = request.uri().scheme_str() == Some("http") || is_loopback(request.uri());
+        if !request.method().is_safe() {
+            let length = request.body().content_length();
+            request.headers_mut().insert(CONTENT_LENGTH, length.into());
+        }
+
+        let request = request.map(reqwest::Body::wrap).try_into().map_err(failed)?;
+        let client = if is_direct { &self.direct } else { &self.proxied };
+        let response = http::Response::from(client.execute(request).await.map_err(failed)?);
+        Ok(response.map(|body| HttpResponseBody::new(body.map_err(failed))))
+    }
+}
+
+pub(super) fn is_loopback(url: &Uri) -> bool {
+    let host = url.host().unwrap_or_default();
+    host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|it: IpAddr| it.is_loopback())
+}
+
+/// Each of our requests may be repeated, and the library repeats any request after the kind `Request`. Waiting cures no failure of TLS.
+fn failed(error: reqwest::Error) -> HttpError {
+    // The outer errors have the URL. An I/O error hides the error that it wraps from `source`.
+    let causes = std::iter::successors(Some(&error as &(dyn Error + 'static)), |error| match error
+        .downcast_ref::<std::io::Error>(
+    ) {
+        Some(error) => error.get_ref().map(|inner| inner as &dyn Error),
+        None => (*error).source(),
+    });
+    match causes.skip(1).last() {
+        Some(cause) if cause.is::<rustls::Error>() && error.is_connect() => {
+            HttpError::new(HttpErrorKind::Unknown, TlsFailure::of(cause))
+        }
+        Some(cause) => HttpError::new_boxed(HttpErrorKind::Request, cause.to_string().into()),
+        None => HttpError::new(HttpErrorKind::Request, error.without_url()),
     }
 }
 
@@ -65,16 +119,21 @@ impl HttpConnector for Connector {
 #[async_trait::async_trait]
 impl HttpService for Connector {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let limit = answer_timeout(&request);
+        let completes_upload = request.method() == Method::POST
+            && request.uri().query().is_some_and(|query| query.contains("uploadId"));
+        let limit = if completes_upload {
+            COMPLETION_TIMEOUT
+        } else {
+            answer_timeout(request.body().content_length())
+        };
         let is_write = !request.method().is_safe();
-        // Each of our requests may be repeated. After the kind `Timeout` the library would not repeat a deletion.
         let response = runtime::within(limit, self.send(request)).await.ok_or_else(|| {
             let why = format!("the store has not answered within {} s", limit.as_secs());
             HttpError::new_boxed(HttpErrorKind::Request, why.into())
         })??;
 
         let status = response.status();
-        if status.is_redirection() || (is_write && status.is_success()) {
+        if status.is_redirection() || status == StatusCode::BAD_REQUEST || (is_write && status.is_success()) {
             unless_refused(response).await
         } else {
             Ok(response)
@@ -82,77 +141,24 @@ impl HttpService for Connector {
     }
 }
 
-fn answer_timeout(request: &HttpRequest) -> Duration {
-    let completes_upload = request.method() == Method::POST
-        && request.uri().query().is_some_and(|query| query.contains("uploadId"));
-    if completes_upload {
-        return COMPLETION_TIMEOUT;
-    }
-    SILENCE_MAX + Duration::from_secs(request.body().content_length() as u64 / UPLOAD_BYTES_PER_SECOND_MIN)
+/// The time for one attempt at a request with a body of this size.
+pub(super) fn answer_timeout(body_bytes: usize) -> Duration {
+    SILENCE_MAX + Duration::from_secs(body_bytes as u64 / UPLOAD_BYTES_PER_SECOND_MIN)
 }
 
-/// The library drops the cause of a redirect, and of an error that S3 sends with the status 200.
+/// The library drops the cause of a redirect, and of an error that S3 sends with the status 200. And unlike Amazon's clients, it
+/// does not repeat a request after 400 `RequestTimeout`.
 async fn unless_refused(response: HttpResponse) -> Result<HttpResponse, HttpError> {
     let (head, body) = response.into_parts();
     let bytes = body.bytes().await?;
     let body = String::from_utf8_lossy(&bytes).into_owned();
-
-    // The library repeats the request after these two.
-    let is_passing = body.contains("InternalError") || body.contains("SlowDown");
-    if head.status.is_success() && (is_passing || !body.contains("<Error>")) {
+    if head.status.is_success() && !body.contains("<Error>") {
         return Ok(HttpResponse::from_parts(head, bytes.into()));
     }
 
     let region = head.headers.get("x-amz-bucket-region").filter(|_| head.status.is_redirection());
     let region = region.and_then(|region| Some(region.to_str().ok()?.to_owned()));
-    Err(HttpError::new(HttpErrorKind::Unknown, Refusal { status: head.status.as_u16(), region, body }))
-}
-
-fn tls_failed(error: &dyn std::error::Error) -> HttpError {
-    HttpError::new(HttpErrorKind::Connect, TlsFailure::of(error))
-}
-
-impl Connector {
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let has_tls = request.uri().scheme_str() != Some("http");
-        let host = request.uri().host().unwrap_or_default().trim_matches(['[', ']']).to_owned();
-        let port = request.uri().port_u16().unwrap_or(if has_tls { 443 } else { 80 });
-        let connected = runtime::within(CONNECT_TIMEOUT, TcpStream::connect((host.as_str(), port))).await;
-        let stream = connected
-            .unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()))
-            .map_err(|error| HttpError::new(HttpErrorKind::Connect, error))?;
-        if !has_tls {
-            return exchange(stream, request).await;
-        }
-        let name = ServerName::try_from(host).map_err(|error| tls_failed(&error))?;
-        let secured = TlsConnector::from(Arc::clone(&self.0)).connect(name, stream).await;
-        let secured = secured.map_err(|error| tls_failed(&error))?;
-        exchange(secured, request).await
-    }
-}
-
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    mut request: HttpRequest,
-) -> Result<HttpResponse, HttpError> {
-    let url = std::mem::take(request.uri_mut());
-    *request.uri_mut() = url.path_and_query().cloned().map(Uri::from).unwrap_or_default();
-    if let Some(host) = url.authority().and_then(|host| host.as_str().parse().ok()) {
-        request.headers_mut().entry(HOST).or_insert(host);
-    }
-    if !request.method().is_safe() {
-        let length = request.body().content_length();
-        request.headers_mut().insert(CONTENT_LENGTH, length.into());
-    }
-    let broken = |error: hyper::Error| HttpError::new(HttpErrorKind::Interrupted, error);
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
-    let connection = Executor::default().spawn_owned(connection);
-    let response = sender.send_request(request).await.map_err(broken)?;
-    // The connection ends with the body.
-    let in_body = move |error| {
-        let _kept = &connection;
-        broken(error)
-    };
-    Ok(response.map(|body| HttpResponseBody::new(body.map_err(in_body))))
+    let refusal = Refusal { status: head.status.as_u16(), region, body };
+    let kind = if refusal.may_pass() { HttpErrorKind::Request } else { HttpErrorKind::Unknown };
+    Err(HttpError::new(kind, refusal))
 }

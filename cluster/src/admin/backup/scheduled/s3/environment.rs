@@ -1,18 +1,17 @@
 //! The client for a bucket, from the variables `AWS_*`.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+
 use std::time::Duration;
 
-use hyper::Uri;
-use object_store::RetryConfig;
+use http::Uri;
 use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::{BackoffConfig, RetryConfig};
 
-use super::connector::Connector;
+use super::connector::{Connector, is_loopback};
 
-const RETRIES_MAX: usize = 5;
-/// A part of an upload that has stalled is still sent again.
-const RETRY_TIMEOUT: Duration = Duration::from_secs(130);
+/// The longest pause between two attempts at a request.
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(4);
 
 pub(super) type Variables = BTreeMap<String, String>;
 
@@ -30,20 +29,22 @@ pub(super) fn signs_requests(variables: &Variables) -> bool {
     !variables.get("AWS_SKIP_SIGNATURE").is_some_and(is_true)
 }
 
-pub(super) fn client(
+/// A client that repeats a failed request until this time has passed. Only the time ends the retries.
+pub(super) fn client(builder: AmazonS3Builder, retry_time: Duration) -> Result<AmazonS3, String> {
+    let backoff = BackoffConfig { max_backoff: PAUSE_MAX, ..BackoffConfig::default() };
+    let retries = RetryConfig { backoff, max_retries: usize::MAX, retry_timeout: retry_time };
+    builder.with_retry(retries).build().map_err(|_| {
+        "the variables AWS_* are incomplete, or one of them has a value that is not known".to_owned()
+    })
+}
+
+pub(super) fn builder(
     bucket: &str,
     variables: &Variables,
     instance_credentials: bool,
-) -> Result<AmazonS3, String> {
-    let missing = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]
-        .into_iter()
-        .find(|name| !variables.contains_key(*name));
-    // The library would ask the metadata service of the machine.
-    if let Some(name) = missing.filter(|_| !instance_credentials && signs_requests(variables)) {
-        return Err(format!(
-            "{name} is not set; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or ask for the credentials of the machine with \
-             the setting backup.instance_credentials or the flag --instance-credentials"
-        ));
+) -> Result<AmazonS3Builder, String> {
+    if signs_requests(variables) {
+        check_credentials(variables, instance_credentials)?;
     }
     let allows_http = variables
         .get("AWS_ALLOW_HTTP")
@@ -55,18 +56,34 @@ pub(super) fn client(
         check(name, value, allows_http).map_err(|why| format!("{name} {why}"))?;
         builder = builder.with_config(key, value);
     }
-    builder
-        .with_bucket_name(bucket)
-        .with_retry(RetryConfig {
-            max_retries: RETRIES_MAX,
-            retry_timeout: RETRY_TIMEOUT,
-            ..RetryConfig::default()
-        })
-        .with_http_connector(Connector::new(variables.get("AWS_CA_BUNDLE"))?)
-        .build()
-        .map_err(|_| {
-            "the variables AWS_* are incomplete, or one of them has a value that is not known".to_owned()
-        })
+    Ok(builder.with_bucket_name(bucket).with_http_connector(Connector::new(variables.get("AWS_CA_BUNDLE"))?))
+}
+
+/// Where the variables give no credentials, the library asks the metadata service for the role of the machine.
+fn check_credentials(variables: &Variables, instance_credentials: bool) -> Result<(), String> {
+    let has = |name: &str| variables.contains_key(name);
+    let Some(missing) = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].into_iter().find(|name| !has(name))
+    else {
+        return Ok(());
+    };
+    if !instance_credentials {
+        return Err(format!(
+            "{missing} is not set; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or ask for the credentials of the machine with \
+             the setting backup.instance_credentials or the flag --instance-credentials"
+        ));
+    }
+
+    let has_known_service = (has("AWS_WEB_IDENTITY_TOKEN_FILE") && has("AWS_ROLE_ARN"))
+        || has("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
+        || has("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE");
+    if has("AWS_CONTAINER_CREDENTIALS_FULL_URI") && !has_known_service {
+        return Err(
+            "AWS_CONTAINER_CREDENTIALS_FULL_URI works only with a token in a file; name that file in \
+                    AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE, in place of AWS_CONTAINER_AUTHORIZATION_TOKEN"
+                .to_owned(),
+        );
+    }
+    Ok(())
 }
 
 /// The library panics at a value that it cannot put into a URL or a header.
@@ -82,12 +99,10 @@ fn check(name: &str, value: &str, allows_http: bool) -> Result<(), &'static str>
     let url: Uri = value.parse().map_err(|_| malformed)?;
     let host = url.host().filter(|host| !host.is_empty()).ok_or(malformed)?;
     let plain = url.port_u16().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
-    let is_loopback =
-        host == "localhost" || host.trim_matches(['[', ']']).parse().is_ok_and(|it: IpAddr| it.is_loopback());
     match url.scheme_str().filter(|_| url.authority().is_some_and(|it| *it == plain) && url.query().is_none())
     {
         Some("https") => Ok(()),
-        Some("http") if is_loopback || allows_http => Ok(()),
+        Some("http") if is_loopback(&url) || allows_http => Ok(()),
         Some("http") => Err("would send the backups unencrypted; use https, or set AWS_ALLOW_HTTP=true"),
         _ => Err(malformed),
     }
@@ -102,7 +117,7 @@ mod tests {
         let keys = [("AWS_ACCESS_KEY_ID", "hidden"), ("AWS_SECRET_ACCESS_KEY", "hidden")];
         let refusal = |given: &[(&str, &str)]| {
             let variables = given.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
-            client("bucket", &variables, false).err()
+            builder("bucket", &variables, false).err()
         };
         assert!(refusal(&keys[..1]).unwrap().starts_with("AWS_SECRET_ACCESS_KEY is not set"));
         assert_eq!(refusal(&[keys[0], keys[1], ("AWS_ENDPOINT_URL", "http://127.0.0.1:9/")]), None);
@@ -112,5 +127,17 @@ mod tests {
             let why = refusal(&[keys[0], keys[1], ("AWS_ENDPOINT_URL", wrong)]).unwrap();
             assert!(why.starts_with("AWS_ENDPOINT_URL") && !why.contains("hidden"), "{why}");
         }
+    }
+
+    #[test]
+    fn a_container_whose_token_is_in_no_file_does_not_get_the_role_of_the_machine() {
+        let mut variables = Variables::from([
+            ("AWS_CONTAINER_CREDENTIALS_FULL_URI".to_owned(), "http://127.0.0.1:9/".to_owned()),
+            ("AWS_CONTAINER_AUTHORIZATION_TOKEN".to_owned(), "hidden".to_owned()),
+        ]);
+        assert!(check_credentials(&variables, true).unwrap_err().contains("AUTHORIZATION_TOKEN_FILE"));
+
+        variables.insert("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE".to_owned(), "token".to_owned());
+        check_credentials(&variables, true).unwrap();
     }
 }
